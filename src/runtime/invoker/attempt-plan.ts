@@ -22,6 +22,7 @@ import type {
   RetryPolicy,
   SchemaView,
 } from "#runtime/schema/index";
+import type { ScopeRule } from "#runtime/schema/scope-rule";
 import type { AttemptFacts, ResolveCommand } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
@@ -34,6 +35,7 @@ export interface AttemptPlan {
   readonly options: HandlerOptions;
   /** Where its result says what it has used. */
   readonly used?: UnitsTemplate | undefined;
+  readonly scopeRule?: ScopeRule | undefined;
 }
 
 /** A plan, or why there is none; the policy says how to go on. */
@@ -77,7 +79,9 @@ export function planAttempt(
     return { ok: false, cause: version, retryPolicy: options.retryPolicy };
   }
   const used = handler.flow && view.allowsFlow?.() !== false ? handler.flow.used : undefined;
-  return { ok: true, plan: { deployment, version, options, used } };
+  const scopeRule =
+    handler.scopeRule && view.allowsFlow?.() !== false ? handler.scopeRule : undefined;
+  return { ok: true, plan: { deployment, version, options, used, scopeRule } };
 }
 
 /** Says what is missing, and how the call can go on. */
@@ -175,6 +179,7 @@ export function factsOf(
     futureDepthMax: shared.limits.futureDepthMax,
     resolveCommand: shared.resolveCommand,
     used: plan.used,
+    scopeRule: plan.scopeRule,
   };
 }
 

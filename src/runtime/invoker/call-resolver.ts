@@ -26,9 +26,15 @@ import { findFlow } from "#runtime/calls/call-flow";
 import { findGroupProblem, withGroup } from "#runtime/calls/call-group";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
+import {
+  type CallingHandler,
+  scopeOfAttach,
+  withStreamScope,
+} from "#runtime/calls/inherited-scope";
 import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures, FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
+import { describeMissingScope } from "#runtime/schema/scope-rule";
 import type { CommandRefusal, ResolvedCommand } from "./attempt/attempt.ts";
 import { readPermitRequest } from "./permit-request.ts";
 
@@ -49,7 +55,12 @@ const PERMITS_TARGET: InvocationTarget = {
  */
 export type BuiltInCalls = (
   request: CallRequest,
-  call: { readonly isSend: boolean; readonly calleeId: InvocationId },
+  call: {
+    readonly isSend: boolean;
+    readonly calleeId: InvocationId;
+    /** The scope of the invocation that calls. */
+    readonly callerScope?: string | undefined;
+  },
 ) => BuiltInRequest | { readonly problem: string } | { readonly notYet: string };
 
 export interface CallResolverOptions extends IdSources {
@@ -69,40 +80,44 @@ export class CallResolver {
   }
 
   /** Turns ids and names of a decoded command into what the partition needs. */
-  resolve(command: WireCommand): ResolvedCommand {
+  resolve(command: WireCommand, caller?: CallingHandler): ResolvedCommand {
     switch (command.kind) {
       case "call":
       case "one-way-call":
-        return this.#resolveAnyCall(command);
+        return this.#resolveAnyCall(command, caller);
       case "send-signal":
         return resolveSignal(command);
       case "complete-awakeable":
         return resolveAwakeable(command);
       case "attach-invocation":
       case "get-invocation-output":
-        return resolveAttach(command);
+        return resolveAttach(command, this.#options.schema(), caller);
       default:
         return accepted(command);
     }
   }
 
-  #resolveAnyCall(command: CallCommand): ResolvedCommand {
-    const { request, invocationIdCompletionId } = command;
+  #resolveAnyCall(command: CallCommand, caller: CallingHandler | undefined): ResolvedCommand {
+    const { invocationIdCompletionId } = command;
+    let { request } = command;
     const entry = this.#findHandler(request.service, request.handler);
-    if (entry === undefined) return this.#resolveUnregistered(command);
+    if (entry === undefined) return this.#resolveUnregistered(command, caller);
+    const { scopeRule } = entry.resolved;
+    if (scopeRule !== undefined && !request.scope && entry.allowsFlow()) {
+      const scope = scopeRule.inherits ? caller?.target.scope : undefined;
+      if (scope === undefined && scopeRule.isRequired) {
+        const advice = scopeRule.inherits ? "and the caller has none" : "so give the call one";
+        return this.#invalid(command, `${describeMissingScope(request.service)}, ${advice}`);
+      }
+      request = { ...request, scope };
+    }
     let call = this.#resolveCall(request, entry);
     if ("kind" in call) return refused(call);
     const { headers, payload, target } = call;
     const found = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
     const flow = withGroup(found?.flow, entry.flow, call);
     const reason = found?.problem ?? findGroupProblem(flow);
-    if (reason !== undefined) {
-      const problem = `${request.service}/${request.handler}: ${reason}`;
-      // A caller that waits can handle a failure. A send would get lost, so its attempt fails.
-      return command.kind === "call"
-        ? this.#permit(command, { kind: "invalid", problem })
-        : refused(precondition("RT0017", problem));
-    }
+    if (reason !== undefined) return this.#invalid(command, reason);
     if (found !== undefined) call = this.#withFlow(call, flow);
     if (command.kind === "call") {
       const { completionId } = command;
@@ -110,6 +125,14 @@ export class CallResolver {
     }
     const { invokeTimeMs } = command;
     return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
+  }
+
+  /** A caller that waits can handle a failure. A send would get lost, so its attempt fails. */
+  #invalid(command: CallCommand, reason: string): ResolvedCommand {
+    const problem = `${command.request.service}/${command.request.handler}: ${reason}`;
+    return command.kind === "call"
+      ? this.#permit(command, { kind: "invalid", problem })
+      : refused(precondition("RT0017", problem));
   }
 
   /** A call with a fresh id goes to the partition of its group, which keeps the calls in order. */
@@ -121,12 +144,12 @@ export class CallResolver {
     return { ...call, flow, calleeId: mintInvocationId(target, bucketOfGroup(flow.group), uuid) };
   }
 
-  #resolveUnregistered(command: CallCommand): ResolvedCommand {
+  #resolveUnregistered(command: CallCommand, caller: CallingHandler | undefined): ResolvedCommand {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
     const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
     if (service !== LIMITS_SERVICE && isInvocationless(service) && builtIn !== undefined) {
-      if (!isLater) return this.#builtIn(command, builtIn);
+      if (!isLater) return this.#builtIn(command, builtIn, caller);
       return refused(precondition("RT0017", `a call of ${service} cannot be sent with a delay`));
     }
     if (service !== LIMITS_SERVICE || schema().allowsFlow?.() === false) {
@@ -141,10 +164,11 @@ export class CallResolver {
     return accepted({ kind: "permit", request, ...this.#withoutCallee(command) });
   }
 
-  #builtIn(command: CallCommand, builtIn: BuiltInCalls): ResolvedCommand {
+  #builtIn(command: CallCommand, builtIn: BuiltInCalls, caller?: CallingHandler): ResolvedCommand {
     const ids = this.#withoutCallee(command);
     const isSend = command.kind !== "call";
-    const read = builtIn(command.request, { isSend, calleeId: ids.calleeId });
+    const call = { isSend, calleeId: ids.calleeId, callerScope: caller?.target.scope };
+    const read = builtIn(withStreamScope(command.request, caller), call);
     if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
     if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
     if (isSend) return refused(precondition("RT0017", read.problem));
@@ -267,10 +291,13 @@ function badField(field: string, reason: string): CommandRefusal {
 
 function resolveAttach(
   command: Extract<WireCommand, { readonly kind: "attach-invocation" | "get-invocation-output" }>,
+  schema: SchemaView,
+  caller: CallingHandler | undefined,
 ): ResolvedCommand {
   const { kind, target, completionId } = command;
   if (target.kind !== "invocation") {
-    const targetId = invocationIdOf({ ...target, scope: orNone(target.scope) });
+    const scope = scopeOfAttach(schema, target, caller?.target.scope);
+    const targetId = invocationIdOf({ ...target, scope });
     return accepted({ kind, targetId, completionId });
   }
   const parsed = parseInvocationId(target.invocationId);

@@ -110,7 +110,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       environment: this.#environment,
       calls: new DeploymentCalls(options.clusterName, options.identity),
       relief: this.#relief,
-      resolveCommand: (command) => resolver.resolve(command),
+      resolveCommand: (command, caller) => resolver.resolve(command, caller),
       ownerOf: (stay) => ({
         onProgress: (stream, events, outcome) => this.#onProgress(stay, stream, events, outcome),
         onAwaiting: (stream) => {

@@ -8,6 +8,7 @@ import {
 } from "#core/model/index";
 import { limited, type SchemaDefaults } from "./defaults.ts";
 import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
+import { declaredScopeRule } from "./scope-rule.ts";
 import { handlerFlowOf } from "./service-flow.ts";
 import type {
   HandlerOptions,
@@ -37,6 +38,7 @@ export function resolveHandler(place: HandlerPlace, defaults: SchemaDefaults): R
     inputRules: inputRulesOf(handler.input),
     output: outputRuleOf(handler.output),
     flow: handlerFlowOf(service, handler),
+    scopeRule: declaredScopeRule(service),
   };
 }
 

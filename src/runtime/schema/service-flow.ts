@@ -17,6 +17,7 @@ import { OBJECT_METADATA } from "#core/model/object-settings";
 import type { LimitRule } from "#core/state-machine/index";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
+import { findScopeProblems, SCOPE_METADATA } from "./scope-rule.ts";
 
 /** Earlier builds stored any metadata, so a field that is wrong has no effect here. */
 export function handlerFlowOf(
@@ -82,7 +83,7 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
 export function findFlowProblems(service: StoredService): readonly string[] {
   const general = placeOf(service);
   const own = service.handlers.map((handler) => placeOfHandler(service, handler));
-  const found = new Set(objectSettingsOf(service).problems);
+  const found = new Set([...objectSettingsOf(service).problems, ...findScopeProblems(service)]);
   for (const handler of [{ name: "", texts: {} }, ...own]) {
     compileFlow(general, handler, (place, field, problem) => {
       const where =
@@ -97,8 +98,9 @@ export function findFlowProblems(service: StoredService): readonly string[] {
 export function refuseEarlyFlow(services: readonly StoredService[]): void {
   for (const service of services) {
     const declared = [service, ...service.handlers].map(({ metadata }) => flowTextsOf(metadata));
-    const ofObjects = Object.values(OBJECT_METADATA).filter((name) => service.metadata?.[name]);
-    const [field = ofObjects[0]?.replace("stet.", "")] = declared.flatMap(Object.keys);
+    const names = [...Object.values(OBJECT_METADATA), SCOPE_METADATA];
+    const ofService = names.find((name) => service.metadata?.[name]);
+    const [field = ofService?.replace("stet.", "")] = declared.flatMap(Object.keys);
     if (field !== undefined) throw tooEarly(service.name, field);
   }
 }

@@ -1,6 +1,7 @@
 import type { Secret, SecretHeader } from "#base/secret";
 import type { HandlerFlow } from "#core/model/flow-metadata";
 import type { DeploymentId, HandlerType, ServiceOptions, ServiceType } from "#core/model/index";
+import type { ScopeRule } from "./scope-rule.ts";
 
 /** Retry policy of failed attempts, fully resolved. */
 export interface RetryPolicy {
@@ -49,6 +50,8 @@ export interface ResolvedHandler {
   readonly output: OutputRule;
   /** Undefined unless it or its service says something about flow control. */
   readonly flow?: HandlerFlow | undefined;
+  /** Undefined unless its service has `stet.scope`. It applies only where flow control does. */
+  readonly scopeRule?: ScopeRule | undefined;
 }
 
 /** How a Lambda function is called. */

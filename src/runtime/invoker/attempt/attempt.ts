@@ -27,10 +27,11 @@ import type {
   ProtocolVersion,
   WireCommand,
 } from "#core/service-protocol/index";
+import type { CallingHandler } from "#runtime/calls/inherited-scope";
 import type { RelatedCommand } from "./failure-cause.ts";
 
 /** What is known when the stream opens. */
-export interface AttemptFacts {
+export interface AttemptFacts extends CallingHandler {
   readonly target: InvocationTarget;
   readonly deploymentId: DeploymentId;
   readonly version: ProtocolVersion;
@@ -67,7 +68,7 @@ export type ResolvedCommand =
   | { readonly ok: false; readonly refusal: CommandRefusal };
 
 /** Turns ids and names of a decoded command into what the partition needs; answers at once. */
-export type ResolveCommand = (command: WireCommand) => ResolvedCommand;
+export type ResolveCommand = (command: WireCommand, caller: CallingHandler) => ResolvedCommand;
 
 export type AttemptInputEvent =
   | {

@@ -113,7 +113,7 @@ function advanceEntry(attempt: Attempt, frame: Frame): readonly AttemptAction[] 
   const command = decodeEntry(type, body);
   if (command === undefined) return unexpected(attempt, type);
   if ("reason" in command) return refuse(attempt, frame, command);
-  const resolved = attempt.facts.resolveCommand(command);
+  const resolved = attempt.facts.resolveCommand(command, attempt.facts);
   if (!resolved.ok) return refuse(attempt, frame, resolved.refusal);
 
   if (type === COMMAND_TYPES.run) {

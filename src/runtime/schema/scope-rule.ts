@@ -1,0 +1,42 @@
+/** What a service says in its metadata about calls without a scope. */
+import type { StoredService } from "./schema-document.ts";
+import type { SchemaView } from "./types.ts";
+
+export const SCOPE_METADATA = "stet.scope";
+
+export interface ScopeRule {
+  /** A handler's call without a scope gets the scope of its caller. */
+  readonly inherits: boolean;
+  /** A call that has no scope even then is refused. */
+  readonly isRequired: boolean;
+}
+
+/** Earlier builds stored any metadata, so a value that is wrong has no effect here. */
+export function declaredScopeRule({ metadata }: StoredService): ScopeRule | undefined {
+  const words = metadata?.[SCOPE_METADATA]?.split(",").map((word) => word.trim());
+  if (!words?.every((word) => word === "inherit" || word === "required")) return undefined;
+  return { inherits: words.includes("inherit"), isRequired: words.includes("required") };
+}
+
+/** For each place where the metadata is wrong, a sentence with the reason. */
+export function findScopeProblems(service: StoredService): readonly string[] {
+  const { name, metadata, handlers } = service;
+  const misplaced = handlers
+    .filter((handler) => handler.metadata?.[SCOPE_METADATA] !== undefined)
+    .map((each) => `${SCOPE_METADATA} of the handler ${name}/${each.name} belongs on its service`);
+  if (metadata?.[SCOPE_METADATA] === undefined || declaredScopeRule(service)) return misplaced;
+  const advice = 'write "required", "inherit" or "inherit, required"';
+  return [`${SCOPE_METADATA} of the service ${name} is wrong: ${advice}`, ...misplaced];
+}
+
+/** The rule of the latest revision. None applies while nodes of earlier builds may take calls. */
+export function scopeRuleOf(schema: SchemaView, service: string): ScopeRule | undefined {
+  const [handler = ""] = schema.handlerNames(service);
+  const rule = schema.resolveHandler(service, handler)?.scopeRule;
+  return rule && schema.allowsFlow?.() !== false ? rule : undefined;
+}
+
+/** Why something without a scope is refused. */
+export function describeMissingScope(service: string): string {
+  return `the service ${service} requires a scope (${SCOPE_METADATA})`;
+}
