@@ -1,11 +1,16 @@
-// Remembers what each user has said. Set the address of the model in model.ts.
+// Conversations of several customers, each in a scope of its own. Set the address of the model in
+// model.ts.
 //
-//   curl localhost:8080/Chat/ada/say --json '"I am Ada"'                 # "Hello"
-//   curl localhost:8080/Chat/bob/say --json '"Who am I?"'                # "I do not know"
-//   curl localhost:8080/Chat/ada/say --json '"Who am I?"'                # "You are Ada"
-//   curl localhost:8080/Chat/ada/forget --json null
-//   curl localhost:8080/Chat/ada/say --json '"Who am I?"'                # "I do not know"
+//   curl localhost:8080/restate/scope/acme/call/Chat/ada/say --json '"I am Ada"'  # "Hello"
+//   curl localhost:8080/restate/scope/globex/call/Chat/ada/say --json '"Who am I?"'  # do not know
+//   curl localhost:8080/restate/scope/acme/call/Chat/ada/say --json '"Who am I?"'  # "You are Ada"
+//   curl localhost:8080/restate/scope/acme/call/Chat/bob/say --json '"I am Bob"'  # "Hello"
+//   curl localhost:8080/restate/scope/acme/call/Chat/ada/close --json null
+//   curl localhost:8080/restate/scope/acme/call/Inbox/open --json null  # ["bob"]
+//   curl 'localhost:8080/stet.objects/@globex/Chat?status=open'  # "key":"ada"
+//   curl localhost:8080/Chat/ada/say --json '"Who am I?"'  # requires a scope
 import * as restate from "@restatedev/restate-sdk";
+import { listObjects } from "stet/client";
 import { askModel, type Message } from "./model.ts";
 
 /** Number of earlier messages that the model gets again. */
@@ -13,6 +18,12 @@ const MESSAGES_MAX = 50;
 
 const chat = restate.object({
   name: "Chat",
+  metadata: {
+    // A handler's call stays with its customer, and Stet refuses a call for no customer.
+    "stet.scope": "inherit, required",
+    "stet.expires-after": "30d",
+    "stet.index": "status, touched",
+  },
   handlers: {
     /** The chat answers two messages of one user one after the other, and never mixes them up. */
     say: async (context: restate.ObjectContext, text: string): Promise<string> => {
@@ -20,10 +31,26 @@ const chat = restate.object({
       const messages: Message[] = [...before, { role: "user", content: text }];
       const { message } = await context.run("ask model", () => askModel(messages));
       context.set("messages", [...messages, message].slice(-MESSAGES_MAX));
+      context.set("status", "open");
+      context.set("touched", await context.date.now());
       return message.content ?? "";
     },
+    close: async (context: restate.ObjectContext): Promise<void> => context.set("status", "closed"),
     forget: async (context: restate.ObjectContext): Promise<void> => context.clearAll(),
   },
 });
 
-restate.serve({ services: [chat] });
+const inbox = restate.service({
+  name: "Inbox",
+  metadata: { "stet.scope": "required" },
+  handlers: {
+    /** The latest open conversations of the customer in whose scope this is called: one page. */
+    open: async (context: restate.Context): Promise<string[]> => {
+      const query = { where: { status: "open" }, sort: "-touched" };
+      const { objects } = await listObjects(context, "Chat", query);
+      return objects.map(({ key }) => key);
+    },
+  },
+});
+
+restate.serve({ services: [chat, inbox] });

@@ -5,12 +5,11 @@ import { silentSince } from "./frame/connection.ts";
 import { Finder, finderIsOpen } from "./frame/finder.tsx";
 import { KeyList, keysAreShown } from "./frame/key-list.tsx";
 import { useKeys } from "./frame/keys.ts";
+import { onDemand } from "./frame/on-demand.tsx";
 import { go, place, to } from "./frame/place.ts";
 import { SignIn } from "./frame/sign-in.tsx";
-import { AuditPage } from "./pages/audit/audit-page.tsx";
 import { ClusterPage } from "./pages/cluster/cluster-page.tsx";
 import { DeploymentsPage } from "./pages/deployments/deployments-page.tsx";
-import { EventsPage } from "./pages/events/events-page.tsx";
 import { InvocationsPage } from "./pages/invocations/invocations-page.tsx";
 import { LimitsPage } from "./pages/limits/limits-page.tsx";
 import { LivePage } from "./pages/live/live-page.tsx";
@@ -19,9 +18,6 @@ import { ObjectsPage } from "./pages/objects/objects-page.tsx";
 import { SchedulesPage } from "./pages/schedules/schedules-page.tsx";
 import { ServicesPage } from "./pages/services/services-page.tsx";
 import { SqlPage } from "./pages/sql/sql-page.tsx";
-import { StreamsPage } from "./pages/streams/streams-page.tsx";
-import { SubscriptionsPage } from "./pages/subscriptions/subscriptions-page.tsx";
-import { ViewsPage } from "./pages/views/views-page.tsx";
 import { formatTime } from "./parts/time.tsx";
 
 const PAGES: readonly Page[] = [
@@ -35,11 +31,11 @@ const PAGES: readonly Page[] = [
   { name: "cluster", title: "Cluster", view: ClusterPage },
   { name: "sql", title: "SQL", view: SqlPage },
   { name: "live", title: "Live", view: LivePage },
-  { name: "audit", title: "Audit", view: AuditPage },
-  { name: "subscriptions", title: "Subscriptions", view: SubscriptionsPage },
-  { name: "events", title: "Events", view: EventsPage },
-  { name: "streams", title: "Streams", view: StreamsPage },
-  { name: "views", title: "Views", view: ViewsPage },
+  { name: "audit", title: "Audit", view: onDemand("AuditPage") },
+  { name: "subscriptions", title: "Subscriptions", view: onDemand("SubscriptionsPage") },
+  { name: "events", title: "Events", view: onDemand("EventsPage") },
+  { name: "streams", title: "Streams", view: onDemand("StreamsPage") },
+  { name: "views", title: "Views", view: onDemand("ViewsPage") },
 ];
 
 const PAGE_KEYS = "1234567890";

@@ -2,7 +2,7 @@
 
 export type { IngestOptions, IngestRecord, Refusal } from "./ingest.ts";
 export { ingest } from "./ingest.ts";
-export type {ListCondition, ListPage, ListQuery, ListSource, ListValue} from "./object-lists.ts";
+export type { ListCondition, ListPage, ListQuery, ListSource, ListValue } from "./object-lists.ts";
 export { listObjects } from "./object-lists.ts";
 export type {
   Draft,

@@ -140,6 +140,25 @@ export interface StateProxy<TState extends object = UntypedState> {
   ): Promise<void>;
 }
 
+type IndexValue = string | number | boolean | null;
+
+/** Which objects a test asks for. */
+export interface ObjectQuery {
+  /** Left out: the objects without a scope. */
+  readonly scope?: string | undefined;
+  /** By field: a value, or conditions such as `{ gte: 10 }`. */
+  readonly where?: Readonly<Record<string, IndexValue | Readonly<Record<string, IndexValue>>>>;
+  /** A field or `key`, with `-` before it for a descending order. */
+  readonly sort?: string;
+}
+
+/** An object with the values of its index. */
+export interface IndexedObject {
+  readonly scope: string | null;
+  readonly key: string;
+  readonly values: Readonly<Record<string, IndexValue>>;
+}
+
 /** A message that a handler has sent. */
 export interface HandlerMessage {
   /** For people, such as `the result of the step "charge" of Payments/pay`. */

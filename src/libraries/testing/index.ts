@@ -4,6 +4,8 @@ export type {
   Fate,
   Fates,
   HandlerMessage,
+  IndexedObject,
+  ObjectQuery,
   Serde,
   Span,
   StateProxy,

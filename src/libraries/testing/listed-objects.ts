@@ -1,14 +1,15 @@
 import { urlPath } from "#base/url-path";
-import type { ListPage, ListQuery } from "../client/object-lists.ts";
+import type { ObjectList } from "#core/api-types/object-lists";
+import type { IndexedObject, ObjectQuery } from "./api.ts";
 
 /** Reads all pages through the admin API, which lists private services too. */
 export async function readObjects(
   adminUrl: string,
   service: string,
-  { scope = "", ...query }: Pick<ListQuery, "scope" | "where" | "sort">,
-): Promise<ListPage["objects"]> {
+  { scope = "", ...query }: ObjectQuery,
+): Promise<IndexedObject[]> {
   const failure = (why: string) => new Error(`The objects of ${service} cannot be listed: ${why}`);
-  const objects: ListPage["objects"] = [];
+  const objects: IndexedObject[] = [];
   let cursor: string | null = null;
   do {
     const response = await fetch(adminUrl + urlPath`/stet/object-lists/${service}`, {
@@ -17,7 +18,7 @@ export async function readObjects(
       body: JSON.stringify({ ...query, scope, cursor, limit: 1_000 }),
     });
     if (!response.ok) throw failure(await response.text());
-    const page = (await response.json()) as ListPage;
+    const page = (await response.json()) as ObjectList;
     if (!page.complete) throw failure("the index is still being built");
     objects.push(...page.objects);
     cursor = page.cursor;

@@ -10,6 +10,8 @@ import { createScanner } from "#runtime/partition/index";
 import { gateOf } from "./answer-gate.ts";
 import type {
   ContainerSetup,
+  IndexedObject,
+  ObjectQuery,
   StateProxy,
   TestRules,
   TestServerOptions,
@@ -20,14 +22,13 @@ import { refuseFakeTimers } from "./fake-timers.ts";
 import { realNowMs, replaceDate, restoreDate } from "./handler-clock.ts";
 import { Hangs } from "./hangs.ts";
 import { interfere } from "./interrupted-transport.ts";
+import { readObjects } from "./listed-objects.ts";
 import { connectTo } from "./own-services.ts";
 import { RestateContainer } from "./restate-container.ts";
 import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
 import { ServerState } from "./state-proxy.ts";
 import { noteOwnAddresses, stayAwake } from "./stay-awake.ts";
-import type { ListPage, ListQuery } from "../client/object-lists.ts";
-import { readObjects } from "./listed-objects.ts";
 import { readMessages } from "./stream-messages.ts";
 import { TestMachine } from "./test-machine.ts";
 import { TestTime } from "./test-time.ts";
@@ -168,8 +169,8 @@ export class TestServer {
   /** All objects of one scope, or else those without one, that match. Needs `stet.index`. */
   objectsOf(
     { name }: { readonly name: string },
-    query: Pick<ListQuery, "scope" | "where" | "sort"> = {},
-  ): Promise<ListPage["objects"]> {
+    query: ObjectQuery = {},
+  ): Promise<IndexedObject[]> {
     return readObjects(this.adminAPIBaseUrl(), name, query);
   }
 

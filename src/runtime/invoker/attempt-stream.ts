@@ -426,7 +426,12 @@ export class AttemptStream
         this.#arm();
         return;
       case "look-up":
-        this.#held = { ...action, chunks: [this.#decoder.takeRest()], isAsked: false, isLast: false };
+        this.#held = {
+          ...action,
+          chunks: [this.#decoder.takeRest()],
+          isAsked: false,
+          isLast: false,
+        };
         this.#giveRoomBack();
         this.#request?.pauseReading();
         return;

@@ -100,7 +100,10 @@ export class CallResolver {
     }
   }
 
-  #resolveAnyCall(command: CallCommand, caller: CallingHandler | undefined): ResolvedCommand | LateCommand {
+  #resolveAnyCall(
+    command: CallCommand,
+    caller: CallingHandler | undefined,
+  ): ResolvedCommand | LateCommand {
     const { invocationIdCompletionId } = command;
     let { request } = command;
     const entry = this.#findHandler(request.service, request.handler);
@@ -147,7 +150,10 @@ export class CallResolver {
     return { ...call, flow, calleeId: mintInvocationId(target, bucketOfGroup(flow.group), uuid) };
   }
 
-  #resolveUnregistered(command: CallCommand, caller: CallingHandler | undefined): ResolvedCommand | LateCommand {
+  #resolveUnregistered(
+    command: CallCommand,
+    caller: CallingHandler | undefined,
+  ): ResolvedCommand | LateCommand {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
     const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
@@ -167,17 +173,21 @@ export class CallResolver {
     return accepted({ kind: "permit", request, ...this.#withoutCallee(command) });
   }
 
-  #builtIn(command: CallCommand, builtIn: BuiltInCalls, caller?: CallingHandler): ResolvedCommand | LateCommand {
+  #builtIn(
+    command: CallCommand,
+    builtIn: BuiltInCalls,
+    caller?: CallingHandler,
+  ): ResolvedCommand | LateCommand {
     const ids = this.#withoutCallee(command);
     const isSend = command.kind !== "call";
     const call = { isSend, calleeId: ids.calleeId, callerScope: caller?.target.scope };
     const answer = builtIn(withStreamScope(command.request, caller), call);
     const resolve = (read: BuiltInAnswer): ResolvedCommand => {
-    if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
-    if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
-    if (isSend) return refused(precondition("RT0017", read.problem));
-    const result = { kind: "failure", failure: failureOf(400, read.problem) } as const;
-    return accepted({ kind: "built-in", request: { kind: "answered", result }, ...ids });
+      if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
+      if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
+      if (isSend) return refused(precondition("RT0017", read.problem));
+      const result = { kind: "failure", failure: failureOf(400, read.problem) } as const;
+      return accepted({ kind: "built-in", request: { kind: "answered", result }, ...ids });
     };
     if (!("lookUp" in answer)) return resolve(answer);
     return { lookUp: () => answer.lookUp().then(resolve) };

@@ -11,8 +11,10 @@ import { searchIndex } from "./search-index.ts";
 export const LIST_INSPECTOR = "objects.list";
 
 const MEBIBYTE = 1024 * 1024;
+const ENCRYPTED_ROWS_MAX = 100_000;
+const ENCRYPTED_BYTES_MAX = 64 * 1024 * 1024;
 /** What a list reads of one partition in a cluster that encrypts. */
-export const ENCRYPTED_SCAN = { rowsMax: 100_000, bytesMax: 64 * MEBIBYTE };
+export const ENCRYPTED_SCAN = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: ENCRYPTED_BYTES_MAX };
 /** The same while an index is built. Beyond it, the list has what the index has. */
 const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
 /** Scans that run on a node at a time. */

@@ -7,7 +7,12 @@ import { findValueProblem } from "#core/model/scope-name";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/index-keys";
 import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
-import { comparePositions, type FoundObject, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
+import {
+  comparePositions,
+  type FoundObject,
+  type SpaceAnswer,
+  type SpaceQuery,
+} from "./list-query.ts";
 import { cursorOf, readQuery } from "./read-query.ts";
 
 /** Whose objects are listed. `scope: undefined` are those without one. */
@@ -24,7 +29,7 @@ export interface ObjectListsOptions {
 /** Questions to partitions that one node has under way. */
 const ASKED_MAX = 2_000;
 /** A page ends with the object whose key and values pass this, so that it fits into a journal. */
-export const PAGE_CHARACTERS_MAX = 1_000_000;
+const PAGE_CHARACTERS_MAX = 1_000_000;
 
 /** Lists objects by the fields that their service has declared, from any node. */
 export class ObjectLists {

@@ -5,7 +5,8 @@ import { asIndexValue, type IndexField, KEY_SOURCE } from "#core/model/object-se
 import { behind, encodeStart, encodeValue } from "#runtime/partition-store/index-keys";
 import type { Bounds, FieldFilter, SpaceQuery } from "./list-query.ts";
 
-export const PAGE_SIZES = { usual: 50, max: 1_000 };
+const PAGE_MAX = 1_000;
+export const PAGE_SIZES = { usual: 50, max: PAGE_MAX };
 const EVERYTHING: Bounds = { from: "\0", to: "\xff" };
 /** A cursor has a key in it, and that may be as long as the path of a call. */
 export const QUERY_BYTES_MAX = 128 * 1024;
@@ -37,7 +38,12 @@ export function readQuery(
   if (other !== undefined)
     throw invalid(`A query has where, sort, limit and cursor, but no ${other}`);
   if (!isObject(where)) throw invalid('"where" is an object like {"status": "open"}');
-  if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > PAGE_SIZES.max) {
+  if (
+    typeof limit !== "number" ||
+    !Number.isInteger(limit) ||
+    limit < 1 ||
+    limit > PAGE_SIZES.max
+  ) {
     throw invalid(`"limit" must be a whole number from 1 to ${PAGE_SIZES.max}`);
   }
   if (sort !== undefined && typeof sort !== "string") throw invalid('"sort" names a field');

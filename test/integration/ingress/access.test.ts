@@ -103,6 +103,7 @@ async function askGrpc(path: string, token: string | undefined): Promise<string>
 /** Every path over HTTP, with what it asks for. */
 const PATHS: readonly (readonly [path: string, Operation])[] = [
   ["/Echo/echo", INGRESS_OPERATIONS.call],
+  ["/stet.objects/Echo", INGRESS_OPERATIONS.find_objects],
   ...[...RESTATE_ROUTES].flatMap(([name, found]) => {
     const routes = "answer" in found ? { "": found } : found;
     return Object.entries(routes).map(

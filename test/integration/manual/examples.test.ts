@@ -80,6 +80,38 @@ describe.each([
   });
 });
 
+test("the chat keeps two customers apart, lists their open conversations, and forgets idle ones", async () => {
+  await using server = await TestServer.start({
+    ...imported.get("chat.ts"),
+    logger: () => undefined,
+  });
+  const call = async (scope: string, target: string, input: unknown = null) => {
+    const url = `${server.baseUrl()}/restate/scope/${scope}/call/${target}`;
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(input) });
+    expect(response.status).toBe(200);
+    return JSON.parse((await response.text()) || "null");
+  };
+  const open = () => Promise.all(["acme", "globex"].map((scope) => call(scope, "Inbox/open")));
+
+  await call("acme", "Chat/ada/say", "I am Ada");
+  expect(await call("globex", "Chat/ada/say", "Who am I?")).toBe("I do not know");
+  await call("acme", "Chat/eve/say", "I am Eve");
+  await call("acme", "Chat/eve/close");
+  await server.time.advance("20d");
+  await call("acme", "Chat/bob/say", "I am Bob");
+  expect(await open()).toEqual([["bob", "ada"], ["ada"]]);
+
+  expect(await call("acme", "Chat/ada/say", "Who am I?")).toBe("You are Ada");
+  await call("acme", "Chat/ada/close");
+  await server.time.advance("11d");
+  expect(await open()).toEqual([["bob"], []]);
+  expect(await server.objectsOf({ name: "Chat" }, { scope: "acme" })).toMatchObject([
+    { key: "ada", values: { status: "closed" } },
+    { key: "bob", values: { status: "open" } },
+  ]);
+});
+
 async function expectRefund(node: ShownNode): Promise<void> {
   const headers = { accept: "application/json", "content-type": "application/json" };
   const query = async (condition: string): Promise<readonly { readonly status: string }[]> => {

@@ -83,7 +83,9 @@ const handlers = {
   }),
 };
 const services = [
-  ...[OWN, ...OTHERS.slice(0, 1)].map(({ service }) => restate.object({ name: service, handlers })),
+  ...[OWN, ...OTHERS.slice(0, 1)].map(({ service }) =>
+    restate.object({ name: service, metadata: { "stet.index": "value" }, handlers }),
+  ),
   restate.workflow({
     name: "ShopFlow",
     handlers: {

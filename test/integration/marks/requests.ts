@@ -71,6 +71,10 @@ function casesOf(
     })),
     // Each page has the cursor of the next.
     list_objects: [{ limit: 1 }, { limit: 1, scope: undefined }, { prefix: key.slice(0, 2) }],
+    find_objects: [
+      { limit: 1, cursor: undefined },
+      { scope: undefined, cursor: undefined },
+    ],
     list_streams: [{ limit: 1 }, { limit: 1, scope: undefined }, { scope: undefined }],
     ...Object.fromEntries(
       ["view_stream", "read_stream", "delete_stream"].map((name) => [
@@ -187,7 +191,9 @@ export function ingressRequests(owner: Tenant): Request[] {
     return { operation: INGRESS_OPERATIONS[name], method: "GET", path: `/restate/${name}/${id}` };
   });
   const health = { operation: INGRESS_OPERATIONS.health, method: "GET", path: "/restate/health" };
-  return [...overGrpc, ...overHttp, health];
+  const path = `/stet.objects/@${scope}/${service}?limit=1`;
+  const list = { operation: INGRESS_OPERATIONS.find_objects, method: "GET", path };
+  return [...overGrpc, ...overHttp, health, list];
 }
 
 function frameOf(message: Uint8Array): Buffer {

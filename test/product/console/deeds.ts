@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Page } from "playwright-core";
 import { LIST_DEEDS } from "./list-pages.ts";
+import { FILTER_OBJECTS } from "./object-lists.ts";
 import { changedSignup, serveShop } from "./sample/services.ts";
 import type { Shop } from "./sample/shop.ts";
 
@@ -27,6 +28,7 @@ const seeing = (isSeen: boolean) => `
   document.dispatchEvent(new Event("visibilitychange"));`;
 
 export const DEEDS: readonly Deed[] = [
+  FILTER_OBJECTS,
   ...LIST_DEEDS,
   {
     does: "sees why subscriptions are stuck, and pauses and resumes one",

@@ -436,6 +436,30 @@ const BACKUPS: readonly Limit[] = [
   ],
 ];
 
+const [LISTS, QUERY, SCAN] = ["object-lists", "read-query", "list-inspector"].map(
+  (name) => `src/runtime/objects/${name}.ts`,
+) as [string, string, string];
+
+const OBJECT_LISTS: readonly Limit[] = [
+  ["fields of an index", ["src/core/model/about-fields.ts", "ABOUT_FIELDS_MAX"], "it is refused"],
+  [
+    "characters of a text in an index",
+    ["src/core/model/object-settings.ts", "TEXT_LENGTH_MAX"],
+    "a hash replaces the rest",
+  ],
+  ["a query", [QUERY, "QUERY_BYTES_MAX"], "it is refused"],
+  ["objects in a page", [QUERY, "PAGE_MAX"], "INVALID_ARGUMENT"],
+  ["characters of their keys and values", [LISTS, "PAGE_CHARACTERS_MAX"], "the page ends early"],
+  [
+    "entries of a partition that one page searches, roughly",
+    ["src/runtime/objects/search-index.ts", "WALKED_MAX"],
+    "the page ends early",
+  ],
+  ["questions to partitions at a time, on one node", [LISTS, "ASKED_MAX"], "TOO_MANY_REQUESTS"],
+  ["values of a scope's state, under encryption", [SCAN, "ENCRYPTED_ROWS_MAX"], "LIST_TOO_LARGE"],
+  ["their size", [SCAN, "ENCRYPTED_BYTES_MAX"], "LIST_TOO_LARGE"],
+];
+
 const DEFAULTS = fileSchema.encode(inherit(fileSchema.parse({}), { hostName: "the host name" }));
 
 /** What there may be at most, with what happens beyond. */
@@ -456,6 +480,7 @@ export function limitsPage(): string {
     print("Subscriptions", SUBSCRIPTIONS),
     print("Outgoing events", EVENTS),
     print("Streams", STREAMS),
+    print("Lists of objects", OBJECT_LISTS),
     print("Backups", BACKUPS),
     print("Admin API", ADMIN),
   ].join("\n\n");

@@ -13,6 +13,11 @@ cy="13.8" r="1"/></g></svg>`.replaceAll("\n", " "),
 const FIRST_QUESTION =
   '<link rel="preload" href="../stet/summary?wait=300ms" as="fetch" crossorigin>';
 
+/** The console loads the script of `rare-pages.ts` when one of them is opened. */
+export function isLoadedOnDemand(name: string): boolean {
+  return name.startsWith("rare-pages-");
+}
+
 /**
  * The one page of the console.
  *
@@ -23,7 +28,7 @@ export function indexPage(names: readonly string[], path: string): string {
   const up = "../".repeat(path.split("/").length - 1);
   const linksTo = (extension: string, print: (address: string) => string): string =>
     names
-      .filter((name) => name.endsWith(extension))
+      .filter((name) => name.endsWith(extension) && !isLoadedOnDemand(name))
       .map((name) => print(up + name))
       .join("\n");
   return `<!doctype html>

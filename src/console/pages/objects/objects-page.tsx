@@ -6,6 +6,7 @@ import { listServices } from "../../api/services.ts";
 import { moveFocus } from "../../frame/focus.ts";
 import { useKeys } from "../../frame/keys.ts";
 import { livePause } from "../../frame/neighbours.ts";
+import { onDemand } from "../../frame/on-demand.tsx";
 import { go, place, show, to, toObject } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, formatBytes, formatCount, oneLine } from "../../model/format.ts";
@@ -21,9 +22,12 @@ const ROW = 34;
 const KEYS = 100;
 const MS_PER_PAGE = 2_000;
 
+const IndexPage = onDemand("IndexPage");
+
 export function ObjectsPage() {
   const { path, query } = place.value;
   const [, service, key] = path;
+  if (service !== undefined && key === undefined && query.has("sort")) return <IndexPage />;
   if (service === undefined || key === undefined) return <KeyedServices service={service} />;
   const name = { service, key, scope: query.get("scope") };
   return <ObjectPage key={toObject(name)} name={name} />;
@@ -124,6 +128,9 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
             More keys
           </button>
         )}
+        <button type="button" onClick={() => go(to(["objects", service], { sort: "key" }))}>
+          Filter by value
+        </button>
       </PageHead>
       <form
         class="sheet ask keys-ask"

@@ -75,7 +75,10 @@ export interface LateCommand {
 }
 
 /** Turns ids and names of a decoded command into what the partition needs; answers at once. */
-export type ResolveCommand = (command: WireCommand, caller: CallingHandler) => ResolvedCommand | LateCommand;
+export type ResolveCommand = (
+  command: WireCommand,
+  caller: CallingHandler,
+) => ResolvedCommand | LateCommand;
 
 export type AttemptInputEvent =
   | {

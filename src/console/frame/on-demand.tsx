@@ -1,0 +1,25 @@
+/** Loads the rare pages when the first of them is opened. */
+import { signal } from "@preact/signals";
+import type { ComponentType } from "preact";
+import { useEffect } from "preact/hooks";
+import type * as RarePages from "../pages/rare-pages.ts";
+import { Problem } from "../parts/sentence.tsx";
+
+const pages = signal<typeof RarePages | undefined>(undefined);
+const problem = signal<string | undefined>(undefined);
+
+async function load(): Promise<void> {
+  try {
+    pages.value = await import("../pages/rare-pages.ts");
+  } catch {
+    problem.value = "This page could not be loaded, perhaps after an upgrade. Reload the console.";
+  }
+}
+
+export function onDemand(name: keyof typeof RarePages): ComponentType {
+  return function RarePage() {
+    useEffect(() => void load(), []);
+    const Page = pages.value?.[name];
+    return Page ? <Page /> : <Problem problem={problem.value} waitsFor="the page" isPage />;
+  };
+}

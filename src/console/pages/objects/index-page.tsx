@@ -1,0 +1,181 @@
+/** The objects of a service by the values of its index: filtered, sorted and in pages. */
+import type { ListedObject, ObjectListWithFields } from "#core/api-types/object-lists";
+import { parseConditions } from "#core/model/object-filters";
+import { isForbidden, Refusal } from "../../api/client.ts";
+import { findObjects } from "../../api/object-lists.ts";
+import { go, place, show, to, toObject } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+import { counted, oneLine } from "../../model/format.ts";
+import { PageHead } from "../../parts/page-head.tsx";
+import { Problem } from "../../parts/sentence.tsx";
+
+const BUILDING_MS = 2_000;
+/** Under encryption, each list reads the state. */
+const USUAL_MS = 15_000;
+/** Spaces divide conditions, except inside of quotes. */
+const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
+
+/** A text says why there is no list, where asking again would not help. */
+type Answer = ObjectListWithFields | string;
+
+export function IndexPage() {
+  const { path, query } = place.value;
+  const [, service = ""] = path;
+  const { state } = useResource<Answer>(
+    `${service}?${query}`,
+    (signal) => ask(service, query, signal),
+    (answer) => (typeof answer === "string" ? undefined : answer.building ? BUILDING_MS : USUAL_MS),
+  );
+  const { value, problem } = state.value;
+  const list = typeof value === "string" ? undefined : value;
+  const name = oneLine(service, 80);
+  const cursor = list?.cursor ?? null;
+  const isLater = query.has("cursor");
+  const which = isLater ? "The next " : cursor === null ? "" : "The first ";
+  const strong = list ? `${which}${counted(list.objects.length, "object")} of ${name}` : name;
+  const lead = list && `The index has ${list.fields.join(", ")}. Choose a column to sort by it.`;
+  return (
+    <>
+      <PageHead strong={strong} rest={list ? "." : ""} tone="plain" lead={lead ?? "By value"}>
+        {isLater && <Turn cursor={undefined} title="First page" />}
+        {cursor !== null && <Turn cursor={cursor} title="Next page" />}
+        <button type="button" onClick={() => go(to(["objects", service]))}>
+          All keys
+        </button>
+      </PageHead>
+      <Filters key={`${query.get("scope")}/${query.get("where")}`} query={query} />
+      <Problem
+        problem={typeof value === "string" ? value : problem}
+        {...(value === undefined ? { waitsFor: "objects" } : {})}
+      />
+      {list?.building && (
+        <p class="notice" role="status">
+          The index is still being built
+          {list.complete ? ", but this list is complete." : ". Objects may be missing."}
+        </p>
+      )}
+      {list && <Found service={service} list={list} sort={query.get("sort") ?? ""} />}
+    </>
+  );
+}
+
+async function ask(service: string, query: URLSearchParams, signal: AbortSignal): Promise<Answer> {
+  const where = parseConditions(query.get("where")?.match(WORD) ?? []);
+  if (typeof where === "string") return where;
+  const given = ["scope", "sort", "cursor"].map((name) => [name, query.get(name) || undefined]);
+  try {
+    return await findObjects(service, { ...Object.fromEntries(given), where }, signal);
+  } catch (error) {
+    const isFinal = isForbidden(error) || (error as Refusal).code === "INDEX_MISSING";
+    if (error instanceof Refusal && isFinal) return error.message;
+    throw error;
+  }
+}
+
+function Turn({ cursor, title }: { readonly cursor: string | undefined; readonly title: string }) {
+  return (
+    <button type="button" onClick={() => show({ cursor }, false)}>
+      {title}
+    </button>
+  );
+}
+
+function Filters({ query }: { readonly query: URLSearchParams }) {
+  return (
+    <form
+      class="sheet ask keys-ask index-ask"
+      role="search"
+      onSubmit={(event) => {
+        event.preventDefault();
+        const typed = new FormData(event.currentTarget);
+        const [scope, where] = ["scope", "where"].map((name) => String(typed.get(name)).trim());
+        show({ scope, where, cursor: undefined }, false);
+      }}
+    >
+      <input
+        name="scope"
+        aria-label="Scope"
+        autocomplete="off"
+        placeholder="All scopes"
+        defaultValue={query.get("scope") ?? ""}
+      />
+      <input
+        name="where"
+        aria-label="Conditions"
+        autocomplete="off"
+        placeholder='Conditions, like status=open size>=10 title^="Re: "'
+        defaultValue={query.get("where") ?? ""}
+      />
+      <button type="submit">Filter</button>
+    </form>
+  );
+}
+
+interface FoundProps {
+  readonly service: string;
+  readonly list: ObjectListWithFields;
+  readonly sort: string;
+}
+
+function Found({ service, list: { fields, objects, cursor }, sort }: FoundProps) {
+  if (objects.length === 0) {
+    const text = cursor === null ? "No object matches." : "No match so far. Try the next page.";
+    return <p class="sheet empty">{text}</p>;
+  }
+  return (
+    <div class="sheet listing indexed">
+      <table aria-label="Objects">
+        <thead>
+          <tr>
+            {["key", ...fields].map((field) => (
+              <Heading key={field} field={field} sort={sort} />
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {objects.map((object) => (
+            <Row key={`${object.scope ?? ""}/${object.key}`} {...{ service, fields, object }} />
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function Heading({ field, sort }: { readonly field: string; readonly sort: string }) {
+  const order = sort === field ? "ascending" : sort === `-${field}` ? "descending" : undefined;
+  const next = order === "ascending" ? `-${field}` : field;
+  return (
+    <th aria-sort={order}>
+      <button type="button" class="users" onClick={() => show({ sort: next, cursor: undefined })}>
+        {field}
+        {order && <span aria-hidden="true">{order === "ascending" ? " ↑" : " ↓"}</span>}
+      </button>
+    </th>
+  );
+}
+
+interface RowProps {
+  readonly service: string;
+  readonly fields: readonly string[];
+  readonly object: ListedObject;
+}
+
+/** Values are shown as JSON, so that the text "7" differs from the number. */
+function Row({ service, fields, object: { scope, key, values } }: RowProps) {
+  return (
+    <tr>
+      <td>
+        <a class="ink users" href={toObject({ service, key, scope })}>
+          <b>{oneLine(key, 60) || "(empty)"}</b>
+        </a>
+        {scope !== null && <span class="soft users"> in {oneLine(scope)}</span>}
+      </td>
+      {fields.map((field) => (
+        <td key={field} class={values[field] === null ? "soft" : "users"}>
+          {oneLine(JSON.stringify(values[field] ?? null), 60)}
+        </td>
+      ))}
+    </tr>
+  );
+}

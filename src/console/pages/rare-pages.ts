@@ -1,0 +1,7 @@
+/** Pages that few visits need. They share a script, which `frame/on-demand.tsx` loads. */
+export { AuditPage } from "./audit/audit-page.tsx";
+export { EventsPage } from "./events/events-page.tsx";
+export { IndexPage } from "./objects/index-page.tsx";
+export { StreamsPage } from "./streams/streams-page.tsx";
+export { SubscriptionsPage } from "./subscriptions/subscriptions-page.tsx";
+export { ViewsPage } from "./views/views-page.tsx";
