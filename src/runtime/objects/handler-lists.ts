@@ -60,7 +60,7 @@ function refuse(error: unknown): BuiltInAnswer {
   if (!(error instanceof ServerError && TERMINAL.has(error.code))) {
     return { notYet: `objects cannot be listed now: ${errorMessage(error)}` };
   }
-  const failure = failureOf(ERRORS[error.code].status, error.message);
+  const failure = failureOf(ERRORS[error.code as ErrorCode].status, error.message);
   return { kind: "answered", result: { kind: "failure", failure } };
 }
 

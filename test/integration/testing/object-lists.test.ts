@@ -5,6 +5,7 @@ import { ServerError } from "#core/errors/index";
 import { listObjects } from "#libraries/client/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
 import { ObjectLists } from "#runtime/objects/object-lists";
+import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 const serde = restate.serde.json as restate.Serde<object>;
 const put = async (context: restate.ObjectContext, values: object) => {
@@ -203,4 +204,16 @@ test("only a service with an index has lists in its OpenAPI, and stet.objects is
   ]);
   expect(await listsOf("Plain")).toEqual([]);
   expect(JSON.stringify(await admin("/services"))).not.toContain("stet.objects");
+});
+
+test("the command lists all scopes or one, and continues at a cursor", async () => {
+  const variables = { RESTATE_ADMIN_URL: server.adminAPIBaseUrl() };
+  const list = async (words: string) =>
+    JSON.parse((await runCommand(`state list Ticket ${words} --json`, { variables })).output);
+
+  const all = await list("--where status=open --where size>=3 --sort -size");
+  const first = await list("--scope acme --limit 3");
+  const rest = await list(`--scope acme --cursor ${first.cursor}`);
+
+  expect([all, first, rest].map(keysOf)).toEqual(["c,n,a", "a,b,c", "d"]);
 });

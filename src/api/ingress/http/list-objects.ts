@@ -1,5 +1,5 @@
 /** Lists of objects: `/stet.objects/{service}` and `/stet.objects/@{scope}/{service}`. */
-import { ERRORS, ServerError } from "#core/errors/index";
+import { ServerError } from "#core/errors/index";
 import { joinConditions, type WrittenCondition } from "#core/model/object-filters";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import { parseQuery, QUERY_BYTES_MAX } from "#runtime/objects/read-query";
@@ -42,9 +42,10 @@ async function answer(
     const list = jsonResponse(await objects.lists.list(service, { scope }, await queryOf(request)));
     return { ...list, headers: [...list.headers, "cache-control", "no-store"] };
   } catch (error) {
-    if (!(error instanceof ServerError) || ERRORS[error.code].status === 500) throw error;
-    if (error.code === "TOO_MANY_REQUESTS") throw overloaded();
-    throw new IngressError(error.code, error.message);
+    if (!(error instanceof ServerError)) throw error;
+    const refusal = new IngressError(error.code, error.message);
+    if (refusal.status === 500) throw error;
+    throw refusal.status === 429 ? overloaded() : refusal;
   }
 }
 

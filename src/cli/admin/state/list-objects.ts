@@ -50,7 +50,7 @@ export function listObjectsCommand(): Command {
     const { fields } = list;
     // As JSON, so that the text "7" differs from the number.
     const rows = objects.map(({ scope, key, values }) => [
-      ...[scope, key],
+      ...[scope ?? undefined, key],
       ...fields.map((name) => JSON.stringify(values[name] ?? null)),
     ]);
     run.report(list, () => run.table(["SCOPE", "KEY", ...fields], rows));

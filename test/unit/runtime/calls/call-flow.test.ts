@@ -68,6 +68,7 @@ async function start(format = 5) {
         ? { kind: "call", ...common, completionId: 2 }
         : { kind: "one-way-call", ...common, invokeTimeMs },
     );
+    if (resolved.ok === undefined) throw new Error("These calls need no lookup");
     return resolved.ok ? resolved.command : resolved.refusal;
   };
   const flowOf = (parameter: Uint8Array, headers: readonly Header[] = []) => {
