@@ -209,11 +209,33 @@ test("only a service with an index has lists in its OpenAPI, and stet.objects is
 test("the command lists all scopes or one, and continues at a cursor", async () => {
   const variables = { RESTATE_ADMIN_URL: server.adminAPIBaseUrl() };
   const list = async (words: string) =>
-    JSON.parse((await runCommand(`state list Ticket ${words} --json`, { variables })).output);
+    JSON.parse((await runCommand(`state list Ticket ${words} --json`, { variables })).printed);
 
   const all = await list("--where status=open --where size>=3 --sort -size");
   const first = await list("--scope acme --limit 3");
   const rest = await list(`--scope acme --cursor ${first.cursor}`);
 
   expect([all, first, rest].map(keysOf)).toEqual(["c,n,a", "a,b,c", "d"]);
+});
+
+test("a caller's token for one scope lists that scope and nothing else", async () => {
+  const settings = { STET_INGRESS__REQUIRE_TOKEN: "true" };
+  await using closed = await TestServer.start({ ...options, settings });
+  const create = async (body: object, headers = {}) => {
+    const response = await fetch(`${closed.adminAPIBaseUrl()}/stet/access/tokens`, {
+      method: "POST",
+      headers: { ...headers, "content-type": "application/json" },
+      body: JSON.stringify(body),
+    });
+    return { authorization: `Bearer ${((await response.json()) as { token: string }).token}` };
+  };
+  const admin = await create({ name: "root", roles: ["admin"] });
+  const limits = { scopes: ["acme"], services: ["Ticket"] };
+  const headers = await create({ name: "acme", roles: ["caller"], limits }, admin);
+  const statusOf = async (path: string) =>
+    (await fetch(`${closed.baseUrl()}/stet.objects/${path}`, { headers })).status;
+
+  const paths = ["@acme/Ticket", "@globex/Ticket", "Ticket", "@acme/Plain", "@acme/Nobody"];
+
+  expect(await Promise.all(paths.map(statusOf))).toEqual([200, 403, 403, 403, 403]);
 });
