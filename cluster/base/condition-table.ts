@@ -236,10 +236,10 @@ export const CONDITION_KINDS = {
   SCHEDULE_WITHOUT_HANDLER: {
     component: "partition",
     severity: "warning",
-    meaning: "A schedule makes no calls: the handler that it names is not registered",
+    meaning: "A schedule makes no calls: its handler is not registered, or requires a scope",
     action:
-      'Register it, or name another with "stet schedules change --call", then call it with ' +
-      '"stet schedules trigger"',
+      'Register it, or name another handler or a scope with "stet schedules change", then call ' +
+      'it with "stet schedules trigger"',
     alertAfter: "1m",
   },
   LIMIT_BACKING_OFF: {
@@ -255,7 +255,7 @@ export const CONDITION_KINDS = {
   METADATA_IGNORED: {
     component: "partition",
     severity: "notice",
-    meaning: "A service that an earlier version registered has wrong metadata for flow control",
+    meaning: "A service that an earlier version registered has wrong metadata",
     action: 'Correct it and register the service again, or replace it with "stet services config"',
   },
   CLOCKS_DIFFER: {

@@ -6,6 +6,7 @@ import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
 import { Admission, PartitionHost } from "#runtime/partition/index";
 import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
+import { scopeRuleOf } from "#runtime/schema/scope-rule";
 import { builtInCalls } from "#runtime/streams/built-in-calls";
 import type { ClusterKeys } from "#security/encryption/index";
 import { SigningKeys } from "#security/signing/signing-keys";
@@ -58,6 +59,7 @@ export class NodePartitions {
     const handlers = new HandlerCache(() => this.schema());
     this.builtIn = builtInCalls({
       isWorkflow: (name) => handlers.service(name)?.type === "workflow",
+      scopeRuleOf: (name) => scopeRuleOf(this.schema(), name),
       ...node.configuration.streams,
       clock: world.clock,
       format: () => assertPresent(this.#started, "no handler runs before the host is made").format,

@@ -133,6 +133,7 @@ type RestartRefusal = Extract<
     readonly kind:
       | "input-not-available"
       | "unsupported-restart"
+      | "scope-required"
       | "incomplete-prefix"
       | "index-out-of-range";
   }
@@ -153,6 +154,11 @@ function refusedRestart(reason: RestartRefusal, invocationId: InvocationId): Ope
         "RESTART_NOT_SUPPORTED",
         `Restarting the invocation '${invocationId}' is not supported. Restarting workflows ` +
           "is not supported, and restarting invocations created using the old service protocol",
+      );
+    case "scope-required":
+      return refused(
+        "SCOPE_REQUIRED",
+        `${subject} has no scope, and its service requires one by now. Call it again with a scope`,
       );
     case "incomplete-prefix":
       return refused(

@@ -13,13 +13,15 @@ import { JsonWriter } from "./results/json-writer.ts";
 /** What the entries of a journal have in common; each is calculated when a column needs it. */
 class Journal {
   readonly idBytes: Uint8Array;
+  readonly scope: string | undefined;
   readonly callTargets: CallTargets;
   readonly writer: JsonWriter;
   #id: ReturnType<typeof invocationIdFromBytes> | undefined;
   #partitionKey: bigint | undefined;
 
-  constructor(idBytes: Uint8Array, callTargets: CallTargets, writer: JsonWriter) {
-    this.idBytes = idBytes;
+  constructor({ id, scope }: StoredRun, callTargets: CallTargets, writer: JsonWriter) {
+    this.idBytes = id;
+    this.scope = scope;
     this.callTargets = callTargets;
     this.writer = writer;
   }
@@ -116,7 +118,7 @@ export class JournalDecoder {
     const { indexMin, indexMax, types } = this.#wanted;
     const known = this.#journal;
     const isSame = run.first > 0 && known?.idBytes.every((byte, at) => byte === run.id[at]);
-    const journal = known && isSame ? known : new Journal(run.id, this.#callTargets, this.writer);
+    const journal = known && isSame ? known : new Journal(run, this.#callTargets, this.writer);
     this.#journal = journal;
     const entries = entriesOfRun(run);
     const before = this.#rows.at(-1);

@@ -1,12 +1,13 @@
 /** What a token with limits sees of the tables: rows that are outside never reach a statement. */
 
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
-import type { PartitionScanner, ScheduleFilter } from "#runtime/partition/index";
+import type { PartitionScanner, ScanFilter, ScheduleFilter } from "#runtime/partition/index";
 import { limitSnapshot, type RuleBook } from "#runtime/schema/index";
 import {
   type Belongings,
   isWithin,
   mayConcern,
+  scopesWithin,
   seesLimit,
   type TokenRestrictions,
 } from "#security/permissions/limits";
@@ -22,7 +23,7 @@ export function limitSources(
 ): TableSources {
   if (limits === undefined) return sources;
   return {
-    scanner: limitScanner(sources.scanner, limits),
+    scanner: limitScanner(inScopes(sources.scanner, scopesWithin(limits)), limits),
     schema: () => limitSnapshot(sources.schema(), (name) => mayConcern(limits, name)),
     rules: () => limitRules(sources.rules(), limits),
   };
@@ -32,6 +33,33 @@ export function limitSources(
 function limitRules(book: RuleBook, { scopes }: TokenRestrictions): RuleBook {
   const isShown = (scope = "") => scope === "*" || isWithin({ scopes }, { service: "", scope });
   return { ...book, rules: book.rules.filter(({ pattern }) => isShown(pattern.split("/")[0])) };
+}
+
+/** Reads the ranges of these scopes alone. */
+function inScopes(scanner: PartitionScanner, scopes?: readonly string[]): PartitionScanner {
+  if (scopes === undefined) return scanner;
+  const narrowed = <Page>(scan: (filter: ScanFilter) => AsyncIterable<Page>) =>
+    async function* (filter: ScanFilter): AsyncIterable<Page> {
+      if ((filter.invocationId ?? filter.stream) !== undefined) return yield* scan(filter);
+      for (const scope of scopes) {
+        if ((filter.scope ?? scope) === scope) yield* scan({ ...filter, scope });
+      }
+    };
+  return {
+    invocations: narrowed((filter) => scanner.invocations(filter)),
+    journal: narrowed((filter) => scanner.journal(filter)),
+    journalEvents: narrowed((filter) => scanner.journalEvents(filter)),
+    state: narrowed((filter) => scanner.state(filter)),
+    promises: narrowed((filter) => scanner.promises(filter)),
+    inbox: narrowed((filter) => scanner.inbox(filter)),
+    locks: narrowed((filter) => scanner.locks(filter)),
+    streams: narrowed((filter) => scanner.streams(filter)),
+    streamMessages: narrowed((filter) => scanner.streamMessages(filter)),
+    schedules: (filter) => scanner.schedules(filter),
+    limitLevels: () => scanner.limitLevels(),
+    limitWaits: () => scanner.limitWaits(),
+    audit: () => scanner.audit(),
+  };
 }
 
 function limitScanner(scanner: PartitionScanner, limits: TokenRestrictions): PartitionScanner {

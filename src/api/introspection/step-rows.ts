@@ -8,6 +8,7 @@ import { sqlError } from "./query-error.ts";
 /** A row of `sys_step`; its step has no payloads. */
 export interface StepRow {
   readonly id: InvocationId;
+  readonly scope?: string | undefined;
   readonly step: Step;
   readonly failedAttempts: number;
 }
@@ -38,7 +39,7 @@ export async function* scanSteps(
       const id = invocationIdFromBytes(run.id);
       if (id !== journal?.id) {
         journal?.moveAll(rows);
-        journal = new JournalSteps(id, failures.get(id) ?? []);
+        journal = new JournalSteps(id, run.scope, failures.get(id) ?? []);
       }
       journal.add(run, rows);
       entryCount += run.count;
@@ -59,6 +60,7 @@ function* pagesOf(rows: readonly StepRow[]): Iterable<readonly StepRow[]> {
 /** The steps of one journal that are not rows yet. */
 class JournalSteps {
   readonly id: InvocationId;
+  readonly #scope: string | undefined;
   readonly #reader: StepReader;
   /** The commands at which attempts failed, once for each attempt. */
   readonly #failedCommands: readonly number[];
@@ -66,8 +68,9 @@ class JournalSteps {
   #bytes = 0;
   #openBytes = 0;
 
-  constructor(id: InvocationId, failedCommands: readonly number[]) {
+  constructor(id: InvocationId, scope: string | undefined, failedCommands: readonly number[]) {
     this.id = id;
+    this.#scope = scope;
     this.#reader = new StepReader(id);
     this.#failedCommands = failedCommands;
   }
@@ -98,7 +101,8 @@ class JournalSteps {
     const { id } = this;
     const failed = Map.groupBy(this.#failedCommands, (command) => this.#reader.placeOf(command));
     for (const step of this.#steps) {
-      rows.push({ id, step, failedAttempts: failed.get(step.index)?.length ?? 0 });
+      const failedAttempts = failed.get(step.index)?.length ?? 0;
+      rows.push({ id, scope: this.#scope, step, failedAttempts });
     }
   }
 }

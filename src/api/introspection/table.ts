@@ -108,6 +108,10 @@ export interface Table<Row, Scanned = Row> {
   readonly isReadByKey?: true;
   /** The rows with one `id` follow from the journal of that invocation alone. */
   readonly isOfJournals?: true;
+  /** Where another table of a join has `scope` too, the bare name means that of the other. */
+  readonly yieldsScope?: true;
+  /** Its rows do not hold their scope, so `scan` needs `withScopes` to fill that column. */
+  readonly looksUpScope?: true;
   /** The engine makes its rows of those of another table; its own columns have no values. */
   readonly derived?: Derivation;
   /** Pages of rows, read while they are consumed. */

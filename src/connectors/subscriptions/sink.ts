@@ -2,6 +2,7 @@
 import { ServerError } from "#core/errors/index";
 import type { ServiceType } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
+import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 
 /** Stands for any name. */
 export const ANY = "*";
@@ -40,6 +41,13 @@ export function typeOfSink(
   const isOpen = namesTargets && handler === ANY;
   if (isOpen && (service === ANY || schema.serviceType(service) !== undefined)) return undefined;
   const found = schema.resolveHandler(service, handler);
+  // Only records that can name their handler can name a scope.
+  if (found !== undefined && !namesTargets && lacksScope(schema, { service, scope: undefined })) {
+    throw invalidSubscription(
+      `${describeMissingScope(service)}, and the records of this source have none. ` +
+        "Let them call a service that passes each one on to its scope",
+    );
+  }
   if (found !== undefined) return found.serviceType;
   throw invalidSubscription(
     `cannot find the service and handler of the sink '${uri}'. Register its deployment first`,

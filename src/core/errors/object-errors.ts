@@ -1,7 +1,13 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Lists of objects. */
+/** Objects, their scopes and their lists. */
 export const OBJECT_ERRORS = defineErrors({
+  SCOPE_REQUIRED: {
+    status: 400,
+    meaning: 'The service has the metadata stet.scope = "required", and the request names no scope',
+    advice:
+      "Name the scope of the tenant, as in /restate/scope/acme/call/Chat/7/say, or with --scope",
+  },
   INDEX_MISSING: {
     status: 409,
     meaning: "The service has declared no fields by which its objects can be listed",

@@ -136,6 +136,8 @@ export interface ResolvedCallee {
   readonly target: InvocationTarget;
   readonly retention: Retention;
   readonly flow?: CallFlow | undefined;
+  /** Its service requires a scope and the schedule has none, so each call fails. */
+  readonly lacksScope?: boolean | undefined;
 }
 
 /** What the server knows of a schedule. */
@@ -175,7 +177,8 @@ export type ScheduleTrouble = "stopped" | "no-handler";
 export function troubleOf(status: ScheduleStatus): ScheduleTrouble | undefined {
   const { pause, callee, failuresInRow, next } = status;
   if (pause !== undefined) return pause.reason === "failures" ? "stopped" : undefined;
-  const isLost = callee === undefined && failuresInRow > 0 && next !== undefined;
+  const isCallable = callee !== undefined && callee.lacksScope !== true;
+  const isLost = !isCallable && failuresInRow > 0 && next !== undefined;
   return isLost ? "no-handler" : undefined;
 }
 

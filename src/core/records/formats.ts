@@ -77,7 +77,10 @@ const FIRST_FORMATS = {
   "certificate-roles": 5,
   /** The access folder may have two authorities and their keys, and nodes follow a renewal. */
   "authority-renewal": 5,
-  /** Limits have fair turns, rates and budgets, and calls may name a limit, a cost or a group. */
+  /**
+   * Limits have fair turns, rates and budgets, calls may name a limit, a cost or a group, and
+   * services may require or inherit a scope.
+   */
   "flow-control": 5,
   /** Partitions keep streams, and the cluster has keys for signed tokens. */
   streams: 5,

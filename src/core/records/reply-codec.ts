@@ -43,6 +43,7 @@ const refusalCodec: Codec<OperationRefusal> = union<OperationRefusal>({
   "unsupported-restart": variant(8, {}),
   "incomplete-prefix": variant(9, {}),
   "index-out-of-range": variant(10, {}),
+  "scope-required": variant(11, {}),
 });
 
 const scheduleRefusalCodec: Codec<ScheduleRefusal> = word(
@@ -52,6 +53,7 @@ const scheduleRefusalCodec: Codec<ScheduleRefusal> = word(
   "handler-unknown",
   "nothing-due",
   "upgrade-unfinished",
+  "scope-required",
 );
 
 export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>({

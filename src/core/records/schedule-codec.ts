@@ -119,6 +119,7 @@ export const resolvedCodec: Codec<ResolvedCallee> = lasting<ResolvedCallee>({
   target: field(1, targetCodec),
   retention: field(2, retentionCodec),
   flow: optional(3, callFlowCodec),
+  lacksScope: optional(4, bool),
 });
 
 export const scheduleCodec: Codec<ScheduleStatus> = lasting<ScheduleStatus>({

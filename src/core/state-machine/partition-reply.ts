@@ -73,6 +73,7 @@ export type OperationRefusal =
     }
   | { readonly kind: "input-not-available" }
   | { readonly kind: "unsupported-restart" }
+  | { readonly kind: "scope-required" }
   | { readonly kind: "incomplete-prefix" }
   | { readonly kind: "index-out-of-range" };
 
@@ -81,6 +82,7 @@ export type ScheduleRefusal =
   /** It was changed or removed after it was read. */
   | "differs"
   | "gone"
+  | "scope-required"
   /** An earlier run has not ended, and the schedule skips overlapping times. */
   | "busy"
   | "handler-unknown"

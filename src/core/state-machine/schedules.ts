@@ -124,6 +124,10 @@ function start(
     const reason = `there is no handler ${service}/${handler}`;
     return end(turn, counted, firing, { outcome: "failed", reason });
   }
+  if (callee.lacksScope === true) {
+    const reason = `the service ${callee.target.service} requires a scope (stet.scope)`;
+    return end(turn, counted, firing, { outcome: "failed", reason });
+  }
   const call = callOf(definition, callee, firing);
   if (isFirstCall(status, callee, firing)) turn.state.invocations.markFresh(call.id);
   send(turn, {

@@ -2,13 +2,15 @@
 import { ByteReader } from "#base/byte-reader";
 import { decode, encodeShared } from "#base/wire-codec";
 import { INVOCATION_ID_BYTES, type InvocationId, type JournalEntry } from "#core/model/index";
-import { journalChunkCodec } from "#core/records/row-codec";
+import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import type { KeyValueReader, KeyValueRow } from "#engine";
-import { statusEnd } from "./ended-rows.ts";
+import { statusEnd, statusIn } from "./ended-rows.ts";
 import {
+  concat,
   invocationKey,
   numberOfKey,
   prefixEnd,
+  scopePrefix,
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
@@ -24,6 +26,17 @@ export interface StoredRun {
   readonly count: number;
   /** The entries, encoded. */
   readonly chunk: Uint8Array;
+  /** Of the invocation, if the reader has asked for it. */
+  readonly scope?: string | undefined;
+}
+
+/** Which journals are read; without an id and a scope, all. */
+export interface JournalChoice {
+  readonly id?: InvocationId | undefined;
+  /** Those with its partition key; the runs say whether they are in it. */
+  readonly scope?: string | undefined;
+  readonly withScopes?: boolean | undefined;
+  readonly sizes: RunPageSizes;
 }
 
 const PAGE_ROWS_MAX = 1_000;
@@ -46,33 +59,66 @@ export function runOf(id: Uint8Array, first: number, entries: readonly JournalEn
 export async function* readStoredRuns(
   reader: KeyValueReader,
   partitionId: number,
-  { id, sizes }: { readonly id: InvocationId | undefined; readonly sizes: RunPageSizes },
+  { id, scope, withScopes = scope !== undefined, sizes }: JournalChoice,
 ): AsyncIterable<readonly StoredRun[]> {
   const statuses = tablePrefix(partitionId, TABLES.invocation);
   let start = tablePrefix(partitionId, TABLES.journal);
   if (id !== undefined) {
     const key = invocationKey(statuses, id);
     const value = await reader.get(key);
-    const inside = value === undefined ? [] : runsBehindStatuses([{ key, value }]);
+    const inside = value === undefined ? [] : runsBehindStatuses([{ key, value }], withScopes);
     if (inside.length > 0) return yield inside;
     start = invocationKey(start, id);
-  }
+  } else if (scope !== undefined) start = scopePrefix(start, scope);
   const paging = { size: sizes.journals, isUneven: true };
   for await (const rows of readRange(reader, { start, end: prefixEnd(start) }, paging)) {
-    yield rows.map(({ key, value }) => runIn(key, numberOfKey(key), value));
+    const runs = rows.map(({ key, value }) => runIn(key, numberOfKey(key), value));
+    yield withScopes ? await addScopes(reader, statuses, runs) : runs;
   }
   if (id !== undefined) return;
-  const range = { start: statuses, end: prefixEnd(statuses) };
+  const first = scope === undefined ? statuses : scopePrefix(statuses, scope);
+  const range = { start: first, end: prefixEnd(first) };
   for await (const rows of readRange(reader, range, { size: sizes.statuses })) {
-    yield runsBehindStatuses(rows);
+    yield runsBehindStatuses(rows, withScopes);
   }
 }
 
-function runsBehindStatuses(rows: readonly KeyValueRow[]): readonly StoredRun[] {
+/** A leader on another node gets a question for each row. */
+const STATUSES_AT_ONCE = 64;
+
+async function addScopes(
+  reader: KeyValueReader,
+  statuses: Uint8Array,
+  runs: readonly StoredRun[],
+): Promise<readonly StoredRun[]> {
+  const firsts = runs.filter((run, at) => at === 0 || run.first === 0);
+  const scopes = new Map<StoredRun, string | undefined>();
+  for (let at = 0; at < firsts.length; at += STATUSES_AT_ONCE) {
+    const some = firsts.slice(at, at + STATUSES_AT_ONCE);
+    const rows = await reader.getMany(some.map(({ id }) => concat(statuses, id)));
+    for (const [i, run] of some.entries()) scopes.set(run, rows[i] && scopeIn(rows[i]));
+  }
+  let scope: string | undefined;
+  return runs.map((run) => {
+    if (scopes.has(run)) scope = scopes.get(run);
+    return { ...run, scope };
+  });
+}
+
+function scopeIn(row: Uint8Array): string | undefined {
+  return decode(statusCodec, statusIn(row)).metadata.target.scope;
+}
+
+function runsBehindStatuses(
+  rows: readonly KeyValueRow[],
+  withScopes: boolean,
+): readonly StoredRun[] {
   const runs: StoredRun[] = [];
   for (const { key, value } of rows) {
     const end = statusEnd(value);
-    if (end < value.length) runs.push(runIn(key, 0, value.subarray(end)));
+    if (end >= value.length) continue;
+    const run = runIn(key, 0, value.subarray(end));
+    runs.push(withScopes ? { ...run, scope: scopeIn(value) } : run);
   }
   return runs;
 }

@@ -207,6 +207,17 @@ export function instancePartitionKey(instance: string): bigint {
   return scope === undefined ? keyedPartitionKey(key) : scopePartitionKey(scope);
 }
 
+/**
+ * Start of all keys of a scope, in a table of instances or of invocations. An object without a
+ * scope whose key is the scope's name has the same.
+ */
+export function scopePrefix(prefix: Uint8Array, scope: string): Uint8Array {
+  const key = new Uint8Array(TABLE_PREFIX_BYTES + 8);
+  key.set(prefix);
+  new DataView(key.buffer).setBigUint64(TABLE_PREFIX_BYTES, scopePartitionKey(scope));
+  return key;
+}
+
 /** Start of all keys of one instance in a table: partition key, length, name. */
 export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array {
   const length = utf8Length(instance);

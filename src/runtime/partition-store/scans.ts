@@ -9,7 +9,6 @@ import {
   type JournalEntry,
   type ResponseSink,
   type ScheduleStatus,
-  streamIdOf,
 } from "#core/model/index";
 import {
   inboxItemCodec,
@@ -37,6 +36,7 @@ import { readFacts } from "./facts.ts";
 import { decodeInstance } from "./formats.ts";
 import {
   entriesOfRun,
+  type JournalChoice,
   RunPageSizes,
   readStoredRuns,
   runOf,
@@ -52,6 +52,7 @@ import {
   readInstanceKey,
   readTextKey,
   readUint64,
+  scopePrefix,
   sequenceKey,
   TABLE_PREFIX_BYTES,
   TABLES,
@@ -84,13 +85,18 @@ const LATEST_CHUNKS = 4;
 /** For tables with contents of users, whose rows may have megabytes. */
 const UNEVEN = { bytesMax: 4 * 1024 * 1024 };
 
-/** An id begins with its partition key. */
-const PARTITION_KEY_BYTES = 8;
-
 /** A row of a table that is named by a keyed instance. */
 export interface InstanceRow<V> {
   readonly instance: string;
   readonly value: V;
+}
+
+/**
+ * The rows with the partition key of a scope. They include those of an object without a scope whose
+ * key is the scope's name.
+ */
+export interface InScope {
+  readonly scope: string;
 }
 
 /** Turns stored contents of users into those that can be read. */
@@ -141,8 +147,8 @@ export class PartitionTables {
     return this.#contents?.listed(status) ?? status;
   }
 
-  async *invocations(): AsyncIterable<readonly [InvocationId, InvocationStatus]> {
-    for await (const row of this.#rows(TABLES.invocation)) {
+  async *invocations(only?: InScope): AsyncIterable<readonly [InvocationId, InvocationStatus]> {
+    for await (const row of this.#rows(TABLES.invocation, only)) {
       yield [invocationIdOfKey(row.key), this.#status(decode(statusCodec, row.value))];
     }
   }
@@ -214,10 +220,11 @@ export class PartitionTables {
   /** Like `journal`, for large reads: pages of encoded entries, with journals in any order. */
   async *journalRuns(
     id?: InvocationId,
-    sizes = new RunPageSizes(),
+    { sizes = new RunPageSizes(), ...choice }: Partial<Omit<JournalChoice, "id">> = {},
   ): AsyncIterable<readonly StoredRun[]> {
     const contents = this.#contents;
-    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, { id, sizes })) {
+    const asked = { ...choice, id, sizes };
+    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, asked)) {
       if (contents === undefined) yield runs;
       else yield* openedRuns(runs, contents);
     }
@@ -250,19 +257,31 @@ export class PartitionTables {
     }
   }
 
-  async *events(id?: InvocationId): AsyncIterable<readonly [InvocationId, StoredEvent]> {
-    for await (const row of this.#rows(TABLES.event, id)) {
+  async *events(
+    only?: InvocationId | InScope,
+  ): AsyncIterable<readonly [InvocationId, StoredEvent]> {
+    for await (const row of this.#rows(TABLES.event, only)) {
       const event = decode(storedEventCodec, row.value);
       yield [invocationIdOfKey(row.key), this.#contents?.event(event) ?? event];
     }
   }
 
-  /** Names of keyed instances that have rows, or a holder: all of them, or those behind another. */
-  async *instances(after?: string): AsyncIterable<string> {
+  /**
+   * Names of keyed instances that have rows, or a holder: all of them, or those behind another.
+   *
+   * @param scopes only those with the partition key of one of these
+   */
+  async *instances(after?: string, scopes?: readonly string[]): AsyncIterable<string> {
     const prefix = tablePrefix(this.#partitionId, TABLES.instance);
-    const start = after === undefined ? prefix : keyAfter(instancePrefix(prefix, after));
-    const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) });
-    for await (const row of rows) yield readInstanceKey(row.key).instance;
+    const behind = after === undefined ? prefix : keyAfter(instancePrefix(prefix, after));
+    const firsts = scopes?.map((scope) => scopePrefix(prefix, scope)).sort(Buffer.compare);
+    for (const first of firsts ?? [prefix]) {
+      const [start, end] = [Buffer.compare(behind, first) > 0 ? behind : first, prefixEnd(first)];
+      if (Buffer.compare(start, end) >= 0) continue;
+      for await (const { key } of this.#reader.iterate({ start, end })) {
+        yield readInstanceKey(key).instance;
+      }
+    }
   }
 
   /** The same, for at most `limit` of them. */
@@ -276,8 +295,8 @@ export class PartitionTables {
     return rows.map(({ key }) => readInstanceKey(key).instance);
   }
 
-  /** This scan and the following ones read the rows of one instance, or of all. */
-  async *locks(only?: string): AsyncIterable<InstanceRow<InvocationId>> {
+  /** This scan and the following ones read the rows of one instance, of a scope, or of all. */
+  async *locks(only?: string | InScope): AsyncIterable<InstanceRow<InvocationId>> {
     for await (const row of this.#instanceRows(TABLES.instance, only)) {
       const { owner } = decodeInstance(row.value);
       if (owner !== undefined) yield { instance: readInstanceKey(row.key).instance, value: owner };
@@ -285,7 +304,7 @@ export class PartitionTables {
   }
 
   async *inbox(
-    only?: string,
+    only?: string | InScope,
   ): AsyncIterable<InstanceRow<InboxItem> & { readonly sequence: number }> {
     for await (const row of this.#instanceRows(TABLES.inbox, only)) {
       const { instance, rest } = readInstanceKey(row.key);
@@ -293,7 +312,9 @@ export class PartitionTables {
     }
   }
 
-  async *state(only?: string): AsyncIterable<InstanceRow<Uint8Array> & { readonly key: string }> {
+  async *state(
+    only?: string | InScope,
+  ): AsyncIterable<InstanceRow<Uint8Array> & { readonly key: string }> {
     for await (const row of this.#instanceRows(TABLES.state, only, UNEVEN)) {
       const { instance, rest } = readInstanceKey(row.key);
       const value = this.#contents?.value(row.value) ?? row.value;
@@ -319,7 +340,7 @@ export class PartitionTables {
   }
 
   async *promises(
-    only?: string,
+    only?: string | InScope,
   ): AsyncIterable<InstanceRow<PromiseStatus> & { readonly key: string }> {
     for await (const row of this.#instanceRows(TABLES.promise, only, UNEVEN)) {
       const { instance, rest } = readInstanceKey(row.key);
@@ -377,13 +398,7 @@ export class PartitionTables {
   }): AsyncIterable<readonly [InvocationId, StreamHead]> {
     const { scope, after } = range;
     const prefix = prefixOf(STREAM_HEADS, this.#partitionId);
-    const first =
-      scope === undefined
-        ? prefix
-        : STREAM_HEADS.key(prefix, streamIdOf({ scope, name: "" })).subarray(
-            0,
-            prefix.length + PARTITION_KEY_BYTES,
-          );
+    const first = scope === undefined ? prefix : scopePrefix(prefix, scope);
     const behind = after === undefined ? first : keyAfter(STREAM_HEADS.key(prefix, after));
     const [start, end] = [Buffer.compare(behind, first) > 0 ? behind : first, prefixEnd(first)];
     if (Buffer.compare(start, end) >= 0) return;
@@ -442,17 +457,21 @@ export class PartitionTables {
     return rows.map(({ key }) => readTimerKey(key));
   }
 
-  #instanceRows(table: number, instance: string | undefined, options?: ScanOptions) {
+  #instanceRows(table: number, only: string | InScope | undefined, options?: ScanOptions) {
     const prefix = tablePrefix(this.#partitionId, table);
-    const start = instance === undefined ? prefix : instancePrefix(prefix, instance);
+    const start = typeof only === "string" ? instancePrefix(prefix, only) : startOf(prefix, only);
     return this.#reader.iterate({ start, end: prefixEnd(start) }, options);
   }
 
-  #rows(table: number, id?: InvocationId) {
+  #rows(table: number, only?: InvocationId | InScope) {
     const prefix = tablePrefix(this.#partitionId, table);
-    const start = id === undefined ? prefix : invocationKey(prefix, id);
+    const start = typeof only === "string" ? invocationKey(prefix, only) : startOf(prefix, only);
     return this.#reader.iterate({ start, end: prefixEnd(start) });
   }
+}
+
+function startOf(prefix: Uint8Array, only: InScope | undefined): Uint8Array {
+  return only === undefined ? prefix : scopePrefix(prefix, only.scope);
 }
 
 function* openedRuns(runs: readonly StoredRun[], contents: ContentReader): Iterable<StoredRun[]> {
@@ -460,7 +479,7 @@ function* openedRuns(runs: readonly StoredRun[], contents: ContentReader): Itera
   let count = 0;
   for (const run of runs) {
     const entries = entriesOfRun(run).map((entry) => contents.entry(entry));
-    page.push(runOf(run.id, run.first, entries));
+    page.push({ ...run, ...runOf(run.id, run.first, entries) });
     count += run.count;
     if (count < OPENED_ENTRIES) continue;
     yield page;

@@ -216,6 +216,8 @@ export interface InvocationRow {
 /** One journal event (TransientError, Paused, Suspended). */
 export interface JournalEventRow {
   readonly invocationId: InvocationId;
+  /** Of the invocation, if the filter has `scope` or `withScopes`. */
+  readonly scope?: string | undefined;
   readonly afterJournalEntryIndex: number;
   readonly appendedAtMs: number;
   readonly eventType: "TransientError" | "Paused" | "Suspended";
@@ -247,6 +249,7 @@ export interface PromiseRow {
 /** One queued entry of an object key. */
 export interface InboxRow {
   readonly partitionKey: bigint;
+  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;
@@ -256,6 +259,7 @@ export interface InboxRow {
 /** Lock of an object key. */
 export interface LockRow {
   readonly partitionKey: bigint;
+  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;
@@ -281,8 +285,11 @@ export interface ScanFilter {
   readonly invocationId?: InvocationId;
   readonly service?: string;
   readonly serviceKey?: string;
-  /** Of streams: their scope, or one of them as `name` or `@scope/name`. */
+  /** The scan reads one range of keys in one partition. */
   readonly scope?: string;
+  /** Of journals and events: with the scopes of their invocations, which have to be looked up. */
+  readonly withScopes?: true;
+  /** Of streams: one of them, as `name` or `@scope/name`. */
   readonly stream?: string;
   /** Of events: each failed attempt, also if it failed like the one before. */
   readonly withRepeats?: true;

@@ -1,5 +1,5 @@
 import type { InvocationId, InvocationStatus, ScheduleStatus } from "#core/model/index";
-import { errorFingerprint, scheduleIdOf } from "#core/model/index";
+import { errorFingerprint, scheduleIdOf, scopePartitionKey } from "#core/model/index";
 import type { JournalEvent } from "#core/state-machine/index";
 import {
   instancePartitionKey,
@@ -84,7 +84,16 @@ function bytesOf(result: PromiseRow["result"]): number {
 /** Partitions that can hold what the filter asks for. */
 function partitionsOf(host: PartitionHost, filter: ScanFilter): readonly number[] {
   if (filter.invocationId !== undefined) return [host.partitionOf(filter.invocationId)];
+  if (filter.scope !== undefined) return [host.partitionOfKey(scopePartitionKey(filter.scope))];
   return host.allPartitionIds;
+}
+
+function inScope({ scope }: ScanFilter) {
+  return scope === undefined ? undefined : { scope };
+}
+
+function isInScope({ scope }: { readonly scope?: string | undefined }, filter: ScanFilter) {
+  return filter.scope === undefined || scope === filter.scope;
 }
 
 async function* invocationRows(
@@ -103,9 +112,9 @@ async function* invocationRows(
     return;
   }
   await host.flush();
-  for (const partitionId of host.allPartitionIds) {
+  for (const partitionId of partitionsOf(host, filter)) {
     const { tables, attempts } = host.view(partitionId);
-    for await (const page of pages(tables.invocations(), failureBytesOf)) {
+    for await (const page of pages(tables.invocations(inScope(filter)), failureBytesOf)) {
       const found = page.filter(([, status]) => matches(status, filter));
       yield await withAttempts(found, { partitionId, attempts });
     }
@@ -133,10 +142,9 @@ function failureBytesOf([, status]: StatusRow): number {
     : 0;
 }
 
-function matches({ metadata }: InvocationStatus, { service, serviceKey }: ScanFilter): boolean {
-  const { target } = metadata;
-  if (service !== undefined && target.service !== service) return false;
-  return serviceKey === undefined || target.key === serviceKey;
+function matches({ metadata }: InvocationStatus, filter: ScanFilter): boolean {
+  const { scope, service, key: serviceKey } = metadata.target;
+  return isWanted({ scope, service, serviceKey }, filter);
 }
 
 function tablesFor(host: PartitionHost, partitionId: number, { isLocal }: ScanFilter) {
@@ -149,18 +157,30 @@ async function* journalPages(
   filter: ScanFilter,
 ): AsyncIterable<readonly StoredRun[]> {
   await host.flush();
-  const sizes = new RunPageSizes();
+  const { invocationId, scope, withScopes } = filter;
+  const choice = { scope, withScopes, sizes: new RunPageSizes() };
   for (const partitionId of partitionsOf(host, filter)) {
-    yield* tablesFor(host, partitionId, filter).journalRuns(filter.invocationId, sizes);
+    for await (const runs of tablesFor(host, partitionId, filter).journalRuns(
+      invocationId,
+      choice,
+    )) {
+      yield scope === undefined ? runs : runs.filter((run) => isInScope(run, filter));
+    }
   }
 }
 
 async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterable<JournalEventRow> {
   await host.flush();
   let lastError = "";
+  let owner: { readonly id: InvocationId; readonly scope: string | undefined } | undefined;
+  const withScopes = filter.withScopes ?? filter.scope !== undefined;
   for (const partitionId of partitionsOf(host, filter)) {
     const tables = tablesFor(host, partitionId, filter);
-    for await (const [id, stored] of tables.events(filter.invocationId)) {
+    for await (const [id, stored] of tables.events(filter.invocationId ?? inScope(filter))) {
+      if (withScopes && id !== owner?.id) {
+        owner = { id, scope: (await tables.invocation(id))?.metadata.target.scope };
+      }
+      if (owner !== undefined && !isInScope(owner, filter)) continue;
       const { afterJournalEntryIndex, appendedAtMs, event } = stored;
       const isFailure = event.kind === "transient-error";
       if (isFailure && filter.withRepeats !== true) {
@@ -171,6 +191,7 @@ async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
       }
       yield {
         invocationId: id,
+        scope: owner?.scope,
         afterJournalEntryIndex,
         appendedAtMs,
         eventType: EVENT_TYPES[event.kind],
@@ -230,30 +251,39 @@ function namesOf(instance: string) {
 }
 
 function isWanted(
-  names: { readonly service: string; readonly serviceKey: string },
-  { service, serviceKey }: ScanFilter,
+  names: Pick<StateRow, "scope" | "service"> & { readonly serviceKey: string | undefined },
+  filter: ScanFilter,
 ): boolean {
+  const { service, serviceKey } = filter;
+  if (!isInScope(names, filter)) return false;
   if (service !== undefined && names.service !== service) return false;
   return serviceKey === undefined || names.serviceKey === serviceKey;
 }
 
-/** Tables that can hold what the filter asks for, and the instance if it names one. */
+/** Tables that can hold what the filter asks for, with the instance or scope that it names. */
 async function* tablesOf(
   host: PartitionHost,
-  { service, serviceKey }: ScanFilter,
-): AsyncIterable<{ readonly tables: PartitionTables; readonly instance: string | undefined }> {
+  { scope, service, serviceKey }: ScanFilter,
+): AsyncIterable<{
+  readonly tables: PartitionTables;
+  readonly only: Parameters<PartitionTables["state"]>[0];
+}> {
   await host.flush();
   const isNamed = service !== undefined && serviceKey !== undefined;
   // Neither scopes nor services have a separator in them.
   if (isNamed && service.includes("/")) return;
+  if (scope !== undefined) {
+    const { tables } = host.view(host.partitionOfKey(scopePartitionKey(scope)));
+    return yield { tables, only: isNamed ? `${scope}/${service}/${serviceKey}` : { scope } };
+  }
   const all = host.allPartitionIds.map(async (partitionId) => {
     const scopes = isNamed ? await host.scopes(partitionId) : undefined;
     const { tables } = host.view(partitionId);
-    if (scopes === undefined) return [{ tables, instance: undefined }];
+    if (scopes === undefined) return [{ tables, only: undefined }];
     return ["", ...scopes]
-      .map((scope) => `${scope}/${service}/${serviceKey}`)
+      .map((each) => `${each}/${service}/${serviceKey}`)
       .filter((instance) => host.partitionOfKey(instancePartitionKey(instance)) === partitionId)
-      .map((instance) => ({ tables, instance }));
+      .map((instance) => ({ tables, only: instance }));
   });
   for (const places of await Promise.all(all)) yield* places;
 }
@@ -262,7 +292,7 @@ async function* stateRows(
   host: PartitionHost,
   filter: ScanFilter,
 ): AsyncIterable<StateRow | undefined> {
-  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+  for await (const { tables, only } of tablesOf(host, filter)) {
     for await (const { instance, key, value } of tables.state(only)) {
       const names = namesOf(instance);
       yield isWanted(names, filter) ? { ...names, key, value } : undefined;
@@ -274,7 +304,7 @@ async function* promiseRows(
   host: PartitionHost,
   filter: ScanFilter,
 ): AsyncIterable<PromiseRow | undefined> {
-  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+  for await (const { tables, only } of tablesOf(host, filter)) {
     for await (const { instance, key, value } of tables.promises(only)) {
       const names = namesOf(instance);
       yield isWanted(names, filter) ? { ...names, key, result: value.result } : undefined;
@@ -286,11 +316,11 @@ async function* inboxRows(
   host: PartitionHost,
   filter: ScanFilter,
 ): AsyncIterable<InboxRow | undefined> {
-  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+  for await (const { tables, only } of tablesOf(host, filter)) {
     for await (const { instance, sequence, value } of tables.inbox(only)) {
-      const { partitionKey, service, serviceKey } = namesOf(instance);
-      yield value.kind === "invocation" && isWanted({ service, serviceKey }, filter)
-        ? { partitionKey, service, serviceKey, invocationId: value.invocationId, sequence }
+      const names = namesOf(instance);
+      yield value.kind === "invocation" && isWanted(names, filter)
+        ? { ...names, invocationId: value.invocationId, sequence }
         : undefined;
     }
   }
@@ -300,10 +330,9 @@ async function* lockRows(
   host: PartitionHost,
   filter: ScanFilter,
 ): AsyncIterable<LockRow | undefined> {
-  for await (const { tables, instance: only } of tablesOf(host, filter)) {
+  for await (const { tables, only } of tablesOf(host, filter)) {
     for await (const { instance, value: invocationId } of tables.locks(only)) {
-      const { partitionKey, service, serviceKey } = namesOf(instance);
-      const row = { partitionKey, service, serviceKey, invocationId };
+      const row = { ...namesOf(instance), invocationId };
       yield isWanted(row, filter) ? row : undefined;
     }
   }

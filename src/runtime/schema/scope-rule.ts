@@ -36,6 +36,14 @@ export function scopeRuleOf(schema: SchemaView, service: string): ScopeRule | un
   return rule && schema.allowsFlow?.() !== false ? rule : undefined;
 }
 
+/** Whether the service refuses what has this scope. */
+export function lacksScope(
+  schema: SchemaView,
+  { service, scope }: { readonly service: string; readonly scope: string | undefined },
+): boolean {
+  return scope === undefined && scopeRuleOf(schema, service)?.isRequired === true;
+}
+
 /** Why something without a scope is refused. */
 export function describeMissingScope(service: string): string {
   return `the service ${service} requires a scope (${SCOPE_METADATA})`;

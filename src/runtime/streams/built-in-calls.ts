@@ -8,7 +8,7 @@ import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { Grant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import { readStreamCall } from "./handler-calls.ts";
-import { printLink, readLinkCall } from "./link-grants.ts";
+import { type LinkCallContext, printLink, readLinkCall } from "./link-grants.ts";
 
 export interface BuiltInCallsOptions {
   readonly bounds: StreamBounds;
@@ -17,22 +17,25 @@ export interface BuiltInCallsOptions {
   format(): number;
   /** Without it, a link may name any workflow. */
   readonly isWorkflow?: (name: string) => boolean;
+  readonly scopeRuleOf?: LinkCallContext["scopeRuleOf"];
   signingKeys(): Pick<SigningKeys, "sign"> | undefined;
 }
 
 export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
-  const { bounds, appendBytesMax, clock, isWorkflow = () => true } = options;
+  const { bounds, appendBytesMax, clock, scopeRuleOf, isWorkflow = () => true } = options;
   const answerLink = (
     request: CallRequest,
-    isSend: boolean,
+    { isSend, callerScope }: Parameters<BuiltInCalls>[1],
     sign: (grant: Grant) => string,
   ): BuiltInRequest | string => {
-    const grant = readLinkCall(request, isSend, { nowMs: clock.nowMs(), isWorkflow });
+    const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, callerScope };
+    const grant = readLinkCall(request, isSend, context);
     if (typeof grant === "string") return grant;
     const value = encodeJson(printLink(grant, sign(grant)));
     return { kind: "answered", result: { kind: "success", value } };
   };
-  return (request, { isSend, calleeId }) => {
+  return (request, call) => {
+    const { isSend, calleeId } = call;
     const { service } = request;
     if (!allows(options.format(), "streams")) {
       return { notYet: `${service} can be used after "stet cluster finish-upgrade"` };
@@ -49,7 +52,7 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
     const context = { bounds, appendBytesMax, nowMs: clock.nowMs(), calleeId, sign };
     const read =
       service === LINKS_SERVICE
-        ? answerLink(request, isSend, sign)
+        ? answerLink(request, call, sign)
         : readStreamCall(request, isSend, context);
     if (lacksKeys) return { notYet: "the cluster has not made its keys for signed tokens yet" };
     return typeof read === "string" ? { problem: read } : read;

@@ -11,12 +11,18 @@ import {
 import type { CallRequest } from "#core/service-protocol/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { LinkSubject } from "#runtime/partition/inspection/link-question";
+import type { ScopeRule } from "#runtime/schema/scope-rule";
 import type { LinkAction, LinkGrant, LinkTarget } from "#security/signing/grant";
 import { type Members, readGrantMs, readMembers } from "./parameters.ts";
 
 export interface LinkContext {
   readonly nowMs: number;
   isWorkflow(name: string): boolean;
+}
+
+export interface LinkCallContext extends LinkContext {
+  readonly callerScope?: string | undefined;
+  readonly scopeRuleOf?: ((workflow: string) => ScopeRule | undefined) | undefined;
 }
 
 /** How large the body of a POST may be, unless the link says otherwise, and at most. */
@@ -41,9 +47,9 @@ const EXAMPLES: Readonly<Record<LinkAction, Members>> = {
 export function readLinkCall(
   request: CallRequest,
   isSend: boolean,
-  context: LinkContext,
+  context: LinkCallContext,
 ): LinkGrant | string {
-  const { handler: action, parameter, key, scope } = request;
+  const { handler: action, parameter, key } = request;
   if (action !== "resolve" && action !== "reject" && action !== "result") {
     return `${LINKS_SERVICE} has only the handlers resolve, reject and result`;
   }
@@ -52,7 +58,13 @@ export function readLinkCall(
   if (key !== "") return wrong("it is a service, so call it without a key");
   const read = readMembers(parameter, EXAMPLES[action]);
   if (typeof read === "string") return wrong(read);
-  const isScoped = Boolean(scope) && read["workflow"] !== undefined;
+  const { workflow } = read;
+  const isNamed = Boolean(request.scope) || read["scope"] !== undefined;
+  const rule =
+    !isNamed && typeof workflow === "string" ? context.scopeRuleOf?.(workflow) : undefined;
+  const scope = rule?.inherits ? context.callerScope : request.scope;
+  if (rule?.isRequired && !scope) return wrong('the workflow requires a scope, so give "scope"');
+  const isScoped = Boolean(scope) && workflow !== undefined;
   if (isScoped && (read["scope"] ?? scope) !== scope) {
     return wrong('"scope" names another scope than the call has');
   }

@@ -9,6 +9,7 @@ import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
+import { describeMissingScope } from "#runtime/schema/scope-rule";
 import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
 import { accept, acceptFlow, acceptGroup, refusalOfLimit } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
@@ -94,6 +95,10 @@ export function admitCall(
   if (limits !== undefined && !isWithin(limits, target)) {
     onOutside?.();
     throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
+  }
+  if (scope === undefined && entry.resolved.scopeRule?.isRequired && entry.allowsFlow()) {
+    const text = `${describeMissingScope(target.service)}, and the call has none`;
+    throw new IngressError("SCOPE_REQUIRED", text);
   }
   // Its partition would refuse it, too, but only after records behind it were handed over.
   const problem = problemOfScope?.(scope);

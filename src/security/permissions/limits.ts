@@ -45,6 +45,13 @@ export function mayConcern(limits: TokenRestrictions | undefined, service: strin
   return fits(limits?.services, service);
 }
 
+/** The only scopes in which something can be within the limits; undefined if they name none. */
+export function scopesWithin(limits: TokenRestrictions | undefined): readonly string[] | undefined {
+  const scopes = limits?.scopes;
+  const isListed = scopes?.every((pattern) => pattern !== "" && !pattern.includes("*"));
+  return isListed ? [...new Set(scopes)] : undefined;
+}
+
 /** Whether a client may see the use of a limit: only if it sees all of the scope with that name. */
 export function seesLimit(limits: TokenRestrictions | undefined, path: string): boolean {
   if (limits === undefined) return true;

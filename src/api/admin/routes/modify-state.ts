@@ -3,6 +3,7 @@ import type { StateWritten } from "#core/api-types/views";
 import { keyedPartitionKey, scopePartitionKey, stateVersion } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { callerOf } from "#runtime/partition/index";
+import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { route } from "../route.ts";
@@ -99,6 +100,11 @@ export const modifyState = route({
     }
     const key = body.object_key;
     const scope = scopeOf(body.scope ?? undefined);
+    // An object from before the rule can still be cleared.
+    if (state.length > 0 && lacksScope(registry.view(), { service, scope })) {
+      const text = `Nothing was written: ${describeMissingScope(service)}, and the request has none`;
+      throw new AdminError("SCOPE_REQUIRED", text);
+    }
     const partitionKey = scope === undefined ? keyedPartitionKey(key) : scopePartitionKey(scope);
     const isCommandLine = wait === undefined && COMMAND_LINE.test(userAgent);
     const waitMs = isCommandLine ? COMMAND_LINE_WAIT_MS : wait && Math.min(wait, WAIT_MS_MAX);

@@ -78,7 +78,10 @@ async function findObjects(
     return { as_of: formatTime(Math.floor(clock.nowMs())), objects, next_page };
   };
   let { after } = place;
-  for (const partitionId of place.partitionIds) {
+  const home =
+    wanted === null ? null : services.inspection.partitionOfKey(scopePartitionKey(wanted));
+  if (home !== null && home !== place.partitionIds[0]) after = null;
+  for (const partitionId of place.partitionIds.filter((id) => (home ?? id) === id)) {
     const limit = most - objects.length;
     if (limit === 0 || clock.monotonicMs() > giveUpAtMs) return pageOf(`${partitionId}.`);
     const question = { partitionId, service, prefix, scope: wanted, after, limit };

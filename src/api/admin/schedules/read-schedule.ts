@@ -14,6 +14,7 @@ import { findFlow } from "#runtime/calls/call-flow";
 import { flowSourceOf } from "#runtime/calls/limit-names";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
+import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 import { invalidField } from "../admin-error.ts";
 import type { ScheduleBody } from "./schedule-body.ts";
 
@@ -239,6 +240,9 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
   }
   if (type !== "service" && key === undefined) {
     throw invalidField("call", `"${service}" has keys: write ${service}/key/${handler}`);
+  }
+  if (lacksScope(schema, call)) {
+    throw invalidField("scope", describeMissingScope(service), "SCOPE_REQUIRED");
   }
   const isOnce = callsMax === 1 || (timing.kind === "dates" && timing.timesMs.length === 1);
   if (resolved.handlerType === "workflow" && !isOnce && !key?.includes(DUE_PLACEHOLDER)) {

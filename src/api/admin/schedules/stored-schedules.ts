@@ -12,6 +12,7 @@ const REFUSALS: Readonly<Record<ScheduleRefusal, readonly [ErrorCode, string]>> 
   gone: ["SCHEDULE_CONFLICT", "was removed since it was read"],
   busy: ["SCHEDULE_CONFLICT", "has a call that has not ended, and leaves out what overlaps"],
   "handler-unknown": ["HANDLER_NOT_FOUND", "calls a handler that is not registered"],
+  "scope-required": ["SCOPE_REQUIRED", "has no scope, and its service requires one"],
   "nothing-due": ["INVALID_ARGUMENT", "has no time in this range"],
   "upgrade-unfinished": [
     "FEATURE_DISABLED",

@@ -4,7 +4,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ListedObject } from "#core/api-types/views";
 import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
 import { splitInstance } from "#runtime/partition/index";
-import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
+import { isWithin, scopesWithin, type TokenRestrictions } from "#security/permissions/limits";
 import type { Moment } from "./invocation-view.ts";
 import type { KeyQueues } from "./key-queue.ts";
 
@@ -46,7 +46,8 @@ export async function listObjects(
   let bytes = 0;
   let looks = 0;
   let last = after;
-  for await (const instance of tables.instances(after ?? undefined)) {
+  const scopes = scope === null ? scopesWithin(limits) : [scope];
+  for await (const instance of tables.instances(after ?? undefined, scopes)) {
     if (objects.length >= limit || bytes > STATE_BYTES_MAX || looks++ >= LOOKS_MAX) {
       return { objects, next: last };
     }

@@ -93,8 +93,8 @@ function namedTable(
   const name = alias?.name ?? table.qualifier;
   const engineAlias = quoteName(name.split(".").at(-1) ?? name);
   const columns = aliasColumns(table.columns, alias?.columns ?? []).map((column) => {
-    const { name: columnName, type, engineName, isWithheld } = column;
-    const named = { qualifier: name, name: columnName, type };
+    const { name: columnName, type, engineName, isWithheld, yields } = column;
+    const named = { qualifier: name, name: columnName, type, yields };
     if (isWithheld === true) return { ...named, isWithheld, sql: `CAST(NULL AS ${type.engine})` };
     const source = reading && { source: { table: reading, name: engineName } };
     return { ...named, sql: `${engineAlias}.${quoteName(engineName)}`, ...source };

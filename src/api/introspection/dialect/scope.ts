@@ -17,6 +17,8 @@ export interface ScopeColumn {
   readonly isWithheld?: boolean | undefined;
   /** Found only with its table: another one stands for both. */
   readonly isHidden?: boolean;
+  /** Its bare name means another column of that name, if there is one. */
+  readonly yields?: boolean | undefined;
 }
 
 /** The value of a column, which is read from now on. */
@@ -45,7 +47,8 @@ export interface OutputColumn {
 }
 
 /** A column of a table. */
-type KnownColumn = Pick<OutputColumn, "name" | "engineName" | "type" | "isWithheld">;
+type KnownColumn = Pick<OutputColumn, "name" | "engineName" | "type" | "isWithheld"> &
+  Pick<ScopeColumn, "yields">;
 
 /** A table that a query can name. */
 export interface KnownTable {
@@ -140,7 +143,8 @@ export class Scope {
       if (column.name !== name) return false;
       return table === "" ? column.isHidden !== true : isSameTable(column.qualifier ?? "", table);
     });
-    const [column, other] = found;
+    const preferred = found.filter(({ yields }) => yields !== true);
+    const [column, other] = table === "" && preferred.length > 0 ? preferred : found;
     if (other !== undefined) {
       const what = table === "" ? `unqualified field ${name}` : `field ${table}.${name}`;
       throw sqlError("QUERY_FAILED", `Schema error: Ambiguous reference to ${what}`);

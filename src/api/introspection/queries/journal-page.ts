@@ -7,6 +7,8 @@ export interface JournalPage {
   readonly numbers: Uint32Array;
   /** For each run: its id, then its entries. */
   readonly bytes: Uint8Array;
+  /** For each run, if one of them has a scope. */
+  readonly scopes: readonly (string | undefined)[] | undefined;
 }
 
 const NUMBERS = 3;
@@ -25,10 +27,11 @@ export function packJournal(runs: readonly StoredRun[]): JournalPage {
     numbers[at++] = count;
     numbers[at++] = end;
   }
-  return { numbers, bytes };
+  const hasScopes = runs.some(({ scope }) => scope !== undefined);
+  return { numbers, bytes, scopes: hasScopes ? runs.map(({ scope }) => scope) : undefined };
 }
 
-export function unpackJournal({ numbers, bytes }: JournalPage): readonly StoredRun[] {
+export function unpackJournal({ numbers, bytes, scopes }: JournalPage): readonly StoredRun[] {
   const runs: StoredRun[] = [];
   for (let at = 0, start = 0; at < numbers.length; at += NUMBERS) {
     const end = numbers[at + 2] as number;
@@ -37,6 +40,7 @@ export function unpackJournal({ numbers, bytes }: JournalPage): readonly StoredR
       first: numbers[at] as number,
       count: numbers[at + 1] as number,
       chunk: bytes.subarray(start + INVOCATION_ID_BYTES, end),
+      scope: scopes?.[at / NUMBERS],
     });
     start = end;
   }

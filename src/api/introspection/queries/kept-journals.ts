@@ -29,7 +29,8 @@ const VERSIONS = `SELECT id, CASE
 /** True if the scan reads all journals, and nothing of their payloads. */
 export function isWorthKeeping({ table, columns, filters, rowsMax }: TableScan): boolean {
   const { isOfJournals, payloads = [] } = tableNamed(table);
-  const isWhole = filters.length === 1 && filters[0]?.invocationId === undefined;
+  const { invocationId, scope, withScopes } = filters[0] ?? {};
+  const isWhole = filters.length === 1 && (invocationId ?? scope ?? withScopes) === undefined;
   const hasPayloads = columns.some((name) => payloads.includes(name));
   return isOfJournals === true && isWhole && rowsMax === undefined && !hasPayloads;
 }

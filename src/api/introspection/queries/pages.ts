@@ -24,7 +24,8 @@ export async function* pagesOf(
     return;
   }
   // Each id is a scan of its own, and the store reads what is asked for at the same time at once.
-  const atOnce = table.indexed === undefined ? SCANS_AT_ONCE : POINT_READS_AT_ONCE;
+  const arePoints = table.indexed !== undefined && first?.invocationId !== undefined;
+  const atOnce = arePoints ? POINT_READS_AT_ONCE : SCANS_AT_ONCE;
   for (let start = 0; start < filters.length; start += atOnce) {
     const some = filters.slice(start, start + atOnce);
     yield* inTurn(some.map((filter) => pagesOf(table, sources, [filter])));

@@ -1,4 +1,5 @@
 import type { DuckDBResult } from "@duckdb/node-api";
+import { isWithin, scopesWithin } from "#security/permissions/limits";
 import type { View } from "#security/permissions/view";
 import type { ResultColumn } from "../dialect/index.ts";
 import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
@@ -33,6 +34,14 @@ const REPORT_MS = 100;
  * The node takes a chunk in one turn of its event loop, and holds it until the client has read it.
  */
 const CHUNK_BYTES_MAX = 1024 * 1024;
+
+/**
+ * From so many invocations on, the index answers for a scope. It looks at the scope of every row,
+ * but reads a row a hundred times faster than a store. To build it, all rows have to be read.
+ */
+const SCOPE_ROWS_MAX = { ready: 1_000, unbuilt: 20_000 };
+
+type Pages = readonly (readonly Cell[][])[];
 
 /** What a session needs, beside its statement. */
 export interface Surroundings {
@@ -162,9 +171,22 @@ export class QuerySession {
   }
 
   async #provide(database: QueryDatabase, scan: TableScan): Promise<void> {
+    if (isIndexed(scan) && (await this.#fillFromScopes(database, scan))) return;
     if (isIndexed(scan) && (await this.#refreshSqlIndex()))
       await this.#showSqlIndex(database, scan);
     else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
+  }
+
+  /** Reads the invocations of small scopes from the stores. False if the index has to answer. */
+  async #fillFromScopes(database: QueryDatabase, scan: TableScan): Promise<boolean> {
+    const filters = scopeFiltersOf(scan, this.#view.limits);
+    if (filters === undefined || this.#sqlIndex === undefined) return false;
+    const rowsMax = SCOPE_ROWS_MAX[this.#sqlIndex.progress.state === "ready" ? "ready" : "unbuilt"];
+    const pages: (readonly Cell[][])[] = [];
+    for await (const page of this.#cellsOf({ ...scan, filters, rowsMax }, "kept")) pages.push(page);
+    if (pages.reduce((sum, [cells]) => sum + (cells?.length ?? 0), 0) >= rowsMax) return false;
+    await this.#fill(database, scan, pages);
+    return true;
   }
 
   /** Rows as the stores have them. */
@@ -234,19 +256,24 @@ export class QuerySession {
     await database.createView(scan.table, derived?.select(`(${rows})`) ?? rows);
   }
 
-  async #fill(database: QueryDatabase, scan: TableScan): Promise<void> {
+  async #fill(database: QueryDatabase, scan: TableScan, read?: Pages): Promise<void> {
     const { derived } = tableNamed(scan.table);
     const name = derived === undefined ? scan.table : `source of ${scan.table}`;
     await database.createTable(name, columnsOf(scan));
-    await this.#readInto(database, name, scan);
+    await this.#readInto(database, name, scan, read);
     if (derived !== undefined) {
       await database.createView(scan.table, derived.select(`"${name}"`));
     }
   }
 
-  async #readInto(database: QueryDatabase, name: string, scan: TableScan): Promise<void> {
+  async #readInto(
+    database: QueryDatabase,
+    name: string,
+    scan: TableScan,
+    read?: Pages,
+  ): Promise<void> {
     const filler = await database.appendTo(name, columnsOf(scan));
-    for await (const cells of this.#cellsOf(scan, "kept")) filler.append(cells);
+    for await (const cells of read ?? this.#cellsOf(scan, "kept")) filler.append(cells);
     filler.finish();
   }
 
@@ -325,6 +352,21 @@ function isIndexed(scan: TableScan): boolean {
     (filter) => filter.invocationId !== undefined || (isReadByKey === true && isWholeKey(filter)),
   );
   return indexed !== undefined && !isNamed;
+}
+
+/**
+ * Filters that read whole scopes, so that each row that is read is counted; undefined if neither
+ * the statement nor the token keeps to a list of scopes.
+ */
+function scopeFiltersOf({ filters }: TableScan, limits: View["limits"]) {
+  // Rows outside of these would be read, and not counted.
+  if ((limits?.services ?? limits?.keys ?? limits?.anyOf) !== undefined) return undefined;
+  const named = filters.flatMap(({ scope }) => scope ?? []);
+  const scopes = named.length === filters.length ? named : scopesWithin(limits);
+  const within = scopes?.filter((scope) =>
+    isWithin({ scopes: limits?.scopes }, { service: "", scope }),
+  );
+  return within?.map((scope) => ({ scope }));
 }
 
 async function* chunksOf(database: QueryDatabase, result: DuckDBResult): AsyncGenerator<RowChunk> {

@@ -15,7 +15,7 @@ export interface TableScan {
   readonly table: string;
   /** Names of the columns that are read, in the order of the table; at least one. */
   readonly columns: readonly string[];
-  /** One scan for each; several for `id IN (…)`. */
+  /** One scan for each; several for `id IN (…)` and `scope IN (…)`. */
   readonly filters: readonly ScanFilter[];
   /** Rows after which the scan may stop; undefined reads all. */
   readonly rowsMax: number | undefined;
@@ -67,8 +67,9 @@ function planTable(readings: readonly TableReading[]): TableScan {
   const { equalities, rowsMax } = demands;
   const table = tableNamed(first?.table ?? "");
   const { name, columns, pushed, derived } = table;
+  const withScopes = table.looksUpScope && readings.some((each) => each.columns.has("scope"));
   const rows = {
-    filters: filtersOf(pushed, equalities),
+    filters: filtersOf(pushed, equalities, withScopes ? { withScopes } : {}),
     queueNumbers: queueNumbersOf(pushed, equalities),
     ...(table === sysJournal && { entries: entriesOf(demands) }),
   };
@@ -104,24 +105,32 @@ function queueNumbersOf(
 }
 
 /** What to read so that no row is missing that meets all of these. */
-function filtersOf(pushed: PushedColumns, equalities: readonly Equality[]): readonly ScanFilter[] {
-  let filter: ScanFilter = {};
+function filtersOf(
+  pushed: PushedColumns,
+  equalities: readonly Equality[],
+  common: ScanFilter,
+): readonly ScanFilter[] {
+  let filter = common;
+  let scopes: readonly string[] | undefined;
   let ids: readonly string[] | undefined;
   for (const { column, values } of equalities) {
     const [value] = values;
     if (column === pushed.invocationId) ids ??= values;
     else if (column === pushed.canonicalId) ids ??= values.map((id) => id.replace(/_\d+$/, ""));
+    else if (column === pushed.scope) scopes ??= [...new Set(values)];
     else if (values.length !== 1 || value === undefined) continue;
     else if (column === pushed.service) filter = { ...filter, service: value };
     else if (column === pushed.serviceKey) filter = { ...filter, serviceKey: value };
-    else if (column === pushed.scope) filter = { ...filter, scope: value };
     else if (column === pushed.stream) filter = { ...filter, stream: value };
     else if (column === pushed.lockName) {
       const [service = "", ...key] = value.split("/");
       filter = { ...filter, service, serviceKey: key.join("/") };
     }
   }
-  if (ids === undefined || ids.length > POINT_READS_MAX) return [filter];
+  if (ids === undefined || ids.length > POINT_READS_MAX) {
+    if (scopes === undefined || scopes.length > POINT_READS_MAX) return [filter];
+    return scopes.map((scope) => ({ ...filter, scope }));
+  }
   return [...new Set(ids)].flatMap((id) => {
     const parsed = parseInvocationId(id);
     // Nothing has such an id.

@@ -229,7 +229,7 @@ function count(stage: string): QueueColumn {
 const sysVqueueMeta = queueTable({
   name: "sys_vqueue_meta",
   description: "One row for each queue: of a key of an object, or of calls of a service",
-  pushed: { queueId: "id", service: "service_name" },
+  pushed: { queueId: "id", service: "service_name", scope: "scope" },
   from: "@ GROUP BY queue_number",
   needsRules: true,
   columns: [
@@ -271,7 +271,7 @@ const sysVqueueMeta = queueTable({
 const sysLocks = queueTable({
   name: "sys_locks",
   description: "One row for each key that an invocation holds while others wait",
-  pushed: { lockName: "lock_name" },
+  pushed: { lockName: "lock_name", scope: "scope" },
   source: holders,
   from: `@ WHERE ${HAS_LOCK}`,
   columns: [
@@ -345,7 +345,7 @@ const WAITERS = `(SELECT count(*) FROM blocked WHERE blocked.depth = ruled.depth
 const sysUserLimits = queueTable({
   name: "sys_user_limits",
   description: "One row for each scope in use and each part of its limit keys",
-  pushed: {},
+  pushed: { scope: "scope" },
   before: LIMITS,
   from: "ruled",
   needsRules: true,

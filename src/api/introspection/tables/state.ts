@@ -16,7 +16,7 @@ export const state = table<StateRow>({
     ["bytes value", "The value", "value"],
     ["uint64 value_length", "Bytes of the value", (row) => row.value.length],
   ]),
-  pushed: { service: "service_name", serviceKey: "service_key" },
+  pushed: { service: "service_name", serviceKey: "service_key", scope: "scope" },
   payloads: ["key", "value_utf8", "value"],
   scan: ({ scanner }, filter) => scanner.state(filter),
 });

@@ -21,6 +21,7 @@ export const sysInvocationStatus = table({
     queueId: "vqueue_id",
     service: "target_service_name",
     serviceKey: "target_service_key",
+    scope: "scope",
   },
   indexed: {},
   scan: ({ scanner }, filter) => scanner.invocations(filter),

@@ -24,6 +24,7 @@ export const sysInvocation = table({
     queueId: "vqueue_id",
     service: "target_service_name",
     serviceKey: "target_service_key",
+    scope: "scope",
   },
   indexed: {},
   scan: ({ scanner }, filter) => scanner.invocations(filter),

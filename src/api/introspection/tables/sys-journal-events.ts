@@ -12,7 +12,10 @@ export const sysJournalEvents = table<JournalEventRow>({
     ["timestamp appended_at", "When it happened", "appendedAtMs"],
     ["text event_type", "Kind of event", "eventType"],
     ["text event_json", "Details of the event", "eventJson"],
+    ["text scope", "Scope of the invocation", "scope"],
   ]),
-  pushed: { invocationId: "id" },
+  pushed: { invocationId: "id", scope: "scope" },
+  yieldsScope: true,
+  looksUpScope: true,
   scan: ({ scanner }, filter) => scanner.journalEvents(filter),
 });

@@ -25,7 +25,7 @@ export const sysPromise = table<PromiseRow>({
       ({ result }) => (result?.kind === "failure" ? formatNamedFailure(result.failure) : undefined),
     ],
   ]),
-  pushed: { service: "service_name", serviceKey: "service_key" },
+  pushed: { service: "service_name", serviceKey: "service_key", scope: "scope" },
   payloads: ["completion_success_value", "completion_success_value_utf8"],
   scan: ({ scanner }, filter) => scanner.promises(filter),
 });

@@ -49,7 +49,9 @@ export const sysSchedule = table<ScheduleStatus>({
     ["text results_json", "The last results, newest first", (row) => JSON.stringify(row.results)],
     ["timestamp created_at", "When it was created", "createdAtMs"],
     ["timestamp modified_at", "When its state last changed", "modifiedAtMs"],
+    ["text scope", "Scope of its calls", ({ definition }) => definition.call.scope],
   ]),
   pushed: {},
+  yieldsScope: true,
   scan: ({ scanner }) => scanner.schedules({}),
 });

@@ -180,7 +180,8 @@ function trigger(
   }
   if (after.waiting.some((other) => isSame(other, firing))) return { kind: "accepted" };
   const isCalled = after.callCount > status.callCount;
-  return { kind: "schedule-refused", reason: isCalled ? "handler-unknown" : "busy" };
+  const ofCallee = after.callee?.lacksScope ? "scope-required" : "handler-unknown";
+  return { kind: "schedule-refused", reason: isCalled ? ofCallee : "busy" };
 }
 
 /** The id of a call follows from the time, so that each trigger needs one of its own. */

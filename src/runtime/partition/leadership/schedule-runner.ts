@@ -13,6 +13,7 @@ import { flowSourceOf } from "#runtime/calls/limit-names";
 import { retentionOf } from "#runtime/calls/retention";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
+import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
 
 /** What a runner of schedules works with. */
@@ -198,5 +199,6 @@ function findCallee(
   const { serviceType, handlerType, options } = resolved;
   if ((serviceType === "service") !== (key === undefined)) return undefined;
   const target = { serviceType, handlerType, service, handler, key, scope };
-  return { target, retention: retentionOf({ handlerType, options, hasIdempotencyKey: true }) };
+  const retention = retentionOf({ handlerType, options, hasIdempotencyKey: true });
+  return { target, retention, ...(lacksScope(schema, target) && { lacksScope: true }) };
 }

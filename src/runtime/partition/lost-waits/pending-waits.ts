@@ -15,8 +15,9 @@ import {
 } from "#core/model/index";
 import { statusCodec } from "#core/records/row-codec";
 import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
 import type { PartitionTables, StoredInvocation } from "#runtime/partition-store/index";
+import { readUnknown } from "./answers.ts";
 import type { Wait } from "./wait.ts";
 
 /** Some of the waits of a partition. */
@@ -89,8 +90,21 @@ async function waitsOf(
   const awaited = status.kind === "suspended" ? completionsOf(status.awaiting) : undefined;
   if (awaited?.size === 0) return [];
   const callerId = invocationIdFromBytes(id);
-  const calls = await unansweredCalls(tables.latestEntries(id), awaited);
-  return calls.map((call) => ({ callerId, ...started, ...call }));
+  const { scope } = status.metadata.target;
+  const waits: Wait[] = [];
+  for (const { named, ...call } of await unansweredCalls(tables.latestEntries(id), awaited)) {
+    const wait = { callerId, ...started, ...call };
+    // The journal does not say whether an attach has inherited the scope. If it has, its callee is
+    // in this partition, and knows of it.
+    const inScope = scope && named && { ...wait, calleeId: invocationIdOf({ ...named, scope }) };
+    waits.push(inScope && (await readUnknown(tables, [inScope])).length === 0 ? inScope : wait);
+  }
+  return waits;
+}
+
+interface OpenCall extends Pick<Wait, "completionId" | "calleeId"> {
+  /** What an attach has named without a scope. */
+  readonly named?: CallSubject | undefined;
 }
 
 /** The run of an invocation that has begun and not ended. */
@@ -111,8 +125,8 @@ function completionsOf({ completions, nested }: Future): Set<number> {
 async function unansweredCalls(
   entries: AsyncIterable<JournalEntry>,
   awaited: Set<number> | undefined,
-): Promise<readonly Pick<Wait, "completionId" | "calleeId">[]> {
-  const found: Pick<Wait, "completionId" | "calleeId">[] = [];
+): Promise<readonly OpenCall[]> {
+  const found: OpenCall[] = [];
   const answered = new Set<number>();
   const calleeIds = new Map<number, string>();
   for await (const { type, body } of entries) {
@@ -134,7 +148,7 @@ async function unansweredCalls(
 function readCall(
   { type, body }: Pick<JournalEntry, "type" | "body">,
   calleeIds: ReadonlyMap<number, string>,
-): Pick<Wait, "completionId" | "calleeId"> | undefined {
+): OpenCall | undefined {
   const command = decodeCommand(type, body);
   // The handler waits for room in a limit, or for a stream.
   if (command?.kind === "call" && isInvocationless(command.request.service)) return undefined;
@@ -142,7 +156,9 @@ function readCall(
   if (command?.kind === "call") calleeId = idOf(calleeIds.get(command.invocationIdCompletionId));
   else if (command !== undefined && "target" in command) calleeId = idOfTarget(command.target);
   else return undefined;
-  return calleeId && { completionId: command.completionId, calleeId };
+  const target = "target" in command ? command.target : undefined;
+  const named = target?.kind === "invocation" || target?.scope ? undefined : target;
+  return calleeId && { completionId: command.completionId, calleeId, named };
 }
 
 function idOfTarget(target: AttachTarget): InvocationId | undefined {

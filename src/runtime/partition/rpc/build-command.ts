@@ -18,6 +18,7 @@ import { allows } from "#core/records/formats";
 import type { Command, PartitionState, PinChange, RequestId } from "#core/state-machine/index";
 import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
+import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
 import { buildChange, buildPutSchedule } from "./build-schedule-command.ts";
@@ -151,6 +152,9 @@ function buildRestart(
 ): BuiltCommand | Promise<BuiltCommand> {
   const { invocationId, from, deployment, input, inputType, given, checksState } = request;
   const { schema, clock, random } = context;
+  if (status.kind === "completed" && lacksScope(schema, status.metadata.target)) {
+    return { reply: { kind: "refused", reason: { kind: "scope-required" } } };
+  }
   const pinChange: PinChange | undefined =
     from === 0 && deployment.kind === "latest"
       ? { kind: "unpin" }
@@ -164,7 +168,7 @@ function buildRestart(
   const builtIn = from > 0 && allows(context.format, "streams") ? context.builtIn : undefined;
   const open = context.read((state) => ({
     permits: mayHavePermits ? findOpenPermits(state, request) : [],
-    writers: builtIn === undefined ? [] : findOpenWriters(state, request, builtIn),
+    writers: builtIn === undefined ? [] : findOpenWriters(state, request, { builtIn, schema }),
   }));
   const encrypt = (writer: StreamRequest) =>
     context.encryption?.isActive === true

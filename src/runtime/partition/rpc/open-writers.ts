@@ -11,7 +11,9 @@ import {
 } from "#core/model/index";
 import { decodeCommand } from "#core/service-protocol/index";
 import type { PartitionState } from "#core/state-machine/index";
+import { withStreamScope } from "#runtime/calls/inherited-scope";
 import type { BuiltInCalls } from "#runtime/invoker/index";
+import type { SchemaView } from "#runtime/schema/index";
 import type { PartitionRequest } from "../client.ts";
 
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
@@ -24,19 +26,28 @@ type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }
 export function findOpenWriters(
   state: PartitionState,
   { invocationId, from }: Restart,
-  builtIn: BuiltInCalls,
+  { builtIn, schema }: { readonly builtIn: BuiltInCalls; readonly schema: SchemaView },
 ): readonly StreamRequest[] {
   const status = state.invocations.get(invocationId);
   if (status?.kind !== "completed" || status.journalLength === 0) return [];
   const { entries } = state.journals.view(invocationId);
   const { calleeIds, failed } = readCompletions(entries);
+  const { target } = status.metadata;
+  const deploymentId = status.pin?.deploymentId;
+  const { service, handler } = target;
+  // The deployment that made the calls decides their scope, unless it has been removed.
+  const pinned = deploymentId && schema.resolvePinnedHandler(deploymentId, service, handler);
+  const caller = {
+    target,
+    scopeRule: (pinned || schema.resolveHandler(service, handler))?.scopeRule,
+  };
   const open = new Map<string, StreamRequest>();
   for (const { type, body } of entries.slice(0, from + 1)) {
     if (type !== COMMAND_TYPES.call && type !== COMMAND_TYPES.oneWayCall) continue;
     const command = decodeCommand(type, body);
     if (command?.kind !== "call" && command?.kind !== "one-way-call") continue;
     const calleeId = calleeIds.get(command.invocationIdCompletionId);
-    const { request } = command;
+    const request = withStreamScope(command.request, caller);
     if (request.service !== STREAMS_SERVICE || calleeId === undefined) continue;
     if (!["open", "commit", "abandon", "close", "delete"].includes(request.handler)) continue;
     const read = builtIn(request, { isSend: command.kind !== "call", calleeId });
