@@ -11,6 +11,7 @@ import { expect } from "vitest";
 import { ROLE_NAMES } from "#core/model/role-names";
 import { eventually } from "#fixtures/eventually";
 import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
+import { listObjects } from "#libraries/client/index";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange, Receiver } from "#fixtures/webhooks";
 
@@ -89,8 +90,12 @@ const services = [
   restate.workflow({
     name: "ShopFlow",
     handlers: {
-      run: (context: restate.WorkflowContext, payload: string) =>
-        context.promise<string>("value").resolve(payload),
+      async run(context: restate.WorkflowContext, payload: string) {
+        await context.promise<string>("value").resolve(payload);
+        // The journal then has the payload in a query and in a page.
+        const { objects } = await listObjects(context, "Shop", { where: { value: payload } });
+        if (objects.length !== 1) throw new restate.TerminalError("The list lacks its object");
+      },
     },
   }),
 ];

@@ -239,3 +239,9 @@ test("a caller's token for one scope lists that scope and nothing else", async (
 
   expect(await Promise.all(paths.map(statusOf))).toEqual([200, 403, 403, 403, 403]);
 });
+
+test("no service can take the name stet.objects", async () => {
+  const services = [restate.object({ name: "stet.objects", handlers: { put } })];
+
+  await expect(TestServer.start({ ...options, services })).rejects.toThrow("reserved name");
+});

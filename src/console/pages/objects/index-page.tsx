@@ -5,13 +5,14 @@ import { isForbidden, Refusal } from "../../api/client.ts";
 import { findObjects } from "../../api/object-lists.ts";
 import { go, place, show, to, toObject } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, oneLine } from "../../model/format.ts";
+import { bothEnds, counted, oneLine } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 
 const BUILDING_MS = 2_000;
 /** Under encryption, each list reads the state. */
 const USUAL_MS = 15_000;
+const ADVICE = 'Add metadata like stet.index = "status, touched", and register it again.';
 /** Spaces divide conditions, except inside of quotes. */
 const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
 
@@ -66,8 +67,9 @@ async function ask(service: string, query: URLSearchParams, signal: AbortSignal)
   try {
     return await findObjects(service, { ...Object.fromEntries(given), where }, signal);
   } catch (error) {
-    const isFinal = isForbidden(error) || (error as Refusal).code === "INDEX_MISSING";
-    if (error instanceof Refusal && isFinal) return error.message;
+    if (!(error instanceof Refusal)) throw error;
+    if (error.code === "INDEX_MISSING") return `${error.message}. ${ADVICE}`;
+    if (isForbidden(error)) return error.message;
     throw error;
   }
 }
@@ -167,15 +169,19 @@ function Row({ service, fields, object: { scope, key, values } }: RowProps) {
     <tr>
       <td>
         <a class="ink users" href={toObject({ service, key, scope })}>
-          <b>{oneLine(key, 60) || "(empty)"}</b>
+          <b>{short(key) || "(empty)"}</b>
         </a>
         {scope !== null && <span class="soft users"> in {oneLine(scope)}</span>}
       </td>
       {fields.map((field) => (
         <td key={field} class={values[field] === null ? "soft" : "users"}>
-          {oneLine(JSON.stringify(values[field] ?? null), 60)}
+          {short(JSON.stringify(values[field] ?? null))}
         </td>
       ))}
     </tr>
   );
+}
+
+function short(text: string): string {
+  return oneLine(bothEnds(text, 60));
 }
