@@ -46,6 +46,8 @@ export interface AdminRequest {
   readonly keeps?: readonly string[];
   /** Told each piece of the answer as it comes; the time that it may take begins anew then. */
   readonly onPiece?: (piece: Buffer) => void;
+  /** Takes the pieces of a successful answer, which is then not kept and may have any size. */
+  readonly sink?: ((piece: Buffer) => void) | undefined;
   /** Asked from time to time; if it resolves, the node is at work, and has more time to answer. */
   readonly isAtWork?: () => Promise<void>;
   /** Ends the request, which then fails. */
@@ -126,9 +128,9 @@ export class AdminClient {
    * Runs a SQL query and returns the answer. The node limits how long a query may take, but builds
    * its index first, if it has none.
    */
-  async query(query: string, accept = JSON_TYPE): Promise<Buffer> {
+  async query(query: string, accept = JSON_TYPE, sink?: AdminRequest["sink"]): Promise<Buffer> {
     const { isPatient = false, onWaiting } = this.#options;
-    const request = { method: "POST", body: { query }, accept } as const;
+    const request = { method: "POST", body: { query }, accept, sink } as const;
     if (!isPatient) return this.fetch("/query", request);
     const onPiece = (): void => undefined;
     try {
@@ -209,7 +211,7 @@ export class AdminClient {
 
   async #exchange(
     request: ClientRequest,
-    { body, onPiece, isAtWork, timeoutMs = this.timeoutMs }: AdminRequest,
+    { body, onPiece, sink, isAtWork, timeoutMs = this.timeoutMs }: AdminRequest,
   ): Promise<{ readonly answer: IncomingMessage; readonly bytes: Buffer }> {
     const { connectTimeoutMs } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
@@ -232,6 +234,13 @@ export class AdminClient {
         whole.refresh();
         onPiece(chunk);
       };
+      if (sink !== undefined && answer.statusCode === 200) {
+        for await (const chunk of answer) {
+          onChunk(chunk as Buffer);
+          sink(chunk as Buffer);
+        }
+        return { answer, bytes: Buffer.alloc(0) };
+      }
       return { answer, bytes: await readAll(answer, onChunk) };
     } finally {
       stopAsking();

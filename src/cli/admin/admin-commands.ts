@@ -15,6 +15,7 @@ import { loginCommand, logoutCommand } from "./login.ts";
 import { replayCommand } from "./replay-command.ts";
 import { rulesCommands } from "./rules/rules-commands.ts";
 import { schedulesCommands } from "./schedules/schedules-commands.ts";
+import { scopesCommands } from "./scopes/scopes-commands.ts";
 import { searchCommand } from "./search.ts";
 import { servicesCommands } from "./services/services-commands.ts";
 import { sqlCommand } from "./sql-command.ts";
@@ -38,6 +39,7 @@ export function createAdminCommands(): Command[] {
     causesCommands(),
     stateCommands(),
     streamsCommands(),
+    scopesCommands(),
     schedulesCommands(),
     eventsCommands(),
     sqlCommand(),

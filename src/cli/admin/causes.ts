@@ -8,6 +8,7 @@ import type { KnownCauseList } from "#core/api-types/saved-views";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
 import { askIndex } from "./invocations/list-page.ts";
+import { inScope } from "./scope-option.ts";
 
 /** A cause, or a schedule that fails. */
 interface Line {
@@ -101,7 +102,8 @@ async function readCauses(run: Run) {
 function lineOf(cause: Cause): Line {
   const { service, key, handler, step, message, held_by } = cause;
   const why = held_by === null ? [step, message] : [`behind ${handler} ${held_by}`];
-  return { ...cause, target: `${service}/${key ?? handler}`, why: why.filter(Boolean).join(": ") };
+  const target = inScope(`${service}/${key ?? handler}`, cause.scope);
+  return { ...cause, target, why: why.filter(Boolean).join(": ") };
 }
 
 function scheduleLineOf(schedule: FailingSchedule): Line {

@@ -2,12 +2,21 @@
 import type { Command } from "commander";
 import type { CreatedLink, RotatedSigningKey } from "#core/api-types/access";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../command.ts";
-import { usageError } from "../operator/operator-error.ts";
+import { notFound, type OperatorError, usageError } from "../operator/operator-error.ts";
 import { typedJson } from "./calls/payloads.ts";
+import { adviceOnScopes, findScopes } from "./scope-option.ts";
+import { literal } from "./sql-text.ts";
 
 type LinkOptions = Readonly<Partial<Record<"scope" | "expires" | "title" | "button", string>>> & {
   readonly fromBody?: true;
 };
+
+/** What a link is for, as the admin API takes it. */
+interface Target {
+  readonly workflow?: string | undefined;
+  readonly key?: string | undefined;
+  readonly [member: string]: unknown;
+}
 
 const AWAITED = "Workflow/key/promise, or the id of an awakeable";
 const INVOKED = "Workflow/key, or the id of an invocation";
@@ -51,19 +60,34 @@ function completingCommand(name: string, description: string): Command {
 }
 
 /** Slashes between the first and the last belong to the key. */
-function awaitedOf({ parameters: [what = ""] }: Run): object {
+function awaitedOf({ parameters: [what = ""] }: Run): Target {
   if (!what.includes("/")) return { awakeable: what };
   const [, workflow, key, promise] = /^([^/]+)\/(.*)\/([^/]+)$/s.exec(what) ?? [];
   if (promise === undefined) throw usageError(`"${what}" is not ${AWAITED}`);
   return { workflow, key, promise };
 }
 
-async function create(run: Run<LinkOptions>, own: object): Promise<undefined> {
+async function create(run: Run<LinkOptions>, own: Target): Promise<undefined> {
   const { scope, expires, title, button, fromBody } = run.options;
   const body = { ...own, scope, title, button, from_body: fromBody, expires_in: expires };
-  const link = await run.client.call<CreatedLink>("/stet/links", { method: "POST", body });
+  const link = await run.client
+    .call<CreatedLink>("/stet/links", { method: "POST", body })
+    .catch(async (error: OperatorError) => {
+      throw await withScopes(run, own, error);
+    });
   run.report(link, () => link.path);
   run.note(`Put the address of the ingress in front. It is valid until ${link.expires_at}`);
+}
+
+/** Adds to a refusal in which scopes the workflow is. */
+async function withScopes({ client }: Run, { workflow, key }: Target, error: OperatorError) {
+  if (error.code !== "INVOCATION_NOT_FOUND" || workflow === undefined) return error;
+  const condition =
+    `target_service_name = ${literal(workflow)} ` +
+    `AND target_service_key = ${literal(key ?? "")}`;
+  // A token that signs links need not be allowed to query.
+  const scopes = await findScopes(client, "sys_invocation_status", condition).catch(() => []);
+  return notFound(error.message, adviceOnScopes(scopes), error.code);
 }
 
 export function rotateSigningKeyCommand(): Command {

@@ -8,6 +8,7 @@ import { printAbout, shorten } from "./invocations/print-about.ts";
 import { withPayloads } from "./invocations/read-payloads.ts";
 import { findExplained, stateOfStatus } from "./invocations/reasons.ts";
 import { addressOf, readDeployments, readServices } from "./registry.ts";
+import { tableWithScopes } from "./scope-option.ts";
 import { isOneOf, literal } from "./sql-text.ts";
 
 interface Found {
@@ -15,6 +16,7 @@ interface Found {
   readonly id: string;
   readonly what: string;
   readonly state?: string;
+  readonly scope?: string | undefined;
 }
 
 const COLUMNS = ["id", "target", "idempotency_key", "last_failure", "completion_failure"];
@@ -36,8 +38,8 @@ export function searchCommand(): Command {
     const [services, deployments, invocations] = await Promise.all([
       readServices(run.client),
       readDeployments(run.client),
-      run.client.rows<{ readonly id: string; readonly target: string; readonly status: string }>(
-        `SELECT id, target, status FROM sys_invocation WHERE ${holds} ` +
+      run.client.rows<Record<"id" | "target" | "status", string> & Pick<Found, "scope">>(
+        `SELECT id, target, status, scope FROM sys_invocation WHERE ${holds} ` +
           `ORDER BY created_at DESC LIMIT ${limit}`,
       ),
     ]);
@@ -55,10 +57,10 @@ export function searchCommand(): Command {
       .filter(({ id, what }) => id.includes(text) || what.includes(text));
     const unlisted = invocations.map(({ id }) => id).filter((id) => !listed.has(id));
     const explained = await findExplained(unlisted, run);
-    const called = invocations.map(({ id, target, status }): Found => {
+    const called = invocations.map(({ id, target, status, scope }): Found => {
       const { about, found: match } = listed.get(id) ?? {};
       const { state = stateOfStatus(status) } = listed.get(id) ?? explained.get(id) ?? {};
-      const facts = { state, about, match };
+      const facts = { state, scope, about, match };
       return { kind: "invocation", id, what: `${target}, ${status}`, ...facts };
     });
     const found = [...named, ...placed, ...(await withPayloads(run, called))];
@@ -66,12 +68,12 @@ export function searchCommand(): Command {
       const row = listed.get(id);
       // JSON keeps the status of SQL there.
       const shown = state === undefined ? what : what.replace(/[\w-]+$/, state);
-      if (row === undefined) return [kind, id, shown];
+      if (row === undefined) return [kind, id, shown, ...(listed.size === 0 ? [] : ["", ""])];
       const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");
       return [kind, id, shown, printAbout(row), match];
     };
     const headers = ["KIND", "ID", "WHAT", ...(listed.size === 0 ? [] : ["ABOUT", "FOUND IN"])];
-    run.report({ found }, () => run.table(headers, found.map(cellsOf)));
+    run.report({ found }, () => tableWithScopes(run, headers, found, cellsOf));
     if (found.length === 0) run.note(`Nothing has "${text}"`);
   });
 }

@@ -91,7 +91,9 @@ export class CallLog {
       failures,
     });
     if (text === undefined) return;
-    this.#options.print(`${formatTarget(progress.target)}  ${text}`);
+    const { scope } = progress.target;
+    const place = scope === undefined ? "" : ` in the scope ${scope}`;
+    this.#options.print(`${formatTarget(progress.target)}${place}  ${text}`);
     this.#advise(id, progress);
   }
 

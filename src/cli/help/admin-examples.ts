@@ -73,7 +73,7 @@ stet deployments describe dp_1… --extra
 stet deployments remove dp_1…
 stet deployments remove dp_1… dp_2… --dry-run
 stet state get Basket/7
-stet state get Basket/7 --plain
+stet state get Basket/7 --scope acme --plain
 stet state before inv_1…
 stet state before Basket/7/add --json
 stet state set Basket/7 size 12
@@ -84,6 +84,10 @@ stet state patch Basket/7 -p '[{"op":"remove","path":"/coupon"}]'
 stet state patch Basket/7 -p '[{"op":"add","path":"/items/-","value":"tea"}]'
 stet state clear Basket/7
 stet state clear Basket --dry-run
+stet scopes export acme acme.jsonl
+stet scopes export acme acme.jsonl --force --json
+stet scopes erase acme --dry-run
+stet scopes erase acme --yes
 stet streams list
 stet streams list @acme/chat/ --json
 stet streams describe chat/7

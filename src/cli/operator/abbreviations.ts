@@ -74,6 +74,7 @@ const FIRST_COMMANDS: ReadonlySet<string> = new Set([
 const KEPT: ReadonlyMap<string, string> = new Map([
   ["access r", "revoke"],
   ["stet st", "state"],
+  ["stet sc", "schedules"],
   ["stet r", "rules"],
   ["stet v", "vqueues"],
   ["stet k", "kafka-clusters"],

@@ -31,7 +31,7 @@ export function printRun(run: InvocationView, { steps, attempts, next }: KnownSt
     return `failed ${count === 1 ? "once" : `${count} times`}: ${oneLine(message)}`;
   });
   return [
-    `${oneLine(printTarget(run))}  ${run.id}`,
+    `${oneLine(printTarget(run))}${run.scope ? ` in ${run.scope}` : ""}  ${run.id}`,
     oneLine(run.sentence.map(({ text }) => text).join("")),
     `accepted ${run.created_at}${run.ended_at === null ? "" : `, ended ${run.ended_at}`}`,
     ...(run.called_by === null ? [] : [`called by ${oneLine(printTarget(run.called_by))}`]),

@@ -8,6 +8,7 @@ interface TargetProps {
     readonly service: string;
     readonly key?: string | null | undefined;
     readonly handler: string;
+    readonly scope?: string | null | undefined;
     readonly state?: string | null;
   };
   /** Characters for which there is room. */
@@ -43,6 +44,7 @@ export function Target({ of, write, room = isNarrow.value ? ROOM_NARROW : ROOM }
       )}
       <i>/</i>
       {handler}
+      {of.scope && <span class="soft"> in {of.scope}</span>}
     </span>
   );
 }

@@ -110,6 +110,8 @@ export interface Cause {
   readonly handler: string | null;
   /** The key that is held; null for others. */
   readonly key: string | null;
+  /** The scope of that key, if it has one. */
+  readonly scope?: string;
   /** Where they have begun, if that was removed; if there are several, one of them. */
   readonly lost_deployment: string | null;
   /** The invocation that holds the key. */

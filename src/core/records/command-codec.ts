@@ -217,6 +217,7 @@ const commandCodec: Codec<Command> = union<Command>({
   "patch-state": variant(16, {
     mutation: field(1, stateMutationCodec),
     requestId: optional(2, requestIdCodec),
+    promisesOf: optional(3, invocationIdCodec),
     deduplicationId: optional(15, string),
   }),
   "update-rules": variant(17, { rules: repeated(1, ruleCodec) }),

@@ -71,6 +71,8 @@ const FIRST_FORMATS = {
   "outbox-parameters": 5,
   /** Sessions may have roles with limits. */
   "limited-sessions": 5,
+  /** A change of state can remove the promises of a workflow that has no run. */
+  "cleared-promises": 5,
   /** Tokens may have a rate. */
   "token-rates": 5,
   /** Certificates of tools carry roles. The build before takes each of them for an admin's. */

@@ -213,6 +213,8 @@ export type Command =
   | {
       readonly kind: "patch-state";
       readonly mutation: StateMutation;
+      /** Id of the workflow's run: unless it exists, the promises are removed as well. */
+      readonly promisesOf?: InvocationId | undefined;
       readonly requestId: RequestId | undefined;
       readonly deduplicationId?: string | undefined;
     }

@@ -260,6 +260,11 @@ function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): 
     cause: "purge",
     invocationId: id,
   });
+  clearPromises(turn, id, instance);
+}
+
+/** @param id of the workflow's run, whether or not it exists */
+export function clearPromises(turn: Turn, id: InvocationId, instance: string): void {
   // Tables have no order: messages get the same numbers on each replica only in one of their own.
   const promises = [...turn.state.objects.promises(instance)];
   promises.sort(([left], [right]) => compareCodePoints(left, right));

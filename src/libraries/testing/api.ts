@@ -108,6 +108,12 @@ export interface Serde<T> {
   deserialize(bytes: Uint8Array): T;
 }
 
+/** Which of the objects with the same key is meant. */
+export interface ScopeOption {
+  /** The scope, such as that of a tenant; null for the object outside all scopes. */
+  readonly scope?: string | null;
+}
+
 /** State whose type a test has not named: each call may name the type of its values. */
 export type UntypedState = Record<string, unknown>;
 

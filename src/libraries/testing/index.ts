@@ -4,6 +4,7 @@ export type {
   Fate,
   Fates,
   HandlerMessage,
+  ScopeOption,
   Serde,
   Span,
   StateProxy,

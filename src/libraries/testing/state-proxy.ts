@@ -1,3 +1,4 @@
+import { plural } from "#base/plural";
 import { urlPath } from "#base/url-path";
 import { stateVersion } from "#core/model/index";
 import type { PartitionScanner } from "#runtime/partition/index";
@@ -18,30 +19,35 @@ export interface StateOptions {
   readonly adminUrl: string;
   readonly service: string;
   readonly key: string;
+  /** Null: outside all scopes. Undefined: the test has not said. */
+  readonly scope: string | null | undefined;
+  /** Prints a remark for the author of the test. */
+  readonly note: (text: string) => void;
 }
 
 /** A `StateProxy`, without the types that only the test knows. */
 export class ServerState {
   readonly #options: StateOptions;
+  #hasNoted = false;
 
   constructor(options: StateOptions) {
     this.#options = options;
   }
 
   async get(name: string, serde = JSON_SERDE): Promise<unknown> {
-    const value = (await this.#read()).get(name);
+    const value = (await this.#read("get")).get(name);
     return value === undefined ? null : serde.deserialize(value);
   }
 
   async getAll(serde = JSON_SERDE): Promise<object> {
-    const state = await this.#read();
+    const state = await this.#read("get");
     return Object.fromEntries([...state].map(([name, value]) => [name, serde.deserialize(value)]));
   }
 
   async set(name: string, value: unknown, serde = JSON_SERDE): Promise<void> {
     // Only the whole state can be written, which must not undo what a handler has just done.
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      const state = await this.#read();
+      const state = await this.#read("set");
       const version = stateVersion(state);
       if (await this.#write(state.set(name, serde.serialize(value)), version)) return;
     }
@@ -52,26 +58,41 @@ export class ServerState {
     const state = Object.entries(values).map(
       ([name, value]) => [name, serde.serialize(value)] as const,
     );
+    if (this.#options.scope === undefined) await this.#read("set");
     await this.#write(new Map(state));
   }
 
-  async #read(): Promise<Map<string, Uint8Array>> {
-    const { scanner, service, key: serviceKey } = this.#options;
-    const state = new Map<string, Uint8Array>();
+  /** @throws Error if the test has named no scope, and has to */
+  async #read(purpose: "get" | "set"): Promise<Map<string, Uint8Array>> {
+    const { scanner, service, key: serviceKey, scope: wanted, note } = this.#options;
+    const states = new Map<string | null, Map<string, Uint8Array>>();
     for await (const rows of scanner().state({ service, serviceKey })) {
-      for (const { key, value } of rows) state.set(key, value);
+      for (const { scope = null, key, value } of rows) {
+        states.set(scope, (states.get(scope) ?? new Map()).set(key, value));
+      }
     }
-    return state;
+    const own = states.get(wanted ?? null);
+    if (own !== undefined || wanted !== undefined || states.size === 0) return own ?? new Map();
+    const scopes = [...states.keys()].sort();
+    const text =
+      `${service}/${serviceKey} has state only in the ${plural(scopes.length, "scope")} ` +
+      `${scopes.join(", ")}: pass { scope: "${scopes[0]}" } to stateOf, ` +
+      "or { scope: null } for the object outside all scopes";
+    if (purpose === "set" || scopes.length > 1) throw new Error(text);
+    // Tests from before the option read the state of their only tenant like this.
+    if (!this.#hasNoted) note(text);
+    this.#hasNoted = true;
+    return [...states.values()][0] ?? new Map();
   }
 
   /** @returns false if the state is no longer of that version */
   async #write(state: ReadonlyMap<string, Uint8Array>, version?: string): Promise<boolean> {
-    const { adminUrl, service, key } = this.#options;
+    const { adminUrl, service, key, scope } = this.#options;
     const newState = Object.fromEntries([...state].map(([name, value]) => [name, [...value]]));
     const response = await fetch(new URL(urlPath`services/${service}/state?wait=10s`, adminUrl), {
       method: "POST",
       headers: { "content-type": "application/json" },
-      body: JSON.stringify({ object_key: key, new_state: newState, version }),
+      body: JSON.stringify({ object_key: key, scope, new_state: newState, version }),
     });
     const text = await response.text();
     if (response.status === 409 && version !== undefined) return false;

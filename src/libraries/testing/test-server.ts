@@ -5,11 +5,13 @@ import type {
   VirtualObjectDefinitionFrom,
 } from "@restatedev/restate-sdk";
 import type { Ingress, IngressClient } from "@restatedev/restate-sdk-clients";
+import { findValueProblem } from "#core/model/scope-name";
 import { createTransport } from "#runtime/invoker/index";
 import { createScanner } from "#runtime/partition/index";
 import { gateOf } from "./answer-gate.ts";
 import type {
   ContainerSetup,
+  ScopeOption,
   StateProxy,
   TestRules,
   TestServerOptions,
@@ -132,22 +134,38 @@ export class TestServer {
   }
 
   /** Calls the handlers of a service, or of the object with a key. */
-  client<D>(service: ServiceDefinitionFrom<D>): IngressClient<Service<D>>;
-  client<D>(object: VirtualObjectDefinitionFrom<D>, key: string): IngressClient<VirtualObject<D>>;
-  client(definition: { readonly name: string }, key?: string): unknown {
-    return key === undefined
-      ? this.ingress.serviceClient(definition)
-      : this.ingress.objectClient(definition, key);
+  client<D>(service: ServiceDefinitionFrom<D>, options?: ScopeOption): IngressClient<Service<D>>;
+  client<D>(
+    object: VirtualObjectDefinitionFrom<D>,
+    key: string,
+    options?: ScopeOption,
+  ): IngressClient<VirtualObject<D>>;
+  client(
+    definition: { readonly name: string },
+    key?: string | ScopeOption,
+    options?: ScopeOption,
+  ): unknown {
+    const { scope = null } = (typeof key === "object" ? key : options) ?? {};
+    const ingress = scope === null ? this.ingress : this.ingress.scope(checkScope(scope));
+    return key === undefined || typeof key === "object"
+      ? ingress.serviceClient(definition)
+      : ingress.objectClient(definition, key);
   }
 
-  /** The state of an object or workflow. */
+  /**
+   * The state of an object or workflow. Without `scope`, it is the one outside all scopes. If that
+   * has no state while scopes have some, writing fails; so does reading, unless only one scope has.
+   */
   stateOf<TState extends object = UntypedState>(
     { name: service }: { readonly name: string },
     key: string,
+    { scope }: ScopeOption = {},
   ): StateProxy<TState> {
     const scanner = () => createScanner(this.#machine.node.partitions);
     const adminUrl = this.#machine.node.addresses.admin;
-    const state: unknown = new ServerState({ scanner, adminUrl, service, key });
+    if (typeof scope === "string") checkScope(scope);
+    const note = (text: string) => this.#machine.note(text);
+    const state: unknown = new ServerState({ scanner, adminUrl, service, key, scope, note });
     return state as StateProxy<TState>;
   }
 
@@ -204,6 +222,12 @@ async function applyRules(adminUrl: string, rules: TestRules): Promise<void> {
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`The rules cannot be set: ${text}`);
+}
+
+function checkScope(scope: string): string {
+  const problem = findValueProblem(scope);
+  if (problem !== undefined) throw new Error(`"${scope}" is no scope: ${problem}`);
+  return scope;
 }
 
 function withoutSlash(url: string): string {

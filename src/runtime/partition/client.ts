@@ -102,6 +102,8 @@ export type PartitionRequest =
       readonly waitMs?: number | undefined;
       /** The same without an end, from nodes of the build before. */
       readonly awaitsOutcome?: boolean | undefined;
+      /** Id of the workflow's run: unless it exists, the promises are removed as well. */
+      readonly promisesOf?: InvocationId | undefined;
     }
   | {
       readonly kind: "put-schedule";
@@ -247,6 +249,7 @@ export interface PromiseRow {
 /** One queued entry of an object key. */
 export interface InboxRow {
   readonly partitionKey: bigint;
+  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;
@@ -256,6 +259,7 @@ export interface InboxRow {
 /** Lock of an object key. */
 export interface LockRow {
   readonly partitionKey: bigint;
+  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;

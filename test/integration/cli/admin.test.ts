@@ -58,6 +58,47 @@ test("search finds a text in an input, and JSON has that input", async () => {
   }
 });
 
+test("each tenant's queue has its own holder, and commands end only the chosen one", async () => {
+  const holders: Record<string, string> = {};
+  for (const scope of ["acme", "globex"]) {
+    holders[scope] = await stet(`call Account/6/hold --send --scope ${scope}`);
+    await stet(`call Account/6/hold --send --scope ${scope}`);
+  }
+  const json = async (words: string) => JSON.parse(await stet(`${words} --json`));
+  const attempt = (words: string) =>
+    runCommand(words, { variables: { RESTATE_ADMIN_URL: node.admin } });
+  const listed = async (words: string) => (await json(`invocations list ${words}`)).invocations;
+  const { acme, globex } = holders;
+
+  expect((await json("services status Account --locked-keys-limit 50")).keys).toEqual(
+    expect.arrayContaining([
+      expect.objectContaining({ scope: "acme", waiting: 1, held_by: holding(acme) }),
+      expect.objectContaining({ scope: "globex", waiting: 1, held_by: holding(globex) }),
+    ]),
+  );
+  await expect.poll(() => stet("causes list")).toMatch(`Account/6 in the scope acme`);
+  expect(await stet("invocations list --key 6")).toMatch(new RegExp(`SCOPE.*${acme}.* acme `, "s"));
+  expect(await listed("--key 6 --scope acme")).toHaveLength(2);
+  expect(await listed("key:6 --no-scope")).toEqual([]);
+  expect((await attempt("invocations describe Account/6")).noted).toContain("--scope");
+  expect((await attempt("invocations rerun Account/6 -y")).exitCode).toBe(2);
+  expect((await attempt(`resolve ${acme} 1 --scope globex -y`)).exitCode).toBe(2);
+  expect((await attempt("invocations kill Account/6 --dry-run")).noted).toContain("several scopes");
+  const locks = "SELECT scope FROM sys_keyed_service_status WHERE service_key = '6' ORDER BY scope";
+  expect(await json(`sql ${locks.replaceAll(" ", "\t")}`)).toEqual([
+    { scope: "acme" },
+    { scope: "globex" },
+  ]);
+  await stet("invocations kill Account/6 --scope acme -y");
+  expect(await listed("--key 6")).toMatchObject([{ scope: "globex" }, { scope: "globex" }]);
+  await stet("scopes erase globex -y");
+  expect(await listed("--key 6")).toEqual([]);
+});
+
+function holding(id: string | undefined) {
+  return expect.objectContaining({ invocation_id: id });
+}
+
 test("state is changed, and the change can be read", async () => {
   await stet('state patch Account ada -p [{"op":"replace","path":"/sum","value":9}] -y');
 

@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { StateWritten } from "#core/api-types/views";
 import { keyedPartitionKey, scopePartitionKey, stateVersion } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
+import { invocationIdOf } from "#runtime/calls/call-subject";
 import { callerOf } from "#runtime/partition/index";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { durationSchema } from "../duration-schema.ts";
@@ -70,7 +71,11 @@ export const modifyState = route({
     object_key: z.string().describe("Key of the object or workflow"),
     new_state: stateSchema.nonoptional().describe("The complete new state"),
     version: z.string().nullish().describe("Hash of the state that is expected"),
-    scope: z.string().nullish(),
+    scope: z.string().nullish().describe("Scope of the key, if it has one"),
+    clear_promises: z
+      .boolean()
+      .optional()
+      .describe("Also remove the promises of a workflow that has no run"),
   }),
   query: z.object({
     wait: durationSchema().describe(
@@ -83,7 +88,10 @@ export const modifyState = route({
   },
   errors: [400, 404, 409, 422, 503],
   bodySize: "payloads",
-  records: ({ body }) => ({ target: [body.object_key, body.version, body.scope] }),
+  records: ({ body }) => ({
+    target: [body.object_key, body.version, body.scope],
+    clear_promises: body.clear_promises,
+  }),
 
   async handle(
     { params, query: { wait }, body, signal, userAgent = "" },
@@ -96,6 +104,9 @@ export const modifyState = route({
     if (type === undefined && state.length > 0) throw serviceNotFound(service);
     if (type === "service") {
       throw new AdminError("INVALID_ARGUMENT", "Cannot modify state for service type Service");
+    }
+    if (body.clear_promises === true && typeof body.version === "string") {
+      throw new AdminError("INVALID_ARGUMENT", "Give 'version' or 'clear_promises', not both");
     }
     const key = body.object_key;
     const scope = scopeOf(body.scope ?? undefined);
@@ -110,6 +121,9 @@ export const modifyState = route({
       expectedVersion: body.version ?? undefined,
       state,
       waitMs,
+      ...(body.clear_promises === true && {
+        promisesOf: invocationIdOf({ kind: "workflow", workflow: service, key, scope }),
+      }),
     } as const;
     const startMs = clock.monotonicMs();
     const { kind } = await partitions.requestByPartitionKey(partitionKey, patch, callerOf(signal));

@@ -64,7 +64,7 @@ export async function findCauses(
         "queued",
         "queues",
         `SELECT 'queued' AS state, target_service_name AS service,
-          target_service_key AS service_key, ${grouped}
+          target_service_key AS service_key, scope, ${grouped}
         FROM (SELECT *, coalesce(inboxed_at, created_at) AS last, last AS since
           FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
         GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
@@ -129,20 +129,29 @@ async function withHolders(
   queues: readonly Row[],
   counts: StateCounts,
 ): Promise<readonly Row[]> {
-  const nameOf = ({ service, service_key }: Row) => `${service}/${service_key}`;
+  const nameOf = ({ scope, service, service_key }: Row) =>
+    `${scope ?? ""}/${service}/${service_key}`;
   const holders = new Map<string, Row>();
   for (const state of HOLDING) {
     const lacking = queues.filter((queue) => !holders.has(nameOf(queue)));
     if (lacking.length === 0 || counts[state] === undefined) continue;
     const keys = lacking.map((queue) => quote(String(queue["service_key"]))).sort();
     const sql = `
-      SELECT target_service_name AS service, target_service_key AS service_key,
+      SELECT target_service_name AS service, target_service_key AS service_key, scope,
         target_handler_name AS handler, id AS holder FROM ${source.table}
       WHERE state = '${state}' AND holds_key AND target_service_key IN (${keys.join()})`;
     const rows = await source.readAfter(state, `holders ${state}`, sql);
     for (const row of rows) holders.set(nameOf(row), row);
   }
-  return queues.map((queue) => ({ ...queue, ...holders.get(nameOf(queue)) }));
+  const inScopes = queues.filter(({ scope }) => scope !== null);
+  const shared = new Set(inScopes.map((queue) => nameOf({ ...queue, scope: null })));
+  return queues.map((queue) => {
+    return {
+      ...queue,
+      ...holders.get(nameOf(queue)),
+      is_also_in_scopes: shared.has(nameOf(queue)),
+    };
+  });
 }
 
 function urgencyOf({ state }: Cause): number {
@@ -168,12 +177,14 @@ function causeOf(row: Row, hour: Steps): Cause {
   const service = String(row["service"]);
   const handler = textOrNull(row["handler"]);
   const key = textOrNull(row["service_key"]);
+  const scope = textOrNull(row["scope"]);
   const step = textOrNull(row["step"]);
   const problem = textOrNull(row["problem"]);
   const deployment = textOrNull(row["deployment"]);
   const isStranded = state === "waiting";
   const parts = [state, service, key ?? handler, step, problem];
   if (isStranded) parts.push(deployment);
+  if (scope !== null) parts.push(scope);
   return {
     state,
     fingerprint: createHash("sha256")
@@ -184,6 +195,7 @@ function causeOf(row: Row, hour: Steps): Cause {
     service,
     handler,
     key,
+    ...(scope !== null && { scope }),
     step,
     message: textOrNull(row["error"]) ?? problem,
     lost_deployment: deployment,
@@ -200,6 +212,8 @@ function causeOf(row: Row, hour: Steps): Cause {
       state,
       printWord("service", [service]),
       ...(key === null ? [] : [printWord("key", [key])]),
+      ...(scope === null ? [] : [printWord("scope", [scope])]),
+      ...(row["is_also_in_scopes"] === true ? ["-scope:*"] : []),
       ...(key !== null || handler === null ? [] : [printWord("handler", [handler])]),
       ...(isStranded ? [printWord("deployment", [deployment ?? ""])] : []),
       ...(step === null ? [] : [printWord("step", [step])]),

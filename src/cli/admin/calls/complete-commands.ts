@@ -8,11 +8,20 @@ import { changingCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { conditionOfQuery } from "../invocations/invocation-filter.ts";
 import { printTarget } from "../invocations/print-about.ts";
+import {
+  adviceOnScopes,
+  andScope,
+  findScopes,
+  inScope,
+  type ScopeOptions,
+  scopeChoiceOf,
+  withScope,
+} from "../scope-option.ts";
 import { isOneOf, literal } from "../sql-text.ts";
 import { givenValue } from "./given-payloads.ts";
 import { stepOf } from "./payloads.ts";
 
-type CompleteOptions = Readonly<Partial<Record<"scope" | "step" | "file", string>>>;
+type CompleteOptions = Readonly<Partial<Record<"step" | "file", string>>> & ScopeOptions;
 type CompleteRun = Run<CompleteOptions>;
 
 const WHAT = "Workflow/key/promise, the id of an awakeable, or the id or target of an invocation";
@@ -39,9 +48,8 @@ export function rejectCommand(): Command {
 }
 
 function completingCommand(name: string, description: string): Command {
-  return changingCommand(name, description)
+  return withScope(changingCommand(name, description))
     .argument("<what>", WHAT)
-    .option("--scope <scope>", "scope of the workflow")
     .option(
       "--step <step>",
       "name or number of a step of that invocation, which is not tried again",
@@ -53,20 +61,26 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
   const { id, ...named } = await find(run, what);
   const body = { ...named, ...result };
   const view = await run.client.call<InvocationView>(urlPath`/stet/invocations/${id}`);
+  const choice = scopeChoiceOf(run);
+  if (choice !== undefined && view.scope !== (choice || null)) {
+    const place = view.scope === null ? "has no scope" : `is in the scope ${view.scope}`;
+    throw usageError(`${id} ${place}: nothing was done`);
+  }
   const { promise } = named;
   const isAwaited = view.waiting_for.some((wait) => "promise" in wait && wait.promise === promise);
   if (promise !== undefined && !isAwaited) {
     run.note(`The workflow does not wait for "${promise}" at the moment: check the name`);
   }
   const plan = () =>
-    `${printTarget(view)} (${id}): ${view.sentence.map(({ text }) => text).join("")}`;
+    `${inScope(printTarget(view), view.scope)} (${id}): ` +
+    view.sentence.map(({ text }) => text).join("");
   const question = `${verb} ${nameOf(named)}? This cannot be undone.`;
   if (!(await run.agreeTo({ id, ...body }, plan, question))) return;
   const path = urlPath`/stet/invocations/${id}/complete`;
   const { completed } = await run.client.call<Completed>(path, { method: "POST", body });
   const [kind, name] = Object.entries(completed)[0] ?? [];
   const done = result.failure === undefined ? "resolved" : "rejected";
-  run.report({ id, completed }, `The ${kind} ${name} is ${done}`);
+  run.report({ id, completed }, inScope(`The ${kind} ${name} is ${done}`, view.scope));
 }
 
 function nameOf({ step, promise, awakeable }: CompleteBody): string {
@@ -76,22 +90,29 @@ function nameOf({ step, promise, awakeable }: CompleteBody): string {
 }
 
 /** @throws OperatorError unless exactly one invocation of a target is under way */
-async function findOnly({ client }: Run, target: string): Promise<string> {
+async function findOnly(run: CompleteRun, target: string): Promise<string> {
+  const { client } = run;
+  const choice = scopeChoiceOf(run);
+  const condition = `${conditionOfQuery(target)} AND status <> 'completed'`;
   const [only, other] = await client.rows<{ readonly id: string }>(
-    `SELECT id FROM sys_invocation WHERE ${conditionOfQuery(target)} ` +
-      "AND status <> 'completed' LIMIT 2",
+    `SELECT id FROM sys_invocation WHERE ${condition}${andScope(choice)} LIMIT 2`,
   );
+  if (only !== undefined && other === undefined) return only.id;
+  const scopes = await findScopes(client, "sys_invocation_status", condition);
   if (only === undefined) {
-    throw notFound(`Nothing of ${target} is under way`, undefined, "INVOCATION_NOT_FOUND");
+    const text = `Nothing of ${inScope(target, choice)} is under way`;
+    throw notFound(text, adviceOnScopes(scopes), "INVOCATION_NOT_FOUND");
   }
-  if (other === undefined) return only.id;
-  const advice = `"stet invocations list ${target}" shows their ids`;
+  const advice =
+    (choice === undefined ? adviceOnScopes(scopes) : undefined) ??
+    `"stet invocations list ${target}" shows their ids`;
   const text = `Several invocations of ${target} are under way: name one by its id`;
   throw new OperatorError("USAGE", text, { exitCode: 2, advice });
 }
 
 async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id: string }> {
-  const { scope, step } = run.options;
+  const { step } = run.options;
+  const scope = scopeChoiceOf(run) ?? false;
   const [service = "", ...parts] = what.split("/");
   const named = step === undefined ? {} : { step: stepOf(step) };
   if (/^inv_\w+$/.test(what)) return { id: what, ...named };
@@ -103,18 +124,21 @@ async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id
   }
   // Keys and names of promises may have slashes themselves.
   const keys = parts.slice(1).map((_, at) => parts.slice(0, at + 1).join("/"));
+  const condition =
+    `target_service_name = ${literal(service)} ` +
+    `AND ${isOneOf("target_service_key", keys)} AND status <> 'completed'`;
   const [row] = await run.client.rows<{ readonly id: string; readonly key: string }>(
     "SELECT id, target_service_key AS key FROM sys_invocation " +
-      `WHERE target_service_name = ${literal(service)} ` +
-      `AND ${isOneOf("target_service_key", keys)} AND status <> 'completed' ` +
-      `AND scope ${scope === undefined ? "IS NULL" : `= ${literal(scope)}`} ` +
-      "ORDER BY target_service_key DESC, created_at LIMIT 1",
+      `WHERE ${condition}${andScope(scope)} ORDER BY target_service_key DESC, created_at LIMIT 1`,
   );
   if (row !== undefined) return { id: row.id, promise: parts.join("/").slice(row.key.length + 1) };
-  const text = `The workflow ${service}/${keys.at(-1)} has not started, or has ended`;
+  const scopes = await findScopes(run.client, "sys_invocation_status", condition);
+  const name = inScope(`${service}/${keys.at(-1)}`, scope);
+  const where = scope === false && scopes.length > 0 ? " outside scopes" : "";
+  const text = `The workflow ${name} has not started${where}, or has ended`;
   throw notFound(
     text,
-    `"stet invocations list ${service}" shows those under way`,
+    adviceOnScopes(scopes) ?? `"stet invocations list ${service}" shows those under way`,
     "INVOCATION_NOT_FOUND",
   );
 }

@@ -5,19 +5,20 @@ import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
+import { type ScopeOptions, tableWithScopes, withScope } from "../scope-option.ts";
 import { changeMany } from "./change-many.ts";
 import {
   type Choice,
   type Chosen,
   choiceOf,
   findChosen,
+  meaningsOf,
   nothingFound,
 } from "./chosen-invocations.ts";
 import { countByCause } from "./count-causes.ts";
-import { meaningsOfQuery } from "./invocation-filter.ts";
 import { CANCEL, countOf, KILL, questionOf, VERBS, type Verb } from "./verb.ts";
 
-export interface ChangeOptions {
+export interface ChangeOptions extends ScopeOptions {
   readonly limit?: string;
   readonly perSecond: string;
   readonly kill?: true;
@@ -44,7 +45,7 @@ export function changeInvocationsCommands(): Command[] {
     if (verb.name === "resume") {
       command.option("--deployment <id>", "continue on this deployment; also latest, or keep");
     }
-    return runs<ChangeOptions>(command, (run) => {
+    return runs<ChangeOptions>(withScope(command), (run) => {
       return change(run, run.options.kill === true ? KILL : verb);
     });
   });
@@ -56,21 +57,21 @@ interface Outcome extends Chosen {
 }
 
 async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
-  const { options, parameters, client } = run;
+  const { options } = run;
   const given = options.limit && parseCount(options.limit, { min: 1, name: "limit" });
   const limit = given || FEW_MAX + 1;
-  const choice = await choiceOf(parameters, client);
+  const choice = await choiceOf(run);
   const found = await findChosen(run, { choice, verb, limit });
-  if (found.length === 0) throw nothingFound(parameters, verb);
+  if (found.length === 0) throw nothingFound(run, verb);
+  if (choice.kind === "query" && new Set(found.map(({ scope }) => scope)).size > 1) {
+    run.note(`${choice.query} is in several scopes: --scope or --no-scope chooses one`);
+  }
   if (found.length > FEW_MAX && !given) return changeMany(run, verb, choice);
   // With --limit, the counts would be of more than are changed.
   const isCounted = found.length > UNCOUNTED_MAX && found.length < limit;
   const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
-    run.table(
-      ["ID", "TARGET"],
-      found.map((each) => [each.id, each.target]),
-    ) + causes;
+    tableWithScopes(run, ["ID", "TARGET"], found, (each) => [each.id, each.target]) + causes;
   const question = questionOf(verb, found.length);
   if (!(await run.agreeTo({ invocations: found }, list, question))) return 0;
   const outcomes = await applyToAll(run, verb, found);
@@ -84,7 +85,7 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
 /** Filter words for what a choice has found; `a/b` is a handler or a key, as its targets tell. */
 function wordsOf(choice: Choice, verb: Verb, [first]: readonly Chosen[]): string {
   if (choice.kind === "words") return `${choice.show} ${verb.words}`;
-  const meanings = meaningsOfQuery(choice.query);
+  const meanings = meaningsOf(choice);
   return `${meanings.at(first?.target === choice.query ? 0 : -1)} ${verb.words}`;
 }
 
@@ -108,12 +109,12 @@ async function applyToAll(
   const outcomes: Outcome[] = [...found];
   const query = { deployment: options.deployment };
   let doneCount = 0;
-  await forEachLimited(found, CONCURRENCY, async ({ id, target }, position) => {
-    const path = urlPath`/invocations/${id}/${verb.name}`;
+  await forEachLimited(found, CONCURRENCY, async (chosen, position) => {
+    const path = urlPath`/invocations/${chosen.id}/${verb.name}`;
     outcomes[position] = await client
       .call<object | undefined>(path, { method: "PATCH", query })
-      .then((answer) => ({ id, target, ...answer }))
-      .catch((error: Error) => ({ id, target, error: error.message }));
+      .then((answer) => ({ ...chosen, ...answer }))
+      .catch((error: Error) => ({ ...chosen, error: error.message }));
     terminal.status(`${++doneCount} of ${found.length}`);
   });
   terminal.status("");

@@ -2,6 +2,7 @@
 import type { Operation, OperationBody, OperationPreview } from "#core/api-types/bulk";
 import type { Run } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
+import { tableWithScopes } from "../scope-option.ts";
 import type { ChangeOptions } from "./change-invocations.ts";
 import { type Choice, wordsFor } from "./chosen-invocations.ts";
 import { countByCause } from "./count-causes.ts";
@@ -54,10 +55,9 @@ function describePreview(
   run: Run<ChangeOptions>,
   { matching, examples, refusals }: OperationPreview,
 ): string {
-  const rows = examples.map((example) => [example.id, printTarget(example)]);
   const rest = matching - examples.length;
   return [
-    run.table(["ID", "TARGET"], rows),
+    tableWithScopes(run, ["ID", "TARGET"], examples, (each) => [each.id, printTarget(each)]),
     `and ${rest} more: ${countOf(matching)} in all`,
     ...refusals.map(({ count, reason }) => `${count} of them would be refused: ${reason}`),
   ].join("\n");

@@ -4,6 +4,14 @@ import { parseFilter } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
+import {
+  andScope,
+  inScope,
+  type ScopeChoice,
+  type ScopeOptions,
+  scopeChoiceOf,
+  scopeWords,
+} from "../scope-option.ts";
 import { conditionOfQuery, joinWords, meaningsOfQuery } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
@@ -12,32 +20,45 @@ import type { Verb } from "./verb.ts";
 /** What the arguments of a command name. */
 export type Choice =
   /** An id, a service or a part of a target, as the original's command takes it. */
-  | { readonly kind: "query"; readonly query: string }
+  | { readonly kind: "query"; readonly query: string; readonly scope: ScopeChoice }
   /** Filter words, as lists take them. */
   | { readonly kind: "words"; readonly show: string };
 
 export interface Chosen {
   readonly id: string;
   readonly target: string;
+  readonly scope?: string | undefined;
 }
 
 const ID = /^inv_\w+$/;
 const PAGE_MAX = 500;
 
 /** Tells filter words from what the original's command takes. @throws OperatorError */
-export async function choiceOf(words: readonly string[], client: AdminClient): Promise<Choice> {
+export async function choiceOf(run: Run<ScopeOptions>): Promise<Choice> {
+  const { parameters: words, client } = run;
+  const scope = scopeChoiceOf(run);
+  const byWords = (show: string): Choice => ({ kind: "words", show: within(show, scope) });
   const [first = ""] = words;
   if (words.length > 1 && words.every((word) => ID.test(word))) {
-    return { kind: "words", show: `id:${words.join(",")}` };
+    return byWords(`id:${words.join(",")}`);
   }
   const parsed = parseFilter(joinWords(words));
   const [term] = parsed.ok ? parsed.terms : [];
   const hasWords = words.length > 1 || /^-?[a-z]+:/i.test(first);
   // A service may be called `failed`.
   const isState = term?.field === "state" && !hasWords && (await isNoService(first, client));
-  if (!hasWords && !isState) return { kind: "query", query: first };
+  if (!hasWords && !isState) return { kind: "query", query: first, scope };
   if (!parsed.ok) throw usageError(parsed.problem);
-  return { kind: "words", show: joinWords(words) };
+  return byWords(joinWords(words));
+}
+
+function within(show: string, scope: ScopeChoice): string {
+  return [show, ...scopeWords(scope)].join(" ");
+}
+
+/** Filter words for each thing that a query may mean. */
+export function meaningsOf({ query, scope }: Choice & { readonly kind: "query" }): string[] {
+  return meaningsOfQuery(query).map((words) => within(words, scope));
 }
 
 async function isNoService(name: string, client: AdminClient): Promise<boolean> {
@@ -51,8 +72,9 @@ export async function findChosen(
 ): Promise<readonly Chosen[]> {
   if (choice.kind === "words") return findByWords(run, `${choice.show} ${verb.words}`, limit);
   return run.client.rows<Chosen>(
-    `SELECT id, target FROM sys_invocation_status ` +
-      `WHERE ${conditionOfQuery(choice.query)} AND ${verb.statuses} LIMIT ${limit}`,
+    `SELECT id, target, scope FROM sys_invocation_status ` +
+      `WHERE ${conditionOfQuery(choice.query)}${andScope(choice.scope)} ` +
+      `AND ${verb.statuses} LIMIT ${limit}`,
   );
 }
 
@@ -67,7 +89,9 @@ async function findByWords(
     const rest = Math.min(PAGE_MAX, limit - found.length);
     const query = { show, sort: "oldest", after, limit: rest };
     const page = await listPage(run, query);
-    for (const row of page.invocations) found.push({ id: row.id, target: printTarget(row) });
+    for (const row of page.invocations) {
+      found.push({ id: row.id, target: printTarget(row), scope: row.scope ?? undefined });
+    }
     after = page.next_page ?? undefined;
   } while (after !== undefined && found.length < limit);
   return found;
@@ -85,7 +109,7 @@ export async function wordsFor(
   countAll: (show: string) => Promise<number>,
 ): Promise<string> {
   if (choice.kind === "words") return `${choice.show} ${verb.words}`;
-  const meanings = meaningsOfQuery(choice.query).map((words) => `${words} ${verb.words}`);
+  const meanings = meaningsOf(choice).map((words) => `${words} ${verb.words}`);
   const [only = ""] = meanings;
   if (meanings.length === 1) return only;
   const counts = await Promise.all(meanings.map(countAll));
@@ -95,6 +119,7 @@ export async function wordsFor(
 }
 
 /** Nothing fits. */
-export function nothingFound(words: readonly string[], { otherwise }: Verb): OperatorError {
-  return notFound(`No invocation fits "${words.join(" ")}"`, otherwise, "INVOCATION_NOT_FOUND");
+export function nothingFound(run: Run<ScopeOptions>, { otherwise }: Verb): OperatorError {
+  const text = inScope(`No invocation fits "${run.parameters.join(" ")}"`, run.options.scope);
+  return notFound(text, otherwise, "INVOCATION_NOT_FOUND");
 }

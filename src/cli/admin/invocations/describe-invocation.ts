@@ -1,8 +1,17 @@
 import type { Command } from "commander";
 import { type Run, runs, watchedCommand } from "../../command.ts";
-import { notFound } from "../../operator/operator-error.ts";
+import { notFound, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { payloadFields, printPayload } from "../calls/payloads.ts";
+import {
+  adviceOnScopes,
+  andScope,
+  findScopes,
+  inScope,
+  type ScopeOptions,
+  scopeChoiceOf,
+  withScope,
+} from "../scope-option.ts";
 import { literal } from "../sql-text.ts";
 import { adviceOn } from "./advice.ts";
 import { conditionOfQuery } from "./invocation-filter.ts";
@@ -27,7 +36,7 @@ export function describeInvocationCommand(): Command {
     .argument("<id>", SUBJECT)
     .option("--payloads", "show its input and its result as well; --json has them anyway")
     .option("--no-payloads", "leave them out of --json");
-  return runs<{ readonly payloads?: boolean }>(command, async (run) => {
+  return runs<{ readonly payloads?: boolean }>(withScope(command), async (run) => {
     const row = await findInvocation(run);
     const steps = await readJournal(run, row.id, STEPS_SHOWN);
     const { state = stateOfStatus(row.status), reason } =
@@ -38,7 +47,7 @@ export function describeInvocationCommand(): Command {
     const [json] = run.options.payloads ? [described] : await withPayloads(run, [described]);
     run.report(json, () =>
       [
-        `${row.target} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
+        `${inScope(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
         "",
         run.table(["FIELD", "VALUE"], fieldsOf(row, run)),
         "",
@@ -55,7 +64,7 @@ export function journalCommand(): Command {
   const command = watchedCommand("journal", "show the steps of an invocation")
     .argument("<id>", SUBJECT)
     .option("--limit <count>", "only this many, the last ones");
-  return runs<{ readonly limit?: string }>(command, async (run) => {
+  return runs<{ readonly limit?: string }>(withScope(command), async (run) => {
     const { limit } = run.options;
     const { id } = await findInvocation(run);
     const max = limit === undefined ? undefined : parseCount(limit, { min: 1, name: "limit" });
@@ -64,14 +73,45 @@ export function journalCommand(): Command {
   });
 }
 
-export async function findInvocation({ client, parameters }: Run): Promise<InvocationRow> {
-  const [query = ""] = parameters;
-  const [row] = await client.rows<InvocationRow>(
-    `SELECT ${INVOCATION_COLUMNS} FROM sys_invocation WHERE ${conditionOfQuery(query)} ` +
-      "ORDER BY created_at DESC LIMIT 1",
-  );
-  if (row !== undefined) return row;
-  throw notFound(`There is no invocation ${query}`, undefined, "INVOCATION_NOT_FOUND");
+/**
+ * The invocation with an id, or the newest of a target. If the target is in several scopes and the
+ * user has named none, a command that only shows says which it has taken.
+ *
+ * @throws OperatorError if there is none, or a command that `changes` it would have to guess
+ */
+export async function findInvocation(
+  run: Run<ScopeOptions>,
+  purpose: "shows" | "changes" = "shows",
+): Promise<InvocationRow> {
+  const { client } = run;
+  const [query = ""] = run.parameters;
+  const [condition, choice] = [conditionOfQuery(query), scopeChoiceOf(run)];
+  const newest = async (where: string) => {
+    const rows = await client.rows<InvocationRow>(
+      `SELECT ${INVOCATION_COLUMNS} FROM sys_invocation WHERE ${where} ` +
+        "ORDER BY created_at DESC LIMIT 1",
+    );
+    return rows[0];
+  };
+  const row = await newest(condition + andScope(choice));
+  if (row === undefined) {
+    const scopes =
+      choice === undefined ? [] : await findScopes(client, "sys_invocation_status", condition);
+    const text = `There is no invocation ${inScope(query, choice)}`;
+    throw notFound(text, adviceOnScopes(scopes), "INVOCATION_NOT_FOUND");
+  }
+  if (choice !== undefined || row.id === query) return row;
+  const own = row.scope === undefined ? "NULL" : literal(row.scope);
+  const other = await newest(`${condition} AND scope IS DISTINCT FROM ${own}`);
+  if (other === undefined || other.scope === row.scope) return row;
+  const text = `${query} has invocations ${placeOf(row)}, and also ${placeOf(other)}`;
+  if (purpose === "changes") throw usageError(`${text}: add --scope or --no-scope, or give an id`);
+  run.note(`${text}. This is the newest of all: choose with --scope or --no-scope`);
+  return row;
+}
+
+function placeOf({ scope }: InvocationRow): string {
+  return scope === undefined ? "outside scopes" : `in the scope ${scope}`;
 }
 
 async function readJournal(

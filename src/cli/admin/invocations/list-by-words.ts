@@ -4,12 +4,13 @@ import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import { parseFilter, printWord } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
+import { type ScopeOptions, scopeChoiceOf, scopeWords, tableWithScopes } from "../scope-option.ts";
 import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
 import { withPayloads } from "./read-payloads.ts";
 
-export interface ListOptions {
+export interface ListOptions extends ScopeOptions {
   readonly service?: readonly string[];
   readonly handler?: readonly string[];
   readonly key?: readonly string[];
@@ -50,16 +51,13 @@ export async function listByWords(run: Run<ListOptions>, limit: number): Promise
   const { count = 0, next_page = null } = page ?? {};
   const listed = await withPayloads(run, invocations);
   run.report({ invocations: listed, count, has_more: next_page !== null }, () =>
-    run.table(
-      ["ID", "TARGET", "STATUS", "CREATED", "WHY"],
-      invocations.map((each) => [
-        each.id,
-        printTarget(each),
-        each.state,
-        run.times.at(each.created_at),
-        each.sentence,
-      ]),
-    ),
+    tableWithScopes(run, ["ID", "TARGET", "STATUS", "CREATED", "WHY"], invocations, (each) => [
+      each.id,
+      printTarget(each),
+      each.state,
+      run.times.at(each.created_at),
+      each.sentence,
+    ]),
   );
   if (invocations.length === 0 && show.endsWith(" unfinished")) run.note(NONE_UNDER_WAY);
   if (page?.search_notice !== undefined) run.note(page.search_notice);
@@ -90,7 +88,7 @@ function filterOf({ options }: Run<ListOptions>, given: string): string {
     deployment: [...deployment, ...dp],
     state: completionResult === undefined ? status : results,
   };
-  const words = [given];
+  const words = [given, ...scopeWords(scopeChoiceOf({ options }))];
   for (const [name, values = []] of Object.entries(named)) {
     if (values.length > 0) words.push(printWord(name, values));
   }

@@ -3,6 +3,7 @@ import { STATE_WORDS, STATES } from "#core/filter-words/index";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
+import { scopeChoiceOf, scopeCondition, tableWithScopes, withScope } from "../scope-option.ts";
 import { isOneOf, whereAll } from "../sql-text.ts";
 import { adviceOn } from "./advice.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
@@ -40,7 +41,7 @@ export function listInvocationsCommand(): Command {
     .option("--oldest-first", "the oldest first instead of the newest")
     .option("--limit <count>", "so many at most", "100")
     .option("--no-payloads", "leave inputs and results out of --json");
-  return runs<ListOptions>(command, listInvocations);
+  return runs<ListOptions>(withScope(command), listInvocations);
 }
 
 async function listInvocations(run: Run<ListOptions>): Promise<0> {
@@ -64,12 +65,9 @@ async function listInvocations(run: Run<ListOptions>): Promise<0> {
   const listed = rows.map((row) => ({ ...row, ...explained.get(row.id) }));
   const invocations = await withPayloads(run, listed);
   run.report({ invocations, has_more: found.length > limit }, () =>
-    run.table(
-      ["ID", "TARGET", "STATUS", "CREATED", "WHY"],
-      invocations.map((row) => {
-        return [row.id, row.target, row.state, times.at(row.created_at), row.reason];
-      }),
-    ),
+    tableWithScopes(run, ["ID", "TARGET", "STATUS", "CREATED", "WHY"], invocations, (row) => {
+      return [row.id, row.target, row.state, times.at(row.created_at), row.reason];
+    }),
   );
   for (const line of adviceOn(rows)) run.note(line);
   if (found.length === 0 && options.all !== true) run.note(NONE_UNDER_WAY);
@@ -86,6 +84,7 @@ function conditionsOf({ options }: Run<ListOptions>): (string | undefined)[] {
     service && isOneOf("target_service_name", service),
     handler && isOneOf("target_handler_name", handler),
     key && isOneOf("target_service_key", key),
+    scopeCondition(scopeChoiceOf({ options })),
     deployments.length === 0
       ? undefined
       : `(${isOneOf("pinned_deployment_id", deployments)} OR ` +

@@ -2,6 +2,7 @@
 import { urlPath } from "#base/url-path";
 import type { InvocationView } from "#core/api-types/views";
 import { STATE_WORDS } from "#core/filter-words/index";
+import { instanceOf } from "#core/model/index";
 import type { Run } from "../../command.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { isOneOf, whereAll } from "../sql-text.ts";
@@ -15,6 +16,7 @@ const PAGE = 100;
 export interface KeyName {
   readonly service: string;
   readonly key: string;
+  readonly scope?: string | undefined;
 }
 
 /** The invocation for which others of a key wait. */
@@ -48,9 +50,10 @@ export async function explainAll(
     findHolders(keys, run.client),
   ]);
   return new Map(
-    rows.map(({ id, status, target_service_name: service, target_service_key: key }) => {
+    rows.map(({ id, status, target_service_name: service, target_service_key: key, scope }) => {
       const { state = stateOfStatus(status), reason = "" } = known.get(id) ?? {};
-      const holder = status === "pending" ? holders.get(`${service}/${key}`) : undefined;
+      const holder =
+        status === "pending" ? holders.get(instanceOf({ service, key, scope })) : undefined;
       // Commands take ids, and a sentence has names.
       const end = holder && `: ${holder.invocation_id}`;
       return [id, { state, reason: end ? `${reason.replace(/\.$/, "")}${end}` : reason }];
@@ -96,7 +99,7 @@ export async function findExplained(
   return found;
 }
 
-/** Finds who holds keys, by `service/key`; keys that are free are missing. */
+/** Finds who holds keys, by `instanceOf`; keys that are free are missing. */
 export async function findHolders(
   keys: readonly KeyName[],
   client: AdminClient,
@@ -110,15 +113,19 @@ export async function findHolders(
   );
   if (locks.length === 0) return new Map();
   const ids = locks.map((lock) => lock.invocation_id);
-  const holders = await client.rows<{ id: string; target: string; status: string }>(
-    `SELECT id, target, status FROM sys_invocation${whereAll([isOneOf("id", ids)])}`,
+  const holders = await client.rows<{ id: string; target: string; status: string; scope?: string }>(
+    `SELECT id, target, status, scope FROM sys_invocation${whereAll([isOneOf("id", ids)])}`,
   );
   const byId = new Map(holders.map((holder) => [holder.id, holder]));
   return new Map(
     locks.map((lock) => {
-      const { target = "another call", status = "busy" } = byId.get(lock.invocation_id) ?? {};
-      const { invocation_id } = lock;
-      return [`${lock.service_name}/${lock.service_key}`, { invocation_id, target, status }];
+      const {
+        target = "another call",
+        status = "busy",
+        scope,
+      } = byId.get(lock.invocation_id) ?? {};
+      const { invocation_id, service_name: service, service_key: key } = lock;
+      return [instanceOf({ service, key, scope }), { invocation_id, target, status }];
     }),
   );
 }

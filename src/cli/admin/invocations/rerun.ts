@@ -6,6 +6,7 @@ import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { givenInput } from "../calls/given-payloads.ts";
 import { stepOf, typedJson } from "../calls/payloads.ts";
 import { readService } from "../registry.ts";
+import { inScope, type ScopeOptions, withScope } from "../scope-option.ts";
 import { findInvocation, SUBJECT } from "./describe-invocation.ts";
 
 interface RerunOptions {
@@ -33,10 +34,10 @@ export function rerunCommand(): Command {
     .option("--fail <message>", "that step does not run, but fails")
     .option("--deployment <id>", "where it runs: keep, latest or an id (default: latest)")
     .option("--force", "also if the state has changed since the kept steps used it");
-  return runs<RerunOptions>(command, async (run) => {
+  return runs<RerunOptions & ScopeOptions>(withScope(command), async (run) => {
     const { input: text, file, contentType } = run.options;
     const steps = bodyOf(run.options);
-    const { id, target, status, ...names } = await findInvocation(run);
+    const { id, target, status, ...names } = await findInvocation(run, "changes");
     if (status !== "completed") {
       const advice = 'Wait for its end, or end it with "stet invocations cancel"';
       throw new OperatorError("INVOCATION_CONFLICT", `${id} has not ended`, { advice });
@@ -45,7 +46,8 @@ export function rerunCommand(): Command {
       file === undefined ? undefined : await readService(run.client, names.target_service_name);
     const handler = service?.handlers.find(({ name }) => name === names.target_handler_name);
     const body = { ...steps, ...(await givenInput({ text, file }, handler, contentType)) };
-    const plan = () => `${target} runs again as a new invocation. ${describe(run.options)}`;
+    const name = inScope(target, names.scope);
+    const plan = () => `${name} runs again as a new invocation. ${describe(run.options)}`;
     if (!(await run.agreeTo({ id, ...body }, plan, `Run ${id} again?`))) return;
     const path = urlPath`/stet/invocations/${id}/rerun`;
     const made = await run.client.call<Rerun>(path, { method: "POST", body });

@@ -8,6 +8,13 @@ import { parseFilter } from "#core/filter-words/index";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { isTemporary, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
+import {
+  inScope,
+  type ScopeOptions,
+  scopeChoiceOf,
+  scopeWords,
+  withScope,
+} from "../scope-option.ts";
 import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
 import { printAbout, printTarget, shorten, withoutPreviews } from "./print-about.ts";
@@ -35,7 +42,7 @@ export function tailCommand(): Command {
     .argument("[filter...]", "a target such as Orders/ship, or words such as failed contains:4711")
     .option("-n, --lines <count>", "begin with so many of the latest, up to 500", "10")
     .option("--no-payloads", "leave inputs and results out of --json");
-  return runs<TailOptions>(command, async (run) => {
+  return runs<TailOptions & ScopeOptions>(withScope(command), async (run) => {
     const lines = Math.min(PAGE, parseCount(run.options.lines, { min: 0, name: "lines" }));
     const tail = new Tail(run, await filterOf(run));
     await tail.begin(lines);
@@ -59,7 +66,8 @@ export function tailCommand(): Command {
 }
 
 /** A first word that names a registered service is a target. */
-async function filterOf({ client, parameters }: Run): Promise<string> {
+async function filterOf(run: Run<ScopeOptions>): Promise<string> {
+  const { client, parameters } = run;
   const [first = "", ...rest] = parameters;
   const [name = ""] = first.split("/");
   const service = /^\w[\w.]*$/.test(name)
@@ -70,7 +78,7 @@ async function filterOf({ client, parameters }: Run): Promise<string> {
   const filter = target === undefined ? joinWords(parameters) : `${target} ${joinWords(rest)}`;
   const parsed = parseFilter(filter);
   if (!parsed.ok) throw usageError(parsed.problem);
-  return filter.trim();
+  return [filter.trim(), ...scopeWords(scopeChoiceOf(run))].join(" ").trim();
 }
 
 class Tail {
@@ -172,7 +180,8 @@ function lineOf(row: ListedInvocation): string {
   const { id, state, modified_at, result, sentence } = row;
   const time = new Date(modified_at).toTimeString().slice(0, 8);
   const outcome = result ? `→ ${shorten(result)}` : sentence;
-  const cells = [time, state.padEnd(STATE_WIDTH), id, printTarget(row), printAbout(row), outcome];
+  const target = inScope(printTarget(row), row.scope);
+  const cells = [time, state.padEnd(STATE_WIDTH), id, target, printAbout(row), outcome];
   return cells
     .filter((cell) => cell !== "")
     .join("  ")

@@ -6,6 +6,7 @@ import { urlPath } from "#base/url-path";
 import type { HandlerSteps, InvocationView, SpentOn, TimingView } from "#core/api-types/views";
 import { runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
+import { withScope } from "../scope-option.ts";
 import { findInvocation, SUBJECT } from "./describe-invocation.ts";
 
 const WORDS: Readonly<Partial<Record<SpentOn, string>>> = {
@@ -24,7 +25,7 @@ export function invocationTimingCommand(): Command {
     "timing",
     "show why an invocation is slow: its critical path, and what is usual",
   ).argument("<id>", SUBJECT);
-  return runs(command, async (run) => {
+  return runs(withScope(command), async (run) => {
     const { id } = await findInvocation(run);
     const [view, timing] = await Promise.all([
       run.client.call<InvocationView>(urlPath`/stet/invocations/${id}`),

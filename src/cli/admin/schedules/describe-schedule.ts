@@ -3,6 +3,7 @@ import { layOutJson, printJson } from "#base/json-text";
 import type { ScheduleReply } from "#core/api-types/schedules";
 import type { Run } from "../../command.ts";
 import { renderTable } from "../../operator/table.ts";
+import { inScope } from "../scope-option.ts";
 
 type Printer = Pick<Run, "times" | "options">;
 
@@ -12,7 +13,7 @@ export function listSchedules(schedules: readonly ScheduleReply[], { times }: Pr
     ["NAME", "CALLS", "WHEN", "NEXT", "LAST", "STATE"],
     schedules.map(({ name, definition, when, next, results: [last], sentence, state }) => [
       name,
-      definition.call,
+      inScope(definition.call, definition.scope),
       when,
       times.at(next ?? undefined),
       last && `${last.outcome} ${times.at(last.at)}`,

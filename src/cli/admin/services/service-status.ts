@@ -2,11 +2,13 @@ import { type Command, Option } from "commander";
 import type { Summary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
 import { UNFINISHED } from "#core/filter-words/index";
+import { instanceOf } from "#core/model/index";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "../invocations/invocation-row.ts";
 import { explainAll, findHolders, findStates, stateOfStatus } from "../invocations/reasons.ts";
 import { kindOf, readService, readServices } from "../registry.ts";
+import { tableWithScopes } from "../scope-option.ts";
 import { isOneOf, literal } from "../sql-text.ts";
 
 interface StatusOptions {
@@ -26,6 +28,7 @@ interface CountRow {
 interface KeyRow {
   readonly service: string;
   readonly key: string;
+  readonly scope?: string;
   readonly waiting: number;
   readonly since: string;
 }
@@ -58,7 +61,10 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
     explainAll(recent, run),
     findHolders(keys, client),
   ]);
-  const held = keys.map((row) => ({ ...row, held_by: holders.get(`${row.service}/${row.key}`) }));
+  const held = keys.map((row) => ({
+    ...row,
+    held_by: holders.get(instanceOf({ scope: undefined, ...row })),
+  }));
   const invocations = recent.map((row) => ({ ...row, ...explained.get(row.id) }));
   // SQL calls an invocation running until it is suspended, also while it only waits.
   const summary = options.json === true ? undefined : await client.find<Summary>("/stet/summary");
@@ -66,17 +72,19 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
   run.report({ services: withCounts(services, counts), keys: held, invocations }, () => {
     const parts = [printCounts(run, services, counts, summary)];
     if (keys.length > 0) {
-      const rows = held.map(({ service, key, waiting, since, held_by: by }) => [
-        `${service}/${key}`,
-        waiting,
-        run.times.since(since),
-        by && `${by.target}, ${stateOf(by)}: ${by.invocation_id}`,
-      ]);
-      parts.push("", run.table(["KEY", "QUEUED", "FOR", "HELD BY"], rows));
+      const table = tableWithScopes(run, ["KEY", "QUEUED", "FOR", "HELD BY"], held, (row) => {
+        const { service, key, waiting, since, held_by: by } = row;
+        const holder = by && `${by.target}, ${stateOf(by)}: ${by.invocation_id}`;
+        return [`${service}/${key}`, waiting, run.times.since(since), holder];
+      });
+      parts.push("", table);
     }
     if (invocations.length > 0) {
-      const rows = invocations.map((row) => [row.id, row.target, row.state, row.reason]);
-      parts.push("", run.table(["LAST CALLS", "TARGET", "STATUS", "WHY"], rows));
+      const headers = ["LAST CALLS", "TARGET", "STATUS", "WHY"];
+      const table = tableWithScopes(run, headers, invocations, (row) => {
+        return [row.id, row.target, row.state, row.reason];
+      });
+      parts.push("", table);
     }
     return parts.join("\n");
   });
@@ -99,9 +107,9 @@ function findBusyKeys({ client }: Run, name: string | undefined, max: number) {
   const filter = name === undefined ? "" : ` AND ${isOneOf("target_service_name", [name])}`;
   return client.rows<KeyRow>(
     "SELECT target_service_name AS service, target_service_key AS key, COUNT(1) AS waiting, " +
-      "MIN(created_at) AS since FROM sys_invocation " +
+      "scope, MIN(created_at) AS since FROM sys_invocation " +
       `WHERE status = 'pending' AND target_service_key IS NOT NULL${filter} ` +
-      `GROUP BY target_service_name, target_service_key ORDER BY waiting DESC LIMIT ${max}`,
+      `GROUP BY target_service_name, target_service_key, scope ORDER BY waiting DESC LIMIT ${max}`,
   );
 }
 

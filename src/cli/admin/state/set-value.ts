@@ -6,30 +6,45 @@ import type { OperatorError } from "../../operator/operator-error.ts";
 import { givenValue } from "../calls/given-payloads.ts";
 import { printPayload } from "../calls/payloads.ts";
 import { shorten } from "../invocations/print-about.ts";
-import { readOne, type StoredState, targetOf, WHEN, writeState } from "./stored-state.ts";
+import { type ScopeOptions, withScope } from "../scope-option.ts";
+import {
+  nameOf,
+  readOne,
+  readToChange,
+  type StoredState,
+  targetOf,
+  WHEN,
+  writeState,
+} from "./stored-state.ts";
 
 /** The admin API writes whole states, and refuses if a call has changed any value meanwhile. */
 const TRIES_MAX = 10;
 
+interface SetOptions extends ScopeOptions {
+  readonly file?: string;
+  readonly force?: true;
+}
+
 export function setValueCommand(): Command {
-  const command = changingCommand("set", "change one value of the state")
+  const command = withScope(changingCommand("set", "change one value of the state"))
     .argument("<object>", "Object/key")
     .argument("<name>", "name of the value")
     .argument("[value]", "JSON")
     .option("--file <path>", "take the value from a file; - is the standard input")
     .option("-f, --force", "also if a call has changed this value meanwhile");
-  return runs<{ readonly file?: string; readonly force?: true }>(command, async (run) => {
+  return runs<SetOptions>(command, async (run) => {
     const { client, options } = run;
-    const [object = "", name = "", text] = run.parameters;
-    const target = targetOf({ parameters: [object] });
+    const [typed = "", name = "", text] = run.parameters;
+    const named = { client, options, parameters: [typed] };
+    const target = targetOf(named);
+    const object = nameOf(target);
     const value = await givenValue({ text, file: options.file });
     const compact = layOutJson(value.text);
-    const read = () => readOne({ client, parameters: [object] });
     const printOld = (state: StoredState) => {
       const old = state.get(name);
       return old === undefined ? "not set" : printPayload(Buffer.from(old));
     };
-    let before = await read();
+    let before = await readToChange(named);
     const was = printOld(before);
     const change = { ...target, name, value };
     const plan = () => `${name} of ${object} is ${shorten(was)}`;
@@ -41,7 +56,7 @@ export function setValueCommand(): Command {
         return void run.report(change, `${name} of ${object} is ${shorten(compact)} now`);
       } catch (error) {
         if ((error as OperatorError).code !== "STATE_CHANGED" || tries === TRIES_MAX) throw error;
-        before = await read();
+        before = await readOne(named);
         if (printOld(before) !== was && options.force !== true) throw error;
       }
     }

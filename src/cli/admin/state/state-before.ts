@@ -4,6 +4,7 @@ import type { PastValue, StateHistory } from "#core/api-types/views";
 import { adminCommand, runs } from "../../command.ts";
 import { findInvocation, SUBJECT } from "../invocations/describe-invocation.ts";
 import { listPage } from "../invocations/list-page.ts";
+import { withScope } from "../scope-option.ts";
 
 /** Of each value, for tables and for JSON. */
 const PREVIEW_BYTES = { table: 1_000, json: 1024 * 1024 } as const;
@@ -20,7 +21,7 @@ export function stateBeforeCommand(): Command {
     "before",
     "show the state of a key before an invocation, and what that made of it",
   ).argument("<id>", SUBJECT);
-  return runs(command, async (run) => {
+  return runs(withScope(command), async (run) => {
     const { id } = await findInvocation(run);
     // The index names the other invocations of the key.
     await listPage(run, { limit: 1 });

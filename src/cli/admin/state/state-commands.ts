@@ -4,13 +4,24 @@ import { changingCommand, commandGroup, type Run, runs, watchedCommand } from ".
 import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
 import { printPayload, typedJson } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
+import {
+  adviceOnScopes,
+  inScope,
+  nameScopes,
+  type ScopeOptions,
+  scopeChoiceOf,
+  withScope,
+} from "../scope-option.ts";
 import { patchJson } from "./patch-json.ts";
 import { setValueCommand } from "./set-value.ts";
 import { stateBeforeCommand } from "./state-before.ts";
 import {
+  findScopesWithState,
   fromJson,
+  nameOf,
   readOne,
   readStates,
+  readToChange,
   type StateChange,
   type StoredState,
   targetOf,
@@ -20,7 +31,7 @@ import {
   writeState,
 } from "./stored-state.ts";
 
-interface StateOptions extends ValueFormat {
+interface StateOptions extends ValueFormat, ScopeOptions {
   readonly force?: true;
   readonly plain?: true;
   readonly patch?: string;
@@ -45,7 +56,7 @@ export function stateCommands(): Command {
 }
 
 function withKey(command: Command): Command {
-  return command
+  return withScope(command)
     .argument("<service>", "name of the object or workflow, or Object/key")
     .argument("[key]", "its key")
     .option("--binary", "show values in base64 instead of as JSON");
@@ -59,7 +70,7 @@ function getCommand(): Command {
   return runs<StateOptions>(command, async (run) => {
     const { options } = run;
     const stored = await readOne(run);
-    if (stored.size === 0) run.note("This key has no state");
+    if (stored.size === 0) run.note(await explainEmpty(run));
     if (options.json === true || options.plain === true) {
       const state = toJson(stored, options);
       return void run.report(state, () => layOutJson(printJson(state)));
@@ -77,10 +88,18 @@ function getCommand(): Command {
   });
 }
 
+async function explainEmpty(run: Run<StateOptions>): Promise<string> {
+  const target = targetOf(run);
+  const advice = adviceOnScopes(await findScopesWithState(run.client, target));
+  if (advice === undefined) return inScope("This key has no state", target.scope);
+  const where = target.scope === undefined ? "outside scopes" : `in the scope ${target.scope}`;
+  return `This key has no state ${where}. ${advice}`;
+}
+
 function editCommand(): Command {
   const command = withForce(withKey(changingCommand("edit", "change the state in an editor")));
   return runs<StateOptions>(command, async (run) => {
-    const before = await readOne(run);
+    const before = await readToChange(run);
     const shown = layOutJson(printJson(toJson(before, run.options)), 2);
     const use = async (text: string): Promise<0> => {
       return change(
@@ -100,7 +119,7 @@ function patchCommand(): Command {
   return runs<StateOptions>(command, async (run) => {
     const patch = typedJson("--patch", run.options.patch ?? "").text;
     if (!patch.startsWith("[")) throw usageError("--patch takes a list of operations");
-    const before = await readOne(run);
+    const before = await readToChange(run);
     const state = patched(printJson(toJson(before, run.options)), patch);
     return change(run, before, fromJson(state, before, run.options));
   });
@@ -120,30 +139,39 @@ function withForce(command: Command): Command {
 
 async function change(run: Run<StateOptions>, before: StoredState, after: StoredState): Promise<0> {
   const { options } = run;
-  const { service, key } = targetOf(run);
+  const target = targetOf(run);
   const state = toJson(after, options);
   const list = () => run.table(["KEY", "VALUE"], rowsOf(state));
-  const question = `Make this the state of ${service}/${key}? ${WHEN}`;
-  if (!(await run.agreeTo({ service, key, state }, list, question))) return 0;
-  await writeState(run.client, { service, key, before, after, force: options.force === true });
-  run.report({ service, key, state }, `${service}/${key} has its new state`);
+  const question = `Make this the state of ${nameOf(target)}? ${WHEN}`;
+  if (!(await run.agreeTo({ ...target, state }, list, question))) return 0;
+  await writeState(run.client, { ...target, before, after, force: options.force === true });
+  run.report({ ...target, state }, `${nameOf(target)} has its new state`);
   return 0;
 }
 
 function clearCommand(): Command {
   const command = withForce(
-    changingCommand("clear", "delete the state of a key, or of all keys of a service"),
+    withScope(changingCommand("clear", "delete the state of a key, or of all keys of a service")),
   ).argument("<query>", "Object or Object/key");
   return runs<StateOptions>(command, async (run) => {
     const { client, options, parameters } = run;
     const [, service = "", key] = /^([^/]*)(?:\/(.*))?$/s.exec(parameters[0] ?? "") ?? [];
-    const states = await readStates(client, service, key);
-    if (states.size === 0) throw notFound(`${parameters[0]} has no state`);
+    const scope = scopeChoiceOf(run) || undefined;
+    const owners = { service, key, scope };
+    const states = await readStates(client, owners);
+    const isOpen = states.size === 0 || (key === undefined && options.scope === undefined);
+    const scopes = isOpen ? await findScopesWithState(client, owners) : [];
+    if (states.size === 0) {
+      const where = scope === undefined && scopes.length > 0 ? " outside scopes" : "";
+      const name = scope === undefined ? parameters[0] : nameOf(owners);
+      throw notFound(`${name} has no state${where}`, adviceOnScopes(scopes));
+    }
+    if (scopes.length > 0) run.note(`Its state in ${nameScopes(scopes)} stays: that needs --scope`);
     const cleared = [...states].map(([each, state]) => ({ key: each, names: [...state.keys()] }));
-    const rows = cleared.map((each) => [`${service}/${each.key}`, each.names.join(", ")]);
+    const rows = cleared.map((each) => [nameOf({ ...owners, ...each }), each.names.join(", ")]);
     const list = () => run.table(["KEY", "STATE"], rows);
-    if (!(await run.agreeTo({ service, cleared }, list, `Forget it? ${WHEN}`))) return 0;
-    const common = { service, after: new Map(), force: options.force === true };
+    if (!(await run.agreeTo({ service, scope, cleared }, list, `Forget it? ${WHEN}`))) return 0;
+    const common = { service, scope, after: new Map(), force: options.force === true };
     const changes = [...states].map(([each, before]) => ({ ...common, key: each, before }));
     const kept = await writeMany(run, changes);
     const gone = cleared.filter((each) => !kept.has(each.key));
@@ -151,7 +179,8 @@ function clearCommand(): Command {
       gone.length > NAMED_MAX
         ? `${gone.length} keys of ${service}`
         : gone.map((each) => `${service}/${each.key}`).join(", ");
-    run.report({ service, cleared: gone }, names === "" ? "" : `${names}: the state is gone`);
+    const text = names === "" ? "" : `${inScope(names, scope)}: the state is gone`;
+    run.report({ service, scope, cleared: gone }, text);
     return kept.size === 0 ? 0 : 1;
   });
 }
@@ -166,7 +195,7 @@ async function writeMany(run: Run, changes: readonly StateChange[]): Promise<Rea
         // One key tells its reason as the failure of the command.
         if (changes.length === 1) throw error;
         kept.add(change.key);
-        run.note(`${change.service}/${change.key}: ${describeFailure(error).message}`);
+        run.note(`${nameOf(change)}: ${describeFailure(error).message}`);
       }),
     );
     await Promise.all(written);

@@ -10,6 +10,14 @@ import type { Run } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { readService } from "../registry.ts";
+import {
+  andScope,
+  findScopes,
+  inScope,
+  nameScopes,
+  type ScopeOptions,
+  scopeChoiceOf,
+} from "../scope-option.ts";
 import { literal } from "../sql-text.ts";
 
 /** Values by name, as they are stored. */
@@ -22,16 +30,36 @@ interface StateRow {
   readonly value?: string;
 }
 
+/** The objects of a service in one scope, or outside all scopes; with a key, one of them. */
+interface Owners {
+  readonly service: string;
+  readonly key?: string | undefined;
+  readonly scope: string | undefined;
+}
+
+function conditionOf({ service, key }: Owners): string {
+  const ofKey = key === undefined ? "" : ` AND service_key = ${literal(key)}`;
+  return `service_name = ${literal(service)}${ofKey}`;
+}
+
+/** The first scopes in which the service or the key has state. */
+export function findScopesWithState(client: AdminClient, owners: Owners) {
+  return findScopes(client, "state", conditionOf(owners));
+}
+
+/** `Basket/7`, or `Basket/7 in the scope acme` */
+export function nameOf({ service, key, scope }: Owners): string {
+  return inScope(key === undefined ? service : `${service}/${key}`, scope);
+}
+
 /** Reads the state of a service, or of one key of it; by key, without keys that have none. */
 export async function readStates(
   client: AdminClient,
-  service: string,
-  key?: string,
+  owners: Owners,
 ): Promise<ReadonlyMap<string, StoredState>> {
-  const ofKey = key === undefined ? "" : ` AND service_key = ${literal(key)}`;
   const rows = await client.rows<StateRow>(
     "SELECT service_key, key, value, key_length FROM state " +
-      `WHERE service_name = ${literal(service)} AND scope IS NULL${ofKey}`,
+      `WHERE ${conditionOf(owners)}${andScope(owners.scope ?? false)}`,
     "key",
   );
   const states = new Map<string, Map<string, Uint8Array>>();
@@ -49,21 +77,39 @@ async function requireState(client: AdminClient, name: string): Promise<void> {
   throw usageError(`${name} is a service: only virtual objects and workflows have state`);
 }
 
+type StateRun = Pick<Run<ScopeOptions>, "client" | "parameters" | "options">;
+
 /** As two words, or as one, which is how objects are shown. */
-export function targetOf({ parameters }: Pick<Run, "parameters">) {
-  const [first = "", second] = parameters;
-  if (second !== undefined) return { service: first, key: second };
+export function targetOf(run: StateRun) {
+  const [first = "", second] = run.parameters;
+  const scope = scopeChoiceOf(run) || undefined;
+  if (second !== undefined) return { service: first, key: second, scope };
   const [, service = "", key] = /^([^/]+)\/(.+)$/s.exec(first) ?? [];
   if (key === undefined) throw usageError(`Name its key as well, such as ${first}/ada`);
-  return { service, key };
+  return { service, key, scope };
 }
 
-export async function readOne(run: Pick<Run, "client" | "parameters">): Promise<StoredState> {
-  const { client } = run;
-  const { service, key } = targetOf(run);
-  return requireState(client, service)
-    .then(() => readStates(client, service, key))
-    .then((states) => states.get(key) ?? new Map());
+export async function readOne(run: StateRun): Promise<StoredState> {
+  const target = targetOf(run);
+  await requireState(run.client, target.service);
+  return (await readStates(run.client, target)).get(target.key) ?? new Map();
+}
+
+/**
+ * The same before a change.
+ *
+ * @throws OperatorError if no scope is given, and only scopes have state for this key
+ */
+export async function readToChange(run: StateRun): Promise<StoredState> {
+  const state = await readOne(run);
+  if (state.size > 0 || run.options.scope !== undefined) return state;
+  const target = targetOf(run);
+  const scopes = await findScopesWithState(run.client, target);
+  if (scopes.length === 0) return state;
+  throw new OperatorError("USAGE", `${nameOf(target)} has state only in ${nameScopes(scopes)}`, {
+    exitCode: 2,
+    advice: `Add --scope ${scopes[0]}, or --no-scope to create another object outside all scopes`,
+  });
 }
 
 /** How values are shown and typed. */
@@ -125,6 +171,7 @@ function bytesOf(json: string, before: Uint8Array | undefined): Uint8Array {
 export interface StateChange {
   readonly service: string;
   readonly key: string;
+  readonly scope: string | undefined;
   readonly before: StoredState;
   readonly after: StoredState;
   /** Also if a call has changed it since it was read. */
@@ -146,7 +193,7 @@ const LOOK_MS = 100;
  * @throws OperatorError when it is not written, or not yet
  */
 export async function writeState(client: AdminClient, change: StateChange): Promise<void> {
-  const { service, key, before, after, force } = change;
+  const { service, key, scope, before, after, force } = change;
   const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, client.timeoutMs - ANSWER_MS));
   const written = await client.call<object | undefined>(urlPath`/services/${service}/state`, {
     method: "POST",
@@ -154,11 +201,12 @@ export async function writeState(client: AdminClient, change: StateChange): Prom
     body: {
       version: force ? null : stateVersion(before),
       object_key: key,
+      scope,
       new_state: Object.fromEntries([...after].map(([name, value]) => [name, sent(value)])),
     },
   });
   if (written !== undefined || (await isWritten(client, change))) return;
-  const text = `The state of ${service}/${key} is not written yet: a call for this key is running`;
+  const text = `The state of ${nameOf(change)} is not written yet: a call for this key is running`;
   throw new OperatorError("STATE_CHANGE_WAITS", text);
 }
 
@@ -169,10 +217,10 @@ function sent(value: Uint8Array): string | number[] {
 
 /** A leader that takes over, and a server of an earlier version, say only that they accept it. */
 async function isWritten(client: AdminClient, change: StateChange): Promise<boolean> {
-  const { service, key, after } = change;
+  const { key, after } = change;
   for (let look = 0; look < LOOKS; look++) {
     if (look > 0) await sleep(LOOK_MS);
-    const states = await readStates(client, service, key);
+    const states = await readStates(client, change);
     if (stateVersion(states.get(key) ?? new Map()) === stateVersion(after)) return true;
   }
   return false;

@@ -1,7 +1,7 @@
 import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
-import { type Pattern, printWord } from "#core/filter-words/index";
+import type { Pattern } from "#core/filter-words/index";
 import { glimpseRun, type RunGlimpse } from "../../api/run-glimpse.ts";
 import { show, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
@@ -11,6 +11,7 @@ import { Mark } from "../../parts/mark.tsx";
 import { Problem, SentenceParts } from "../../parts/sentence.tsx";
 import { Target } from "../../parts/target.tsx";
 import { now, Time } from "../../parts/time.tsx";
+import { wordsFor } from "../objects/key-line.tsx";
 import { CompleteWait } from "../run/complete-wait.tsx";
 import { RunActions } from "../run/run-actions.tsx";
 import { Fields, Marked, type Searched } from "./about.tsx";
@@ -106,7 +107,7 @@ function KeyQueue({ run }: { readonly run: InvocationView }) {
   const [wait] = run.waiting_for;
   const holder = wait?.kind === "lock" ? wait.holder : null;
   if (run.key === null || (holder === null && !("behind" in run && run.behind))) return null;
-  const words = `unfinished ${printWord("service", [run.service])} ${printWord("key", [run.key])}`;
+  const words = `unfinished ${wordsFor({ ...run, key: run.key })}`;
   const queue = (at: string) => to(["invocations"], { show: words, sort: "oldest", at });
   return (
     <p class="buttons small">

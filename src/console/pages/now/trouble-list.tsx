@@ -30,6 +30,7 @@ export function Title({ of }: { readonly of: Trouble }) {
       <b>{oneLine(isCause(of) ? of.service : of.name)}</b>{" "}
       <span class="soft">
         {isCause(of) ? `/ ${oneLine(of.key ?? of.handler ?? "")}` : "schedule"}
+        {isCause(of) && of.scope && ` in ${of.scope}`}
       </span>
     </>
   );

@@ -17,7 +17,7 @@ interface KeyLineProps {
 /** Filter words for the runs of an object. */
 export function wordsFor({ service, key, scope }: ObjectName): string {
   const words = `${printWord("service", [service])} ${printWord("key", [key])}`;
-  return scope === null ? words : `${words} ${printWord("scope", [scope])}`;
+  return `${words} ${scope === null ? "-scope:*" : printWord("scope", [scope])}`;
 }
 
 /** Who holds a key, and who waits for it. */

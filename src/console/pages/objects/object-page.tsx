@@ -55,6 +55,11 @@ export function ObjectPage({ name }: ObjectProps) {
           >
             Call a handler
           </a>
+          {name.scope === null && value.state.length === 0 && (
+            <a class="button" href={to(["objects", name.service], { prefix: name.key })}>
+              Find this key in scopes
+            </a>
+          )}
         </div>
       </header>
       <Problem problem={problem} />

@@ -21,6 +21,7 @@ export function NewSchedule({ onCreate }: { readonly onCreate: () => void }) {
     const [name, input] = [text("name"), text("input")];
     const definition = {
       call: text("call"),
+      ...(text("scope") === "" ? {} : { scope: text("scope") }),
       [kind.value]: text("when"),
       ...(kind.value === "cron" ? { zone: text("zone") } : {}),
       ...(input === "" ? {} : { json: readJsonText(input) }),
@@ -56,6 +57,10 @@ export function NewSchedule({ onCreate }: { readonly onCreate: () => void }) {
             <option key={handler} value={handler} />
           ))}
         </datalist>
+      </label>
+      <label>
+        Scope, if it has one
+        <input name="scope" autocomplete="off" />
       </label>
       <label>
         When

@@ -42,7 +42,10 @@ export function SchedulePanel({ name, onChange }: PanelProps) {
       <Trouble {...value} />
       <dl class="pairs">
         <dt>Calls</dt>
-        <dd class="users">{visible(value.definition.call)}</dd>
+        <dd class="users">
+          {visible(value.definition.call)}
+          {value.definition.scope && ` in ${value.definition.scope}`}
+        </dd>
         <dt>When</dt>
         <dd class="users">{visible(value.when)}</dd>
       </dl>

@@ -1,4 +1,5 @@
 import type { CommandOf } from "../command.ts";
+import { clearPromises } from "../completion.ts";
 import { hasRun } from "../flow-control/admission.ts";
 import { findPause } from "../flow-control/paused-queues.ts";
 import { reply } from "../messages.ts";
@@ -7,9 +8,13 @@ import type { Turn } from "../turn.ts";
 
 /** Replaces the state of a keyed instance, after the exclusive work that is queued before it. */
 export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): void {
-  const { mutation, requestId } = command;
+  const { mutation, requestId, promisesOf } = command;
   const isAwaited = mutation.waiter !== undefined;
   const instance = mutatedInstance(mutation);
+  // The promises of a run go when it is purged.
+  if (promisesOf !== undefined && turn.state.invocations.get(promisesOf) === undefined) {
+    clearPromises(turn, promisesOf, instance);
+  }
   if (mutation.serviceType === "virtual-object" && isBusy(turn, instance)) {
     const sequence = turn.state.nextSequence();
     turn.state.objects.addInboxItem(instance, sequence, { kind: "mutation", mutation });

@@ -144,6 +144,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     state: repeated(5, pair(string, bytes)),
     awaitsOutcome: optional(6, bool),
     waitMs: optional(7, uint),
+    promisesOf: optional(8, invocationIdCodec),
   }),
   "put-schedule": variant(13, {
     definition: field(1, scheduleDefinitionCodec),

@@ -239,6 +239,7 @@ function buildPatchState(
   return (origin) => ({
     kind: "patch-state",
     mutation: { ...mutation, waiter: isAwaited ? origin.requestId : undefined },
+    ...(request.promisesOf !== undefined && { promisesOf: request.promisesOf }),
     ...origin,
   });
 }

@@ -100,6 +100,8 @@ export function encryptPatch(
   store: Pick<PartitionStore, "readStored">,
 ): LoggedRequest | Promise<LoggedRequest> {
   const { scope, expectedVersion } = request;
+  // Removing state needs no key, so a scope can be erased after its key was destroyed.
+  if (request.state.length === 0 && expectedVersion === undefined) return request;
   encryption.requireKey(scope);
   const encryptor = encryption.for(scope);
   const state = request.state.map(([key, value]) => [key, encryptor.value(value)] as const);

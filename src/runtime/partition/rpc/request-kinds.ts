@@ -64,6 +64,7 @@ const PROMISES = needs("outside-promises", "Promises can be used from outside");
 const SUBSCRIPTIONS = needs("subscriptions", "Subscriptions can be used");
 const CHANGE_FEED = needs("change-feed", "The change feed can be used");
 const LINKS: Need = ["streams", "Signed links can be used"];
+const CLEARED_PROMISES: Need = ["cleared-promises", "Promises without a run can be removed"];
 const BY_HAND: Need = ["given-results", "Inputs and results can be entered by hand"];
 const CHECKED_RERUN: Need = ["checked-reruns", "A rerun can check the state at its start"];
 
@@ -136,8 +137,8 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     "patch-state": {
       ...CHANGE,
       contents: encryptPatch,
-      format: "first",
-      ids: () => [],
+      format: ({ promisesOf }) => (promisesOf === undefined ? undefined : CLEARED_PROMISES),
+      ids: ({ promisesOf }) => (promisesOf === undefined ? [] : [promisesOf]),
       owner: (request) => request,
     },
     // Their names say nothing of what they call.

@@ -450,7 +450,12 @@ const commands: Cases<Command> = {
   "purge-invocation": operation,
   "purge-journal": operation,
   "purge-expired": { expiries: list(expiry) },
-  "patch-state": { mutation, requestId: optional(requestId), deduplicationId },
+  "patch-state": {
+    mutation,
+    promisesOf: optional(invocationId),
+    requestId: optional(requestId),
+    deduplicationId,
+  },
   "update-rules": { rules: list(rule) },
   "wake-limits": {
     idle: list(text),

@@ -1,0 +1,99 @@
+/** `--scope` and `--no-scope`: the same key names another object in each scope. */
+import type { Command } from "commander";
+import { printWord } from "#core/filter-words/index";
+import { findValueProblem } from "#core/model/scope-name";
+import type { Run } from "../command.ts";
+import { usageError } from "../operator/operator-error.ts";
+import type { Cell } from "../operator/table.ts";
+import type { AdminClient } from "./admin-client.ts";
+import { literal } from "./sql-text.ts";
+
+/** A scope; false for what has none, and undefined if the user has not said. */
+export type ScopeChoice = string | false | undefined;
+
+export interface ScopeOptions {
+  readonly scope?: string | false;
+}
+
+/** So many scopes are named in a message. */
+const NAMED_MAX = 5;
+
+export function withScope(command: Command): Command {
+  return command
+    .option("--scope <scope>", "only in this scope")
+    .option("--no-scope", "only outside all scopes");
+}
+
+/** @throws OperatorError if no scope can have this name */
+export function checkScope(scope: string): string {
+  const problem = findValueProblem(scope);
+  if (problem !== undefined) throw usageError(`"${scope}" is no scope: ${problem}`);
+  return scope;
+}
+
+export function scopeChoiceOf({ options }: Pick<Run<ScopeOptions>, "options">): ScopeChoice {
+  return options.scope === undefined || options.scope === false
+    ? options.scope
+    : checkScope(options.scope);
+}
+
+/** The choice as a condition of SQL; undefined stands for any scope. */
+export function scopeCondition(choice: ScopeChoice): string | undefined {
+  if (choice === undefined) return undefined;
+  return choice === false ? "scope IS NULL" : `scope = ${literal(choice)}`;
+}
+
+/** The same to append to other conditions. */
+export function andScope(choice: ScopeChoice): string {
+  return choice === undefined ? "" : ` AND ${scopeCondition(choice)}`;
+}
+
+/** The same as filter words; none or one. */
+export function scopeWords(choice: ScopeChoice): readonly string[] {
+  if (choice === undefined) return [];
+  return [choice === false ? "-scope:*" : printWord("scope", [choice])];
+}
+
+/** `Basket/7 in the scope acme` */
+export function inScope(name: string, scope: ScopeChoice | null): string {
+  return scope ? `${name} in the scope ${scope}` : name;
+}
+
+/** The first scopes that have rows which fit a condition. */
+export async function findScopes(
+  client: AdminClient,
+  table: "state" | "sys_invocation_status",
+  condition: string,
+): Promise<readonly string[]> {
+  const rows = await client.rows<{ readonly scope: string }>(
+    `SELECT DISTINCT scope FROM ${table} WHERE ${condition} AND scope IS NOT NULL ` +
+      `ORDER BY scope LIMIT ${NAMED_MAX + 1}`,
+  );
+  return rows.map(({ scope }) => scope);
+}
+
+/** `the scope acme`, `the scopes acme, globex` */
+export function nameScopes(scopes: readonly string[]): string {
+  const names = scopes.slice(0, NAMED_MAX).join(", ");
+  if (scopes.length === 1) return `the scope ${names}`;
+  return `the scopes ${names}${scopes.length > NAMED_MAX ? " and others" : ""}`;
+}
+
+/** Says where something is that was not found; undefined if it is in no scope. */
+export function adviceOnScopes(scopes: readonly string[]): string | undefined {
+  if (scopes.length === 0) return undefined;
+  return `It exists in ${nameScopes(scopes)}: add --scope ${scopes[0]}`;
+}
+
+/** A table that has a column of scopes if any row has one: the last, or before the reasons. */
+export function tableWithScopes<T extends { readonly scope?: string | null | undefined }>(
+  { table }: Pick<Run, "table">,
+  headers: readonly string[],
+  items: readonly T[],
+  cellsOf: (item: T) => readonly Cell[],
+): string {
+  if (!items.some(({ scope }) => scope)) return table(headers, items.map(cellsOf));
+  const at = headers.length - (headers.at(-1) === "WHY" ? 1 : 0);
+  const rows = items.map((item) => cellsOf(item).toSpliced(at, 0, item.scope ?? undefined));
+  return table(headers.toSpliced(at, 0, "SCOPE"), rows);
+}

@@ -1,0 +1,182 @@
+/** `stet scopes erase`: removes all that a scope has. It keeps no place, so it can be repeated. */
+import type { Command } from "commander";
+import { forEachLimited } from "#async/for-each-limited";
+import { urlPath } from "#base/url-path";
+import { changingCommand, type Run, runs } from "../../command.ts";
+import { EXIT_FORBIDDEN, isTemporary, OperatorError } from "../../operator/operator-error.ts";
+import type { AdminRequest } from "../admin-client.ts";
+import { ROUTE } from "../schedules/read-schedules.ts";
+import { checkScope } from "../scope-option.ts";
+import {
+  countScope,
+  fromScope,
+  hasLimitedToken,
+  isEmpty,
+  printCounts,
+  type ScopeCounts,
+  schedulesOf,
+} from "./scope-data.ts";
+
+/** Calls that were on their way may add something; more rounds would chase a scope in use. */
+const ROUNDS_MAX = 3;
+const ROWS_AT_ONCE = 10_000;
+const BATCH = 500;
+const CONCURRENCY = 32;
+/** Different refusals that are told. */
+const REFUSALS_MAX = 10;
+
+const NOT_ERASED = [
+  "backups, snapshots and the archive of the log, until they are deleted",
+  "old bytes in the files of the nodes, until these are rewritten",
+  "the change feed until its retention ends, and what it has delivered or exported",
+  "events and their dead letters, and what its handlers have passed to other scopes or to none",
+  "its name and keys in the audit log, logs, traces, rules and tokens",
+];
+
+interface BatchOutcome {
+  readonly failed: readonly { readonly error: string }[];
+}
+
+interface ObjectRow {
+  readonly service_name: string;
+  readonly service_key: string;
+}
+
+export function eraseScopeCommand(): Command {
+  const command = changingCommand("erase", "remove all data of a scope, and kill its invocations")
+    .argument("<scope>", "the scope")
+    .option("--per-second <count>", "how fast invocations are killed and purged", "1000");
+  return runs(command, async (run) => {
+    const { client } = run;
+    const scope = checkScope(run.parameters[0] ?? "");
+    if (await hasLimitedToken(client)) {
+      const text = "This token has limits, so it may not see all data of the scope";
+      const advice = "Use a token with the role admin and without limits";
+      throw new OperatorError("ROLE_INSUFFICIENT", text, { exitCode: EXIT_FORBIDDEN, advice });
+    }
+    const found = await countScope(client, scope);
+    const facts = { scope, found, not_erased: NOT_ERASED };
+    const plan = () => printCounts(run, found);
+    if (run.options.dryRun === true) {
+      return void run.report({ ...facts, dry_run: true }, () => withRemainder(plan()));
+    }
+    if (isEmpty(found)) {
+      const text = withRemainder(`The scope ${scope} has no data: nothing was erased`);
+      return void run.report({ ...facts, left: found }, text);
+    }
+    run.show(plan());
+    await run.confirm(`Erase all this of the scope "${scope}"? This cannot be undone.`, scope);
+    const erasure = new Erasure(run, scope);
+    let left = found;
+    for (let round = 0; round < ROUNDS_MAX && !isEmpty(left); round++) {
+      await erasure.remove(left).finally(() => run.terminal.status(""));
+      left = await countScope(client, scope);
+    }
+    if (isEmpty(left)) {
+      return void run.report({ ...facts, left }, withRemainder(`Erased the scope ${scope}`));
+    }
+    const refusals = [...erasure.refusals];
+    run.report({ ...facts, left, refusals }, () =>
+      [`The scope ${scope} still has data:`, printCounts(run, left), ...refusals].join("\n"),
+    );
+    run.note("Stop what still calls this scope, and repeat the command");
+    return 1;
+  });
+}
+
+function withRemainder(text: string): string {
+  return [
+    text,
+    "This command does not reach:",
+    ...NOT_ERASED.map((place) => `- ${place}`),
+    'In a cluster that encrypts, "stet keys destroy" makes the encrypted copies unreadable.',
+  ].join("\n");
+}
+
+class Erasure {
+  readonly refusals = new Set<string>();
+  readonly #run: Run;
+  readonly #scope: string;
+
+  constructor(run: Run, scope: string) {
+    this.#run = run;
+    this.#scope = scope;
+  }
+
+  /** Begins with what could write more: schedules, then invocations. */
+  async remove(counts: ScopeCounts): Promise<void> {
+    for await (const page of schedulesOf(this.#run.client, this.#scope)) {
+      await forEachLimited(page, CONCURRENCY, ({ name }) =>
+        this.#send(ROUTE + urlPath`/${name}`, { method: "DELETE" }),
+      );
+    }
+    // The newest first, or a queued call would start when the one before it is killed.
+    await this.#change("kill", "status <> 'completed' ORDER BY created_at DESC");
+    await this.#change("purge", "status = 'completed'");
+    await this.#clear("state", {});
+    // Purging a run takes its promises along; these are of workflows that have no run.
+    await this.#clear("sys_promise", { clear_promises: true });
+    if (counts.streams === 0) return;
+    const query = `SELECT stream ${fromScope("sys_streams", this.#scope)}`;
+    await this.#drain<{ readonly stream: string }>("streams", query, (rows) =>
+      forEachLimited(rows, CONCURRENCY, ({ stream }) =>
+        this.#send(urlPath`/stet/streams/by-name/${stream}`, { method: "DELETE" }),
+      ),
+    );
+  }
+
+  #change(verb: "kill" | "purge", condition: string): Promise<void> {
+    const query = `SELECT id ${fromScope("sys_invocation_status", this.#scope)} AND ${condition}`;
+    return this.#drain<{ readonly id: string }>(`invocations to ${verb}`, query, async (rows) => {
+      const path = urlPath`/internal/invocations_batch_operations/${verb}`;
+      const body = { invocation_ids: rows.map(({ id }) => id) };
+      const outcome = await this.#run.client.call<BatchOutcome>(path, { method: "POST", body });
+      for (const { error } of outcome.failed) this.#noteRefusal(error);
+    });
+  }
+
+  #clear(table: "state" | "sys_promise", more: object): Promise<void> {
+    const query = `SELECT service_name, service_key ${fromScope(table, this.#scope)}`;
+    const what = table === "state" ? "objects with state" : "workflows with promises";
+    return this.#drain<ObjectRow>(what, query, (rows) =>
+      forEachLimited(rows, CONCURRENCY, ({ service_name: service, service_key: key }) => {
+        const body = { object_key: key, scope: this.#scope, new_state: {}, ...more };
+        const request = { method: "POST", query: { wait: "1s" }, body } as const;
+        return this.#send(urlPath`/services/${service}/state`, request);
+      }),
+    );
+  }
+
+  /** Removes the first rows of a query until it has none, or the same rows come again. */
+  async #drain<Row>(what: string, query: string, remove: (rows: Row[]) => Promise<void>) {
+    let [tried, count] = [new Set<string>(), 0];
+    for (;;) {
+      const rows = await this.#run.client.rows<Row>(`${query} LIMIT ${ROWS_AT_ONCE}`);
+      const named = new Map(rows.map((row) => [JSON.stringify(row), row]));
+      const fresh = [...named].filter(([name]) => !tried.has(name)).map(([, row]) => row);
+      for (let start = 0; start < fresh.length; start += BATCH) {
+        const batch = fresh.slice(start, start + BATCH);
+        await remove(batch);
+        count += batch.length;
+        this.#run.terminal.status(`${what}: ${count} done`);
+      }
+      if (fresh.length === 0 || rows.length < ROWS_AT_ONCE) return;
+      tried = new Set(named.keys());
+    }
+  }
+
+  /** The count in the end tells what has worked, so one refusal does not stop the others. */
+  async #send(path: string, request: AdminRequest): Promise<void> {
+    try {
+      await this.#run.client.call(path, request);
+    } catch (error) {
+      const { exitCode, message } = error as OperatorError;
+      if (exitCode === EXIT_FORBIDDEN || isTemporary(error)) throw error;
+      this.#noteRefusal(message);
+    }
+  }
+
+  #noteRefusal(reason: string): void {
+    if (this.refusals.size < REFUSALS_MAX) this.refusals.add(`Refused: ${reason}`);
+  }
+}

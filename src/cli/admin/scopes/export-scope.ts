@@ -1,0 +1,120 @@
+/** `stet scopes export`: all that a scope has, as lines of JSON. */
+import type { Command } from "commander";
+import { layOutJson, printJson } from "#base/json-text";
+import type { PayloadPage } from "#core/api-types/views";
+import { adminCommand, type Run, runs } from "../../command.ts";
+import { notFound, OperatorError } from "../../operator/operator-error.ts";
+import { payloadFields } from "../calls/payloads.ts";
+import { checkScope } from "../scope-option.ts";
+import { isOneOf, literal } from "../sql-text.ts";
+import { ExportFile } from "./export-file.ts";
+import { RowSplitter } from "./row-splitter.ts";
+import { fromScope, hasLimitedToken, hasStreams, printCounts, schedulesOf } from "./scope-data.ts";
+
+/** As many as the admin API gives payloads for. */
+const INVOCATIONS_AT_ONCE = 100;
+const JOURNAL_COLUMNS = "id, index, entry_type, name, appended_at, payload_utf8, entry_json";
+const PROGRESS_EVERY = 1_000;
+
+export function exportScopeCommand(): Command {
+  const command = adminCommand("export", "write all data of a scope to a file of JSON lines")
+    .argument("<scope>", "the scope")
+    .argument("<file>", "where to write it")
+    .option("-f, --force", "replace the file if it exists");
+  return runs<{ readonly force?: true }>(command, async (run) => {
+    const [given = "", path = ""] = run.parameters;
+    const scope = checkScope(given);
+    // The node refuses this to a role that would get rows without their payloads.
+    await run.client.query("SELECT value FROM state LIMIT 0");
+    const isLimited = await hasLimitedToken(run.client);
+    const file = new ExportFile(path, run.options.force === true);
+    try {
+      await new ScopeExport(run, scope, file).write();
+      if (Object.keys(file.counts).length === 0) throw notFound(`The scope ${scope} has no data`);
+      file.finish();
+    } finally {
+      file.discard();
+      run.terminal.status("");
+    }
+    const { counts } = file;
+    const text = () => `${printCounts(run, counts)}\nWrote the scope ${scope} to ${path}`;
+    run.report({ scope, file: path, counts, is_limited: isLimited }, text);
+    if (isLimited) run.note("This token has limits: the file has only what is within them");
+  });
+}
+
+class ScopeExport {
+  readonly #run: Run;
+  readonly #scope: string;
+  readonly #file: ExportFile;
+  #lineCount = 0;
+
+  constructor(run: Run, scope: string, file: ExportFile) {
+    this.#run = run;
+    this.#scope = scope;
+    this.#file = file;
+  }
+
+  async write(): Promise<void> {
+    const { client } = this.#run;
+    const all = (table: string) => `SELECT * ${fromScope(table, this.#scope)}`;
+    await this.#copy("state", all("state"));
+    await this.#copy("promise", all("sys_promise"));
+    if (await hasStreams(client, this.#scope)) {
+      await this.#copy("stream", all("sys_streams"));
+      await this.#copy("stream_message", all("sys_stream_messages"));
+    }
+    for await (const page of schedulesOf(client, this.#scope)) {
+      for (const schedule of page) this.#addValue("schedule", schedule);
+    }
+    for (let after: string | undefined = ""; after !== undefined; ) {
+      const page = `AND id > ${literal(after)} ORDER BY id LIMIT ${INVOCATIONS_AT_ONCE}`;
+      after = await this.#copyInvocations(`${all("sys_invocation")} ${page}`);
+    }
+  }
+
+  /** @returns the last id, if there was any */
+  async #copyInvocations(query: string): Promise<string | undefined> {
+    const ids: string[] = [];
+    await this.#copy("invocation", query, (row) => ids.push(JSON.parse(row.toString()).id));
+    if (ids.length === 0) return undefined;
+    const where = `WHERE ${isOneOf("id", ids)}`;
+    await this.#copy("journal_entry", `SELECT ${JOURNAL_COLUMNS} FROM sys_journal ${where}`);
+    await this.#copy("journal_event", `SELECT * FROM sys_journal_events ${where}`);
+    // A result may be kept for longer than its journal.
+    for (let left: readonly string[] = ids; left.length > 0; ) {
+      const page: PayloadPage = await this.#run.client.call("/stet/payloads", {
+        query: { ids: left.join() },
+      });
+      for (const [id, payloads] of Object.entries(page.payloads)) {
+        const fields = Object.entries(payloads).map(([name, encoded]) =>
+          payloadFields(name, Buffer.from(encoded, "base64")),
+        );
+        this.#addValue("payloads", Object.assign({ id }, ...fields));
+      }
+      left = page.left;
+    }
+    return ids.at(-1);
+  }
+
+  /** Writes the rows of a query as they arrive. */
+  async #copy(kind: string, query: string, onRow?: (row: Buffer) => void): Promise<void> {
+    const rows = new RowSplitter((row) => {
+      this.#add(kind, row);
+      onRow?.(row);
+    });
+    await this.#run.client.query(query, undefined, (piece) => rows.add(piece));
+    if (rows.isWhole) return;
+    throw new OperatorError("QUERY_FAILED", `The node has not sent all rows of the kind ${kind}`);
+  }
+
+  #addValue(kind: string, value: unknown): void {
+    this.#add(kind, Buffer.from(layOutJson(printJson(value))));
+  }
+
+  #add(kind: string, row: Buffer): void {
+    this.#file.add(kind, row);
+    if (++this.#lineCount % PROGRESS_EVERY > 0) return;
+    this.#run.terminal.status(`${this.#lineCount} lines, now of the kind ${kind}`);
+  }
+}

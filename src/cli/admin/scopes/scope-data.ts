@@ -1,0 +1,85 @@
+/** What a scope has in a cluster. */
+import type { ScheduleList, ScheduleReply } from "#core/api-types/schedules";
+import type { Run } from "../../command.ts";
+import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
+import type { AdminClient } from "../admin-client.ts";
+import { OPERATIONS_PATH } from "../invocations/follow-operation.ts";
+import { ROUTE } from "../schedules/read-schedules.ts";
+import { literal } from "../sql-text.ts";
+
+/** How much a scope has of each kind. */
+export type ScopeCounts = Readonly<
+  Record<"schedules" | "invocations" | "state_values" | "promises" | "streams", number>
+>;
+
+const SCHEDULES_AT_ONCE = 1_000;
+
+/** Rows of a table that belong to a scope, as FROM and WHERE. */
+export function fromScope(table: string, scope: string): string {
+  return `FROM ${table} WHERE scope = ${literal(scope)}`;
+}
+
+export async function countScope(client: AdminClient, scope: string): Promise<ScopeCounts> {
+  const count = async (table: string): Promise<number> => {
+    const query = `SELECT count(*) AS count ${fromScope(table, scope)}`;
+    const [row] = await client.rows<{ readonly count: number }>(query);
+    return row?.count ?? 0;
+  };
+  let schedules = 0;
+  for await (const page of schedulesOf(client, scope)) schedules += page.length;
+  return {
+    schedules,
+    invocations: await count("sys_invocation_status"),
+    state_values: await count("state"),
+    promises: await count("sys_promise"),
+    streams: (await hasStreams(client, scope)) ? await count("sys_streams") : 0,
+  };
+}
+
+export function isEmpty(counts: ScopeCounts): boolean {
+  return Object.values(counts).every((count) => count === 0);
+}
+
+export function printCounts({ table }: Run, counts: Readonly<Record<string, number>>): string {
+  const rows = Object.entries(counts).map(([kind, count]) => [kind.replace("_", " "), count]);
+  return table(["KIND", "COUNT"], rows);
+}
+
+/** Schedules whose calls have the scope, page by page. */
+export async function* schedulesOf(
+  client: AdminClient,
+  scope: string,
+): AsyncIterable<readonly ScheduleReply[]> {
+  let after: string | undefined;
+  do {
+    const page: ScheduleList = await client.call(ROUTE, {
+      query: { limit: SCHEDULES_AT_ONCE, after },
+      keeps: ["schedules", "*", "definition", "json"],
+    });
+    yield page.schedules.filter(({ definition }) => definition.scope === scope);
+    after = page.next_page ?? undefined;
+  } while (after !== undefined);
+}
+
+/** False until the upgrade to a release with streams is finished. */
+export async function hasStreams(client: AdminClient, scope: string): Promise<boolean> {
+  try {
+    await client.call("/stet/streams", { query: { scope, limit: 1 } });
+    return true;
+  } catch (error) {
+    if ((error as OperatorError).code === "UPGRADE_UNFINISHED") return false;
+    throw error;
+  }
+}
+
+/** SQL silently leaves out what such a token may not see; the list of operations refuses it. */
+export async function hasLimitedToken(client: AdminClient): Promise<boolean> {
+  try {
+    await client.call(OPERATIONS_PATH);
+    return false;
+  } catch (error) {
+    const { exitCode, code } = error as OperatorError;
+    if (exitCode === EXIT_FORBIDDEN && code !== "UNAUTHENTICATED") return true;
+    throw error;
+  }
+}
