@@ -6,6 +6,7 @@ export type {
   HandlerMessage,
   IndexedObject,
   ObjectQuery,
+  ScopeOption,
   Serde,
   Span,
   StateProxy,

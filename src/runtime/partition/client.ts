@@ -102,6 +102,8 @@ export type PartitionRequest =
       readonly waitMs?: number | undefined;
       /** The same without an end, from nodes of the build before. */
       readonly awaitsOutcome?: boolean | undefined;
+      /** Id of the workflow's run: unless it exists, the promises are removed as well. */
+      readonly promisesOf?: InvocationId | undefined;
     }
   | {
       readonly kind: "put-schedule";

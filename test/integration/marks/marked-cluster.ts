@@ -11,9 +11,9 @@ import { expect } from "vitest";
 import { ROLE_NAMES } from "#core/model/role-names";
 import { eventually } from "#fixtures/eventually";
 import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
-import { listObjects } from "#libraries/client/index";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange, Receiver } from "#fixtures/webhooks";
+import { listObjects } from "#libraries/client/index";
 
 /** Random, so that nothing else contains it. */
 const mark = (what: string) => `${what}${randomBytes(8).toString("hex")}`;
