@@ -214,8 +214,9 @@ test("the command lists all scopes or one, and continues at a cursor", async () 
   const all = await list("--where status=open --where size>=3 --sort -size");
   const first = await list("--scope acme --limit 3");
   const rest = await list(`--scope acme --cursor ${first.cursor}`);
+  const outside = await list("--no-scope");
 
-  expect([all, first, rest].map(keysOf)).toEqual(["c,n,a", "a,b,c", "d"]);
+  expect([all, first, rest, outside].map(keysOf)).toEqual(["c,n,a", "a,b,c", "d", "n"]);
 });
 
 test("a caller's token for one scope lists that scope and nothing else", async () => {

@@ -6,9 +6,9 @@ import { parseConditions } from "#core/model/object-filters";
 import { runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
+import { type ScopeOptions, scopeChoiceOf, withScope } from "../scope-option.ts";
 
-interface ListOptions {
-  readonly scope?: string;
+interface ListOptions extends ScopeOptions {
   readonly where?: readonly string[];
   readonly sort?: string;
   readonly limit: string;
@@ -21,7 +21,6 @@ export function listObjectsCommand(): Command {
   const command = watchedCommand("list", "list objects by the values of their index")
     .alias("ls")
     .argument("<service>", "name of an object or workflow that has stet.index")
-    .option("--scope <scope>", 'only this scope, or "" for objects without one; by default all')
     .option(
       "--where <condition>",
       "such as status=open, size>=10 or title^=Re; may be repeated",
@@ -30,8 +29,10 @@ export function listObjectsCommand(): Command {
     .option("--sort <field>", "a field or key; with - before it, descending")
     .option("--limit <count>", "objects at most", "50")
     .option("--cursor <cursor>", "continue where an earlier list has ended");
-  return runs<ListOptions>(command, async (run) => {
-    const { scope, sort, where: words = [] } = run.options;
+  return runs<ListOptions>(withScope(command), async (run) => {
+    const { sort, where: words = [] } = run.options;
+    const choice = scopeChoiceOf(run);
+    const scope = choice === false ? "" : choice;
     const most = parseCount(run.options.limit, { min: 1, name: "limit" });
     const where = parseConditions(words);
     if (typeof where === "string") throw usageError(where);
