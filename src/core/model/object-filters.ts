@@ -1,12 +1,13 @@
 /** Filters of object lists as people write them: in a URL, a command or the console. */
-import type { ObjectFilter } from "#core/api-types/object-lists";
 
-type Where = Readonly<Record<string, ObjectFilter>>;
+/** Values by the kind of their condition, such as `gte`. */
+type Filter = Readonly<Record<string, unknown>>;
+type Where = Readonly<Record<string, Filter>>;
 
-/** A field, a member of `ObjectFilter`, and the value as it was written. */
+/** A field, the kind of its condition, and the value as it was written. */
 export type WrittenCondition = readonly [field: string, how: string, value: string];
 
-const SIGNS: Readonly<Record<string, keyof ObjectFilter>> = {
+const SIGNS: Readonly<Record<string, string>> = {
   "=": "eq",
   ">": "gt",
   ">=": "gte",
@@ -31,7 +32,7 @@ export function parseConditions(words: readonly string[]): Where | string {
 
 /** A text says what is wrong with them. Lists check the names themselves. */
 export function joinConditions(conditions: readonly WrittenCondition[]): Where | string {
-  const filters = new Map<string, ObjectFilter>();
+  const filters = new Map<string, Filter>();
   for (const [field, how, written] of conditions) {
     const filter = filters.get(field) ?? {};
     if (Object.hasOwn(filter, how)) return `${field} has two conditions of the kind ${how}`;

@@ -315,7 +315,7 @@ export class AttemptStream
   #lookUp(held: HeldCommand): void {
     if (held.isAsked || this.#reportBytes.length > 0 || this.#attempt.phase === "over") return;
     held.isAsked = true;
-    void held.late.lookUp().then((resolved) => {
+    held.late.lookUp((resolved) => {
       this.#held = undefined;
       if (this.#attempt.phase !== "over") {
         this.#advance({ kind: "looked-up", frame: held.frame, resolved });

@@ -190,7 +190,7 @@ export class CallResolver {
       return accepted({ kind: "built-in", request: { kind: "answered", result }, ...ids });
     };
     if (!("lookUp" in answer)) return resolve(answer);
-    return { lookUp: () => answer.lookUp().then(resolve) };
+    return { lookUp: (onResolved) => void answer.lookUp().then(resolve).then(onResolved) };
   }
 
   /** The ids of a call that the state machine answers itself, and that starts no invocation. */

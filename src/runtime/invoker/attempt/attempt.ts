@@ -70,8 +70,8 @@ export type ResolvedCommand =
 /** A command whose answer has to be looked up first, such as a list of objects. */
 export interface LateCommand {
   readonly ok?: undefined;
-  /** Never rejects. */
-  lookUp(): Promise<ResolvedCommand>;
+  /** Calls back once, and never before it has returned. */
+  lookUp(onResolved: (resolved: ResolvedCommand) => void): void;
 }
 
 /** Turns ids and names of a decoded command into what the partition needs; answers at once. */
