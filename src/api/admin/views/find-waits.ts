@@ -13,6 +13,7 @@ import {
   instanceOf,
   isInvocationless,
   queueIdOf,
+  streamIdOf,
 } from "#core/model/index";
 import { findFullLimit, findPause, type PartitionState } from "#runtime/partition/index";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
@@ -107,7 +108,7 @@ function duringAttempt(inspected: Inspected, attempt: Attempt | undefined): Wait
  * handlers that do not say what they await, it is what they have asked for.
  */
 function awaited(inspected: Inspected, future: Future | undefined): Waits {
-  const { id, status, state, attemptOf } = inspected;
+  const { id, status, state } = inspected;
   const permits = permitWaitsOf(inspected);
   const { entries, notifications } = state.journals.view(id);
   const reader = stepsIn(id, entries);
@@ -134,9 +135,7 @@ function awaited(inspected: Inspected, future: Future | undefined): Waits {
   for (const step of steps.slice(0, WAITS_MAX - waitingFor.length)) {
     const permit = permits.find(({ completionId }) => reader.waitingFor(completionId) === step);
     const facts = { since: formatTime(step.startMs), step_index: step.index };
-    waitingFor.push(
-      permit ? { ...facts, ...permit.wait } : waitForStep(step, { state, attemptOf }),
-    );
+    waitingFor.push(permit ? { ...facts, ...permit.wait } : waitForStep(step, inspected));
   }
   return { waitingFor, needs: future !== undefined && needsOne(future) ? "one" : "all" };
 }
@@ -180,10 +179,19 @@ function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
     : { kind: "awakeable", awakeable: name, ...facts };
 }
 
+/** The journal does not say that a read has inherited its scope, but that stream knows of it. */
+function withScope(name: string, { id, status, state }: Inspected): string {
+  const { scope } = status.metadata.target;
+  if (scope === undefined || name.startsWith("@")) return name;
+  const { waiting = [] } = state.streams.head(streamIdOf({ scope, name })) ?? {};
+  return waiting.some(({ invocationId }) => invocationId === id) ? `@${scope}/${name}` : name;
+}
+
 function waitForStep(
   { kind, name, index, startMs, called, untilMs }: Step,
-  { state, attemptOf }: Pick<Inspected, "state" | "attemptOf">,
+  inspected: Inspected,
 ): WaitingFor {
+  const { state, attemptOf } = inspected;
   const facts = { since: formatTime(startMs), step_index: index };
   if (kind === "sleep" && untilMs !== undefined) {
     return { kind: "timer", name: name === "" ? null : name, until: formatTime(untilMs), ...facts };
@@ -192,7 +200,8 @@ function waitForStep(
   const id = called?.id as InvocationId | null | undefined;
   const target = called?.target ?? null;
   const stream = target?.handler === "read" ? calledStream(target) : undefined;
-  if (stream !== undefined) return { kind: "stream", stream, ...facts };
+  if (stream !== undefined)
+    return { kind: "stream", stream: withScope(stream, inspected), ...facts };
   if (target !== null && isInvocationless(target.service)) {
     return { kind: "run", name: name || `${target.service}/${target.handler}`, ...facts };
   }

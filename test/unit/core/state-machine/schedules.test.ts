@@ -179,6 +179,16 @@ describe("a due time", () => {
     expect(effectsOf(again.effects, "schedule-stopped")).toMatchObject([{ trouble: undefined }]);
   });
 
+  test("fails when the service requires a scope that the schedule lacks", async () => {
+    const partition = await begin();
+    const { effects } = await fire(partition, { callee: { ...callee, lacksScope: true } });
+    expect(effectsOf(effects, "schedule-stopped")).toMatchObject([{ trouble: "no-handler" }]);
+    expect(await read(partition)).toMatchObject({
+      running: [],
+      results: [{ outcome: "failed", reason: "the service S requires a scope (stet.scope)" }],
+    });
+  });
+
   test("is the last one when the schedule has made all its calls", async () => {
     const partition = await begin({ callsMax: 2 });
     await fire(partition);
