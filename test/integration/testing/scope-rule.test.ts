@@ -1,10 +1,14 @@
 // The metadata stet.scope with the real SDK, in a server that encrypts and replays every step.
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { streamOf } from "#libraries/client/index";
 import { TestServer } from "#libraries/testing/index";
 
 type Context = restate.Context;
@@ -41,7 +45,7 @@ beforeAll(async () => {
     services: [
       ...[counter("Plain"), counter("Heir", "inherit"), counter("Strict", "required")],
       ...[counter("Both", "inherit, required"), order],
-      ...[caller("Caller"), caller("Tenant", { "stet.scope": "inherit" })],
+      ...[caller("Late"), caller("Caller"), caller("Tenant", { "stet.scope": "inherit" })],
     ],
     logger: () => undefined,
     alwaysReplay: true,
@@ -63,6 +67,11 @@ async function post(url: string, value?: unknown) {
 const admin = (path: string, value: unknown) => post(`${server.adminAPIBaseUrl()}/${path}`, value);
 const rowsOf = async (query: string) => (await admin("query", { query })).body.rows;
 
+function restart(id: string, from: number): Promise<Response> {
+  const path = `invocations/${id}/restart-as-new?from=${from}`;
+  return fetch(`${server.adminAPIBaseUrl()}/${path}`, { method: "PATCH" });
+}
+
 async function play(scope: string | undefined, given: Script, path = "call/Caller/run") {
   script = given;
   const within = scope === undefined ? "" : `scope/${scope}/`;
@@ -70,7 +79,7 @@ async function play(scope: string | undefined, given: Script, path = "call/Calle
 }
 
 function add(service: string, key: string, more = {}): Script {
-  const call = { service, key, method: "add", parameter: undefined, outputSerde: serde, ...more };
+  const call = { service, key, method: "add", parameter: null, ...json, ...more };
   return (context) => context.genericCall(call).catch(({ code, message }) => `${code} ${message}`);
 }
 
@@ -152,6 +161,21 @@ test("a stream is in the scope of a caller whose service has the metadata", asyn
   expect(messages).toEqual([["own"], ["named"], ["shared"]]);
 });
 
+test("a rerun opens the writer of an inherited stream again", async () => {
+  let runs = 0;
+  const write: Script = (context) =>
+    streamOf(context, "again", { url: server.baseUrl() }).run("ask", async ({ append }) =>
+      append(++runs),
+    );
+  const { invocationId } = await play("acme", write, "send/Tenant/run");
+  const sql = `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`;
+  await expect.poll(() => rowsOf(sql), WAIT).toEqual([{ status: "completed" }]);
+
+  await restart(invocationId, 1);
+
+  await expect.poll(() => server.messagesOf("@acme/again"), WAIT).toEqual([1, 2]);
+});
+
 test("a handler that waits for an inherited stream is shown with that one", async () => {
   const read = { service: "stet.streams", method: "read", key: "in", parameter: {}, ...json };
   const create = { ...read, method: "create" };
@@ -162,4 +186,25 @@ test("a handler that waits for an inherited stream is shown with that one", asyn
   const view = async () =>
     (await fetch(`${server.adminAPIBaseUrl()}/stet/invocations/${invocationId}`)).json();
   await expect.poll(view, WAIT).toMatchObject({ waiting_for: [{ stream: "@acme/in" }] });
+});
+
+test("what is older than a required scope makes no new calls without one", async () => {
+  await admin("stet/schedules", { name: "old", call: "Late/run", cron: "0 0 1 1 *" });
+  const { invocationId } = await play(undefined, async () => "done", "send/Late/run");
+  const sql = `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`;
+  await expect.poll(() => rowsOf(sql), WAIT).toEqual([{ status: "completed" }]);
+  const late = caller("Late", { "stet.scope": "required" });
+  const endpoint = createServer(restate.createEndpointHandler({ services: [late] }));
+  await once(endpoint.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void endpoint.close());
+  await admin("deployments", {
+    uri: `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`,
+  });
+
+  const restarted = await restart(invocationId, 0);
+  const triggered = await admin("stet/schedules/old/trigger", {});
+
+  const message = expect.stringMatching(/has no scope, and its service requires one/);
+  expect([restarted.status, await restarted.json()]).toMatchObject([400, { message }]);
+  expect(triggered).toMatchObject({ status: 400, body: { message } });
 });

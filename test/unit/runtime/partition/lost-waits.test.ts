@@ -1,9 +1,13 @@
 // The search for those who wait in vain, while calls and answers are on their way.
 import { describe, expect, test } from "vitest";
-import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import { COMMAND_TYPES, type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import { TestPartition } from "#fixtures/partition";
+import { invoke, local, PIN, suspend, target, workflowTarget } from "#fixtures/partition-commands";
+import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { InspectionRequest, PartitionInspection } from "#runtime/partition/index";
 import { findLostWaits } from "#runtime/partition/lost-waits/find-lost-waits";
 import { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
+import { readWaits } from "#runtime/partition/lost-waits/pending-waits";
 import type { Wait } from "#runtime/partition/lost-waits/wait";
 
 const WAIT: Wait = {
@@ -139,3 +143,28 @@ describe("those who ask", () => {
     expect(await lostWaits.find(forever)).toMatchObject({ part: 1 });
   });
 });
+
+test.each(["acme", undefined])(
+  "an attach by name waits for the run in the scope %s",
+  async (scope) => {
+    const partition = await TestPartition.open(undefined, undefined, () => true);
+    const runIn = (within?: string) =>
+      invocationIdOf({ kind: "workflow", workflow: "W", key: "k", scope: within });
+    for (const within of ["acme", undefined]) {
+      const run = { ...workflowTarget(), service: "W", scope: within };
+      await partition.apply(invoke(runIn(within), { target: run }));
+    }
+    const id = local("caller");
+    await partition.apply(invoke(id, { target: target({ scope: "acme" }) }));
+    // The workflow W with the key k and no scope, for the completion 1.
+    const body = Buffer.from("22060a015712016b5801", "hex");
+    const command = { kind: "attach-invocation", targetId: runIn(scope), completionId: 1 } as const;
+    const type = COMMAND_TYPES.attachInvocation;
+    const attach = { kind: "command", type, body, requiresAck: false, command } as const;
+    await partition.attempt(id, PIN, attach, suspend(1));
+
+    const { waits } = await readWaits(await partition.tables(), undefined);
+
+    expect(waits).toMatchObject([{ callerId: id, calleeId: runIn(scope) }]);
+  },
+);
