@@ -40,6 +40,7 @@ export interface ScheduleReply {
   /** A client can send this back as it is. */
   readonly definition: Readonly<Record<string, unknown>> & {
     readonly call: string;
+    readonly scope?: string | undefined;
     readonly zone?: string | undefined;
     readonly set?: string | undefined;
   };

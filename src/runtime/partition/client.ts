@@ -249,7 +249,6 @@ export interface PromiseRow {
 /** One queued entry of an object key. */
 export interface InboxRow {
   readonly partitionKey: bigint;
-  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;
@@ -259,7 +258,6 @@ export interface InboxRow {
 /** Lock of an object key. */
 export interface LockRow {
   readonly partitionKey: bigint;
-  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;

@@ -84,11 +84,6 @@ test("each tenant's queue has its own holder, and commands end only the chosen o
   expect((await attempt("invocations rerun Account/6 -y")).exitCode).toBe(2);
   expect((await attempt(`resolve ${acme} 1 --scope globex -y`)).exitCode).toBe(2);
   expect((await attempt("invocations kill Account/6 --dry-run")).noted).toContain("several scopes");
-  const locks = "SELECT scope FROM sys_keyed_service_status WHERE service_key = '6' ORDER BY scope";
-  expect(await json(`sql ${locks.replaceAll(" ", "\t")}`)).toEqual([
-    { scope: "acme" },
-    { scope: "globex" },
-  ]);
   await stet("invocations kill Account/6 --scope acme -y");
   expect(await listed("--key 6")).toMatchObject([{ scope: "globex" }, { scope: "globex" }]);
   await stet("scopes erase globex -y");

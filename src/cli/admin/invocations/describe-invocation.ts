@@ -36,7 +36,7 @@ export function describeInvocationCommand(): Command {
     .argument("<id>", SUBJECT)
     .option("--payloads", "show its input and its result as well; --json has them anyway")
     .option("--no-payloads", "leave them out of --json");
-  return runs<{ readonly payloads?: boolean }>(withScope(command), async (run) => {
+  return runs<ScopeOptions & { readonly payloads?: boolean }>(withScope(command), async (run) => {
     const row = await findInvocation(run);
     const steps = await readJournal(run, row.id, STEPS_SHOWN);
     const { state = stateOfStatus(row.status), reason } =
@@ -64,7 +64,7 @@ export function journalCommand(): Command {
   const command = watchedCommand("journal", "show the steps of an invocation")
     .argument("<id>", SUBJECT)
     .option("--limit <count>", "only this many, the last ones");
-  return runs<{ readonly limit?: string }>(withScope(command), async (run) => {
+  return runs<ScopeOptions & { readonly limit?: string }>(withScope(command), async (run) => {
     const { limit } = run.options;
     const { id } = await findInvocation(run);
     const max = limit === undefined ? undefined : parseCount(limit, { min: 1, name: "limit" });

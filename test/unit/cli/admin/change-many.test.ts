@@ -30,7 +30,7 @@ type Body = Readonly<Record<string, unknown>>;
 /** A server on which `found` invocations match, of words that `matches` accepts. */
 async function serve(answers: Answers = {}, matches = (_show: string) => true) {
   const usual: Answers = {
-    "SELECT id, target FROM": (body: { readonly query: string }) => {
+    "SELECT id, target, scope FROM": (body: { readonly query: string }) => {
       const limit = Number(/LIMIT (\d+)$/.exec(body.query)?.[1]);
       const rows = Array.from({ length: Math.min(limit, MANY) }, (_, i) => ({ id: `inv_${i}` }));
       return rows;

@@ -239,7 +239,9 @@ test.each([
   expect(conditionOfQuery(query)).toContain(condition);
 });
 
-const FOUND = { "SELECT id, target FROM sys_invocation_status": [{ id: "inv_1", target: "A/h" }] };
+const FOUND = {
+  "SELECT id, target, scope FROM sys_invocation_status": [{ id: "inv_1", target: "A/h" }],
+};
 
 test("nothing is cancelled before somebody agreed", async () => {
   const { run, asked } = await serve({ ...FOUND, "PATCH /invocations/inv_1/cancel": {} });
