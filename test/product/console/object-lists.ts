@@ -42,6 +42,13 @@ export const FILTER_OBJECTS: Deed = {
       await press("size");
       const shown = JSON.stringify(HOSTILE.markup).slice(0, 20);
       await page.locator("tbody tr:first-child", { hasText: shown }).waitFor();
+      // So few objects are indexed at once, so the browser is told otherwise.
+      await page.route("**/stet/object-lists/*", async (route) => {
+        const json = await (await route.fetch()).json();
+        await route.fulfill({ json: { ...json, building: true, complete: false } });
+      });
+      await press("key");
+      await waitForText(page, "Objects may be missing");
     } finally {
       await fetch(`${admin}/deployments/${deployment}?force=true`, { method: "DELETE" });
       server.close();
