@@ -358,8 +358,10 @@ function isIndexed(scan: TableScan): boolean {
  * Filters that read whole scopes, so that each row that is read is counted; undefined if neither
  * the statement nor the token keeps to a list of scopes.
  */
-function scopeFiltersOf({ filters }: TableScan, limits: View["limits"]) {
-  // Rows outside of these would be read, and not counted.
+function scopeFiltersOf(scan: TableScan, limits: View["limits"]) {
+  const { filters } = scan;
+  // Rows that fail these conditions would be read, and not counted.
+  if (sourceOf(scan).indexed?.where !== undefined) return undefined;
   if ((limits?.services ?? limits?.keys ?? limits?.anyOf) !== undefined) return undefined;
   const named = filters.flatMap(({ scope }) => scope ?? []);
   const scopes = named.length === filters.length ? named : scopesWithin(limits);
