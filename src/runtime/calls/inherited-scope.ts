@@ -2,18 +2,13 @@
  * The scope that a handler's command gets from its invocation. The journal keeps the command as the
  * handler wrote it, since SDKs compare it on replay.
  */
-import { type InvocationTarget, STREAMS_SERVICE } from "#core/model/index";
+import type { CallingHandler } from "#core/model/calling-handler";
+import { STREAMS_SERVICE } from "#core/model/index";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
-import { type ScopeRule, scopeRuleOf } from "#runtime/schema/scope-rule";
+import { scopeRuleOf } from "#runtime/schema/scope-rule";
 
 /** The invocation whose handler makes a call. */
-export interface CallingHandler {
-  readonly target: Pick<InvocationTarget, "scope">;
-  /** Of its own service, in the deployment that it runs on. */
-  readonly scopeRule?: ScopeRule | undefined;
-}
-
 /** A stream that is named without a scope is in that of a caller whose service has a rule. */
 export function withStreamScope(request: CallRequest, caller?: CallingHandler): CallRequest {
   const isUnscoped = request.service === STREAMS_SERVICE && !request.key.startsWith("@");

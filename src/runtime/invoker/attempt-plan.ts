@@ -1,4 +1,5 @@
 /** Decides where and how an attempt runs, and builds its replay. */
+import type { ScopeRule } from "#core/model/calling-handler";
 import type { UnitsTemplate } from "#core/model/flow-metadata";
 import {
   type AttemptFailure,
@@ -22,7 +23,6 @@ import type {
   RetryPolicy,
   SchemaView,
 } from "#runtime/schema/index";
-import type { ScopeRule } from "#runtime/schema/scope-rule";
 import type { AttemptFacts, ResolveCommand } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";

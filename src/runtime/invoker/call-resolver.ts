@@ -1,6 +1,7 @@
 /** Resolves what commands name against the latest schema. */
 
 import { assertNever } from "#base/assert";
+import type { CallingHandler } from "#core/model/calling-handler";
 import {
   type BuiltInRequest,
   bucketOfGroup,
@@ -26,11 +27,7 @@ import { findFlow } from "#runtime/calls/call-flow";
 import { findGroupProblem, withGroup } from "#runtime/calls/call-group";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
-import {
-  type CallingHandler,
-  scopeOfAttach,
-  withStreamScope,
-} from "#runtime/calls/inherited-scope";
+import { scopeOfAttach, withStreamScope } from "#runtime/calls/inherited-scope";
 import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
 import type { FlowFeatures, FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";

@@ -1,15 +1,9 @@
 /** What a service says in its metadata about calls without a scope. */
+import type { ScopeRule } from "#core/model/calling-handler";
 import type { StoredService } from "./schema-document.ts";
 import type { SchemaView } from "./types.ts";
 
 export const SCOPE_METADATA = "stet.scope";
-
-export interface ScopeRule {
-  /** A handler's call without a scope gets the scope of its caller. */
-  readonly inherits: boolean;
-  /** A call that has no scope even then is refused. */
-  readonly isRequired: boolean;
-}
 
 /** Earlier builds stored any metadata, so a value that is wrong has no effect here. */
 export function declaredScopeRule({ metadata }: StoredService): ScopeRule | undefined {

@@ -1,7 +1,7 @@
 import type { Secret, SecretHeader } from "#base/secret";
+import type { ScopeRule } from "#core/model/calling-handler";
 import type { HandlerFlow } from "#core/model/flow-metadata";
 import type { DeploymentId, HandlerType, ServiceOptions, ServiceType } from "#core/model/index";
-import type { ScopeRule } from "./scope-rule.ts";
 
 /** Retry policy of failed attempts, fully resolved. */
 export interface RetryPolicy {

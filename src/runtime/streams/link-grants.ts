@@ -1,7 +1,9 @@
 /** Turns what a handler or an operator asks for into the grant of a signed link. */
+
 import { assert } from "#base/assert";
 import { layOutJson, splitObject } from "#base/json-text";
 import { utf8Length } from "#base/utf8";
+import type { ScopeRule } from "#core/model/calling-handler";
 import {
   findValueProblem,
   LINKS_SERVICE,
@@ -11,7 +13,6 @@ import {
 import type { CallRequest } from "#core/service-protocol/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { LinkSubject } from "#runtime/partition/inspection/link-question";
-import type { ScopeRule } from "#runtime/schema/scope-rule";
 import type { LinkAction, LinkGrant, LinkTarget } from "#security/signing/grant";
 import { type Members, readGrantMs, readMembers } from "./parameters.ts";
 

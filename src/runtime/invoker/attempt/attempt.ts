@@ -10,6 +10,7 @@
  * Pure: `advance(attempt, event)` changes the attempt and returns what the shell must do. Journal
  * entries get their order here; what they do to the partition is decided elsewhere.
  */
+import type { CallingHandler } from "#core/model/calling-handler";
 import type { UnitsTemplate } from "#core/model/flow-metadata";
 import type {
   AttemptEvent,
@@ -27,7 +28,6 @@ import type {
   ProtocolVersion,
   WireCommand,
 } from "#core/service-protocol/index";
-import type { CallingHandler } from "#runtime/calls/inherited-scope";
 import type { RelatedCommand } from "./failure-cause.ts";
 
 /** What is known when the stream opens. */

@@ -1,0 +1,15 @@
+/** What decides the scope of the calls that a handler makes. */
+import type { InvocationTarget } from "./invocation-target.ts";
+
+export interface ScopeRule {
+  /** A handler's call without a scope gets the scope of its caller. */
+  readonly inherits: boolean;
+  /** A call that has no scope even then is refused. */
+  readonly isRequired: boolean;
+}
+
+export interface CallingHandler {
+  readonly target: Pick<InvocationTarget, "scope">;
+  /** Of its own service, in the deployment that it runs on. */
+  readonly scopeRule?: ScopeRule | undefined;
+}
