@@ -13,6 +13,7 @@ import { eventually } from "#fixtures/eventually";
 import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange, Receiver } from "#fixtures/webhooks";
+import { listObjects } from "#libraries/client/index";
 
 /** Random, so that nothing else contains it. */
 const mark = (what: string) => `${what}${randomBytes(8).toString("hex")}`;
@@ -83,12 +84,18 @@ const handlers = {
   }),
 };
 const services = [
-  ...[OWN, ...OTHERS.slice(0, 1)].map(({ service }) => restate.object({ name: service, handlers })),
+  ...[OWN, ...OTHERS.slice(0, 1)].map(({ service }) =>
+    restate.object({ name: service, metadata: { "stet.index": "value" }, handlers }),
+  ),
   restate.workflow({
     name: "ShopFlow",
     handlers: {
-      run: (context: restate.WorkflowContext, payload: string) =>
-        context.promise<string>("value").resolve(payload),
+      async run(context: restate.WorkflowContext, payload: string) {
+        await context.promise<string>("value").resolve(payload);
+        // The journal then has the payload in a query and in a page.
+        const { objects } = await listObjects(context, "Shop", { where: { value: payload } });
+        if (objects.length !== 1) throw new restate.TerminalError("The list lacks its object");
+      },
     },
   }),
 ];

@@ -2,7 +2,9 @@ import { z } from "zod";
 import type { StateWritten } from "#core/api-types/views";
 import { keyedPartitionKey, scopePartitionKey, stateVersion } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
+import { invocationIdOf } from "#runtime/calls/call-subject";
 import { callerOf } from "#runtime/partition/index";
+import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { route } from "../route.ts";
@@ -70,7 +72,11 @@ export const modifyState = route({
     object_key: z.string().describe("Key of the object or workflow"),
     new_state: stateSchema.nonoptional().describe("The complete new state"),
     version: z.string().nullish().describe("Hash of the state that is expected"),
-    scope: z.string().nullish(),
+    scope: z.string().nullish().describe("Scope of the key, if it has one"),
+    clear_promises: z
+      .boolean()
+      .optional()
+      .describe("Also remove the promises of a workflow that has no run"),
   }),
   query: z.object({
     wait: durationSchema().describe(
@@ -83,7 +89,10 @@ export const modifyState = route({
   },
   errors: [400, 404, 409, 422, 503],
   bodySize: "payloads",
-  records: ({ body }) => ({ target: [body.object_key, body.version, body.scope] }),
+  records: ({ body }) => ({
+    target: [body.object_key, body.version, body.scope],
+    clear_promises: body.clear_promises,
+  }),
 
   async handle(
     { params, query: { wait }, body, signal, userAgent = "" },
@@ -97,8 +106,16 @@ export const modifyState = route({
     if (type === "service") {
       throw new AdminError("INVALID_ARGUMENT", "Cannot modify state for service type Service");
     }
+    if (body.clear_promises === true && typeof body.version === "string") {
+      throw new AdminError("INVALID_ARGUMENT", "Give 'version' or 'clear_promises', not both");
+    }
     const key = body.object_key;
     const scope = scopeOf(body.scope ?? undefined);
+    // An object from before the rule can still be cleared.
+    if (state.length > 0 && lacksScope(registry.view(), { service, scope })) {
+      const text = `Nothing was written: ${describeMissingScope(service)}, and the request has none`;
+      throw new AdminError("SCOPE_REQUIRED", text);
+    }
     const partitionKey = scope === undefined ? keyedPartitionKey(key) : scopePartitionKey(scope);
     const isCommandLine = wait === undefined && COMMAND_LINE.test(userAgent);
     const waitMs = isCommandLine ? COMMAND_LINE_WAIT_MS : wait && Math.min(wait, WAIT_MS_MAX);
@@ -110,6 +127,9 @@ export const modifyState = route({
       expectedVersion: body.version ?? undefined,
       state,
       waitMs,
+      ...(body.clear_promises === true && {
+        promisesOf: invocationIdOf({ kind: "workflow", workflow: service, key, scope }),
+      }),
     } as const;
     const startMs = clock.monotonicMs();
     const { kind } = await partitions.requestByPartitionKey(partitionKey, patch, callerOf(signal));

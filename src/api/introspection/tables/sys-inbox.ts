@@ -13,6 +13,7 @@ export const sysInbox = table<InboxRow>({
     // Null in the original too.
     ["timestamp created_at", "Always null"],
   ]),
-  pushed: { service: "service_name", serviceKey: "service_key" },
+  pushed: { service: "service_name", serviceKey: "service_key", scope: "scope" },
+  yieldsScope: true,
   scan: ({ scanner }, filter) => scanner.inbox(filter),
 });

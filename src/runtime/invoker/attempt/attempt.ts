@@ -10,6 +10,7 @@
  * Pure: `advance(attempt, event)` changes the attempt and returns what the shell must do. Journal
  * entries get their order here; what they do to the partition is decided elsewhere.
  */
+import type { CallingHandler } from "#core/model/calling-handler";
 import type { UnitsTemplate } from "#core/model/flow-metadata";
 import type {
   AttemptEvent,
@@ -30,7 +31,7 @@ import type {
 import type { RelatedCommand } from "./failure-cause.ts";
 
 /** What is known when the stream opens. */
-export interface AttemptFacts {
+export interface AttemptFacts extends CallingHandler {
   readonly target: InvocationTarget;
   readonly deploymentId: DeploymentId;
   readonly version: ProtocolVersion;
@@ -66,8 +67,18 @@ export type ResolvedCommand =
   | { readonly ok: true; readonly command: JournalCommand }
   | { readonly ok: false; readonly refusal: CommandRefusal };
 
+/** A command whose answer has to be looked up first, such as a list of objects. */
+export interface LateCommand {
+  readonly ok?: undefined;
+  /** Calls back once, and never before it has returned. */
+  lookUp(onResolved: (resolved: ResolvedCommand) => void): void;
+}
+
 /** Turns ids and names of a decoded command into what the partition needs; answers at once. */
-export type ResolveCommand = (command: WireCommand) => ResolvedCommand;
+export type ResolveCommand = (
+  command: WireCommand,
+  caller: CallingHandler,
+) => ResolvedCommand | LateCommand;
 
 export type AttemptInputEvent =
   | {
@@ -78,6 +89,7 @@ export type AttemptInputEvent =
       readonly retryAfterMs: number | undefined;
     }
   | { readonly kind: "message"; readonly frame: Frame | OversizeFrame }
+  | { readonly kind: "looked-up"; readonly frame: Frame; readonly resolved: ResolvedCommand }
   | { readonly kind: "end-of-stream" }
   | { readonly kind: "stream-failed"; readonly message: string }
   | { readonly kind: "inactivity-timeout" }
@@ -92,6 +104,8 @@ export type AttemptAction =
   | { readonly kind: "report"; readonly event: AttemptEvent }
   | { readonly kind: "write"; readonly buffers: readonly Uint8Array[] }
   | { readonly kind: "half-close" }
+  /** No further message may come before the event `looked-up`. */
+  | { readonly kind: "look-up"; readonly frame: Frame; readonly late: LateCommand }
   | { readonly kind: "finish"; readonly outcome: AttemptOutcome };
 
 export type AttemptOutcome =
