@@ -102,7 +102,7 @@ export const modifyState = route({
     const scope = scopeOf(body.scope ?? undefined);
     // An object from before the rule can still be cleared.
     if (state.length > 0 && lacksScope(registry.view(), { service, scope })) {
-      const text = `Nothing was written: ${describeMissingScope(service)}, and the request has none`;
+      const text = `Nothing was written: ${describeMissingScope(service)}, so name one`;
       throw new AdminError("SCOPE_REQUIRED", text);
     }
     const partitionKey = scope === undefined ? keyedPartitionKey(key) : scopePartitionKey(scope);
