@@ -71,13 +71,18 @@ const FIRST_FORMATS = {
   "outbox-parameters": 5,
   /** Sessions may have roles with limits. */
   "limited-sessions": 5,
+  /** A change of state can remove the promises of a workflow that has no run. */
+  "cleared-promises": 5,
   /** Tokens may have a rate. */
   "token-rates": 5,
   /** Certificates of tools carry roles. The build before takes each of them for an admin's. */
   "certificate-roles": 5,
   /** The access folder may have two authorities and their keys, and nodes follow a renewal. */
   "authority-renewal": 5,
-  /** Limits have fair turns, rates and budgets, and calls may name a limit, a cost or a group. */
+  /**
+   * Limits have fair turns, rates and budgets, calls may name a limit, a cost or a group, and
+   * services may require or inherit a scope.
+   */
   "flow-control": 5,
   /** Partitions keep streams, and the cluster has keys for signed tokens. */
   streams: 5,

@@ -108,6 +108,12 @@ export interface Serde<T> {
   deserialize(bytes: Uint8Array): T;
 }
 
+/** Which of the objects with the same key is meant. */
+export interface ScopeOption {
+  /** The scope, such as that of a tenant; null for the object outside all scopes. */
+  readonly scope?: string | null;
+}
+
 /** State whose type a test has not named: each call may name the type of its values. */
 export type UntypedState = Record<string, unknown>;
 
@@ -138,6 +144,25 @@ export interface StateProxy<TState extends object = UntypedState> {
     values: Typed<TState, TState, TValues>,
     serde?: Serde<unknown>,
   ): Promise<void>;
+}
+
+type IndexValue = string | number | boolean | null;
+
+/** Which objects a test asks for. */
+export interface ObjectQuery {
+  /** Left out: the objects without a scope. */
+  readonly scope?: string | undefined;
+  /** By field: a value, or conditions such as `{ gte: 10 }`. */
+  readonly where?: Readonly<Record<string, IndexValue | Readonly<Record<string, IndexValue>>>>;
+  /** A field or `key`, with `-` before it for a descending order. */
+  readonly sort?: string;
+}
+
+/** An object with the values of its index. */
+export interface IndexedObject {
+  readonly scope: string | null;
+  readonly key: string;
+  readonly values: Readonly<Record<string, IndexValue>>;
 }
 
 /** A message that a handler has sent. */

@@ -7,6 +7,7 @@ import { sleep } from "#async/sleep";
 import type { Cluster } from "#cluster";
 import { RESTATE_VERSION } from "#platform/version";
 import { createScanner } from "#runtime/partition/index";
+import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { ratesOf } from "../features/access.ts";
 import { traceFinder } from "../features/tracing.ts";
 import type { OpenNode } from "../node.ts";
@@ -85,7 +86,10 @@ export async function openAdmin(
     discover,
     post,
     pause: (durationMs) => sleep(world.scheduler, durationMs),
-    openApiOf: ({ service }) => openApiOf(service, { ingressUrl: ingressUrl() }),
+    openApiOf: ({ service }) => {
+      const indexFields = objectSettingsOf(service).fields.map(({ name }) => name);
+      return openApiOf(service, { ingressUrl: ingressUrl(), indexFields });
+    },
     versionInfo,
     clusterHealth: () => ({
       clusterName: node.clusterName,

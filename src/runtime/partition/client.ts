@@ -102,6 +102,8 @@ export type PartitionRequest =
       readonly waitMs?: number | undefined;
       /** The same without an end, from nodes of the build before. */
       readonly awaitsOutcome?: boolean | undefined;
+      /** Id of the workflow's run: unless it exists, the promises are removed as well. */
+      readonly promisesOf?: InvocationId | undefined;
     }
   | {
       readonly kind: "put-schedule";
@@ -216,6 +218,8 @@ export interface InvocationRow {
 /** One journal event (TransientError, Paused, Suspended). */
 export interface JournalEventRow {
   readonly invocationId: InvocationId;
+  /** Of the invocation, if the filter has `scope` or `withScopes`. */
+  readonly scope?: string | undefined;
   readonly afterJournalEntryIndex: number;
   readonly appendedAtMs: number;
   readonly eventType: "TransientError" | "Paused" | "Suspended";
@@ -281,8 +285,11 @@ export interface ScanFilter {
   readonly invocationId?: InvocationId;
   readonly service?: string;
   readonly serviceKey?: string;
-  /** Of streams: their scope, or one of them as `name` or `@scope/name`. */
+  /** The scan reads one range of keys in one partition. */
   readonly scope?: string;
+  /** Of journals and events: with the scopes of their invocations, which have to be looked up. */
+  readonly withScopes?: true;
+  /** Of streams: one of them, as `name` or `@scope/name`. */
   readonly stream?: string;
   /** Of events: each failed attempt, also if it failed like the one before. */
   readonly withRepeats?: true;

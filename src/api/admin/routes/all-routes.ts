@@ -20,6 +20,7 @@ import {
 } from "./deployments.ts";
 import { eventRoutes } from "./events.ts";
 import { viewExpiry } from "./expiry.ts";
+import { findObjects } from "./find-objects.ts";
 import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { viewLimitUsage } from "./limit-usage.ts";
@@ -82,6 +83,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...invocationLists,
   ...consoleRoutes,
   ...streamViewRoutes,
+  findObjects,
   ...boardRoutes,
   ...kafkaClusterRoutes,
   ...changeFeedRoutes,

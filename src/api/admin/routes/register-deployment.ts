@@ -72,7 +72,7 @@ export const registerDeployment = route({
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
     if (known !== undefined && !isForced) {
-      if (!body.dry_run) await followDeclaredLimits(services, known.services);
+      if (!body.dry_run) await followDeclaredLimits(services, known.services, snapshot);
       return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
     }
     const discovered = await discoverDeployment(services, connection, request);
@@ -89,7 +89,7 @@ export const registerDeployment = route({
       registry.registerDeployment(registration, isDryRun),
     );
     services.noteDeploymentChange();
-    if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services);
+    if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services, snapshot);
     if (!body.dry_run) await followExpiry(services, snapshot);
     return reply(outcome, apiVersion);
   },

@@ -133,7 +133,7 @@ export const modifyService = route({
     const namesExpiry =
       withdrawn.length > 0 || LASTING_SETTINGS.some((each) => body[each] !== undefined);
     if (namesExpiry) await requireFollowed(services.awaitLimits);
-    else await followDeclaredLimits(services, [latest.service]);
+    else await followDeclaredLimits(services, [latest.service], before);
     return { status: 200, json: serviceBody(latest, snapshot) };
   },
 });

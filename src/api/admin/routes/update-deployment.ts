@@ -97,7 +97,7 @@ async function update(
   const updated = await changeWithForecast(services, plan, (isDryRun) =>
     registry.updateDeployment(change, isDryRun),
   );
-  if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services);
+  if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services, snapshot);
   if (!body.dry_run) await followExpiry(services, snapshot);
   const details = deploymentDetails(updated.deployment, updated.snapshot);
   return { status: 200, json: { ...details, expiry: updated.expiry } };

@@ -10,6 +10,7 @@ export const sysKeyedServiceStatus = table<LockRow>({
     ["text service_key", "Key of the object", "serviceKey"],
     ["text invocation_id", "Invocation that holds it", "invocationId"],
   ]),
-  pushed: { service: "service_name", serviceKey: "service_key" },
+  pushed: { service: "service_name", serviceKey: "service_key", scope: "scope" },
+  yieldsScope: true,
   scan: ({ scanner }, filter) => scanner.locks(filter),
 });

@@ -51,6 +51,7 @@ export class ObjectTask implements LeaderTask {
   #armedForMs = NEVER;
   #isWorking = false;
   #doneCount = 0;
+  #refreshed: Promise<boolean> | undefined;
 
   constructor(context: TaskContext) {
     this.#context = context;
@@ -173,8 +174,9 @@ export class ObjectTask implements LeaderTask {
   async #expire(service: string, row: CataloguedService): Promise<void> {
     const { store, services } = this.#context;
     const tended = this.#tendedOf(service);
+    const isCurrent = await this.#isCurrent(service, row);
     const callee = row.handler === undefined ? undefined : this.#calleeOf(service, row.handler);
-    if (callee === undefined && row.handler !== undefined) {
+    if (!isCurrent || (callee === undefined && row.handler !== undefined)) {
       // The registry of this node is not the one that the rule came from, for a moment.
       await this.#pause();
       return;
@@ -191,11 +193,29 @@ export class ObjectTask implements LeaderTask {
       return store.catalogue.readQueue(service, after, limit);
     });
     if (taken[0] === undefined) return;
-    const due = taken.map((each) => ({ ...each, callId: callee && this.#mintId(each.instance) }));
+    const due = taken.map((each) => ({ ...each, callId: callee && this.#callIdOf(each.instance) }));
     const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);
     const { handler, running: called = [] } = store.catalogue.services().get(service) ?? {};
     this.#doneCount += due.filter(({ callId }) => callId && called.includes(callId)).length;
     if (!isApplied || handler !== row.handler) tended.window.note(taken[0].timeMs);
+  }
+
+  /**
+   * Whether the registry still asks for this expiry. The partition may have missed a change while
+   * it had no leader, and a node that is behind may have proposed an older rule.
+   */
+  async #isCurrent(service: string, row: CataloguedService): Promise<boolean> {
+    const { rules } = this.#context.services;
+    this.#refreshed ??= rules.refresh();
+    if (!(await this.#refreshed)) return false;
+    this.#closed.signal.throwIfAborted();
+    return (rules.known ?? []).some(
+      (rule) =>
+        rule.kind === "objects" &&
+        rule.service === service &&
+        rule.expiresAfterMs === row.expiresAfterMs &&
+        rule.handler === row.handler,
+    );
   }
 
   #calleeOf(service: string, handler: string): ExpiryCallee | undefined {
@@ -205,8 +225,11 @@ export class ObjectTask implements LeaderTask {
     return { handler, retention: { completionMs: keptMs, journalMs: keptMs } };
   }
 
-  #mintId(instance: string) {
-    const { clock, random } = this.#context.services;
+  /** An object whose key is destroyed goes without its handler, which could only fail. */
+  #callIdOf(instance: string) {
+    const { services } = this.#context;
+    const { clock, random } = services;
+    if (services.encryption?.()?.problemOf(splitInstance(instance).scope)) return undefined;
     const types = { serviceType: "virtual-object", handlerType: "exclusive", handler: "" } as const;
     const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
     return mintInvocationId({ ...types, ...splitInstance(instance) }, 0, ulid);
