@@ -20,7 +20,7 @@ import { afterChange, beforeChange, enqueue } from "./state-changes.ts";
 
 /** Handlers of expiry that one partition runs for one service at a time. */
 export const EXPIRY_HANDLERS_MAX = 8;
-/** An object that is in use gets its next turn after a tenth of its time, within these bounds. */
+/** An object that is in use gets its next turn after a tenth of its idle time, within these bounds. */
 const RETRY_MS = { min: 1_000, max: 60 * 60_000 };
 
 const NO_INPUT = new Uint8Array(0);
@@ -53,7 +53,8 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
     const idleAtMs = expiresAtMs(service, times) as number;
     if (idleAtMs > turn.nowMs) againAt(idleAtMs);
     else if (objects.lock(instance) !== undefined || running.length >= EXPIRY_HANDLERS_MAX) {
-      againAt(turn.nowMs + Math.min(Math.max(Math.ceil(afterMs / 10), RETRY_MS.min), RETRY_MS.max));
+      const tenthMs = Math.ceil((turn.nowMs - idleAtMs + afterMs) / 10);
+      againAt(turn.nowMs + Math.min(Math.max(tenthMs, RETRY_MS.min), RETRY_MS.max));
     } else if (callee === undefined || callId === undefined) expire(turn, name, instance);
     else {
       // Unless the handler lets it go, the object stays for another period.
