@@ -284,8 +284,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a registration forgets the deployments before",
     file: "src/runtime/schema/deployment-changes.ts",
-    from: "    document: withDeployment(document, deployment),\n    deployment,\n    outcome",
-    to: "    document: withDeployment({ ...document, deployments: [] }, deployment),\n    deployment,\n    outcome",
+    from: "    ...withRegistered(document, deployment),\n    outcome",
+    to: "    ...withRegistered({ ...document, deployments: [] }, deployment),\n    outcome",
   },
   {
     name: "a node says for ever that its disk is full",

@@ -191,7 +191,8 @@ export class ClusterKeys {
     this.#encryption = new Encryption(book && ringOf(book), book?.isActive === true);
     const hasChanged = book?.destroyed.length !== before?.destroyed.length;
     if (hasChanged) for (const listener of this.#listeners) listener();
-    if (book?.isActive && !before?.isActive) for (const listener of this.#activeListeners) listener();
+    if (book?.isActive && !before?.isActive)
+      for (const listener of this.#activeListeners) listener();
   }
 
   /** Makes and uses keys as soon as all nodes can; resolves when it is done, or has to wait. */

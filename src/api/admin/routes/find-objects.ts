@@ -29,7 +29,6 @@ export const findObjects = routeWith<AdminServices & ObjectListServices>()({
     limit: z.number().nullish().describe("Objects in a page, 50 by default"),
     cursor: z.string().nullish().describe("The cursor of the page before"),
   }),
-  bodySize: "text",
   refusesBodyIn: "json",
   replies: { 200: "Objects with their values, and a cursor unless these are the last" },
   errors: [400, 404, 409, 410, 413, 429, 503],

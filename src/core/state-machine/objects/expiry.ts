@@ -20,7 +20,7 @@ import { afterChange, beforeChange, enqueue } from "./state-changes.ts";
 
 /** Handlers of expiry that one partition runs for one service at a time. */
 export const EXPIRY_HANDLERS_MAX = 8;
-/** An object that is in use gets its next turn after a tenth of its idle time, within these bounds. */
+/** An object in use gets its next turn after a tenth of its idle time, within these bounds. */
 const RETRY_MS = { min: 1_000, max: 60 * 60_000 };
 
 const NO_INPUT = new Uint8Array(0);
