@@ -26,7 +26,7 @@ import {
 } from "./flow-control/admission.ts";
 import { reportEnd } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
-import { finishExpiry } from "./objects/expiry.ts";
+import { finishExpiry, hasDoneItsWork } from "./objects/expiry.ts";
 import { afterChange, beforeChange } from "./objects/state-changes.ts";
 import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
 import { answerAll, forgetLater } from "./sinks.ts";
@@ -54,8 +54,10 @@ export interface Ending {
 export function complete(turn: Turn, ending: Ending): void {
   const { id, status, result } = ending;
   const { metadata } = status;
+  // Asked first, since its journal may go with its end.
+  const isDone = metadata.isExpiry === true && hasDoneItsWork(turn, id, result);
   conclude(turn, ending);
-  if (metadata.isExpiry === true) finishExpiry(turn, metadata, result);
+  if (metadata.isExpiry === true) finishExpiry(turn, metadata, isDone);
   if (status.kind === "invoked" || metadata.hasClaims === true) {
     releaseLimits(turn, id, metadata, result.kind);
   }
@@ -94,7 +96,7 @@ export function completeRefused(
 ): void {
   const { metadata } = status;
   leaveLimitQueue(turn, id, status);
-  if (metadata.isExpiry === true) finishExpiry(turn, metadata, result);
+  if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
   // Its id is free at once, so its events are those of a call that never ran.
   conclude(turn, endingWithoutRun(id, status, result), { id, status, result });
   releaseLimits(turn, id, metadata, "failure");
@@ -164,7 +166,7 @@ export function completeUnstarted(
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
-  if (metadata.isExpiry === true) finishExpiry(turn, metadata, result);
+  if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
   // A restart waits with the writers of its prefix.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);

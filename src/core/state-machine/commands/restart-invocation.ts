@@ -118,6 +118,8 @@ function restartedMetadata(
     submission: undefined,
     hasClaims: undefined,
     streams: undefined,
+    // Its prefix may have seen another state, or have kept the object by a write.
+    isExpiry: undefined,
   };
 }
 

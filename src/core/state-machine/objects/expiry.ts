@@ -1,5 +1,6 @@
 /** Removes the state of objects that have been idle for as long as their service says. */
 import {
+  CANCEL_SIGNAL,
   type InvocationId,
   type InvocationMetadata,
   type InvocationResult,
@@ -8,6 +9,7 @@ import {
 } from "#core/model/index";
 import { acceptRequest } from "../accept-request.ts";
 import { noteChange } from "../note-change.ts";
+import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import {
@@ -91,23 +93,30 @@ function callHandler(
   acceptRequest(turn, request, { sink: undefined, submission: undefined, isExpiry: true });
 }
 
+/** A handler that was cancelled may catch that and return, without having done its work. */
+export function hasDoneItsWork(turn: Turn, id: InvocationId, result: InvocationResult): boolean {
+  if (result.kind !== "success") return false;
+  return !turn.state.journals.index(id).notifications.has(signalKey(CANCEL_SIGNAL));
+}
+
 /**
  * Called when a handler of expiry ends, while it still has the key. The object stays if the
- * handler has failed or written to it, or if another call waits for it.
+ * handler has not done its work or has written to it, or if another call waits for it.
  */
 export function finishExpiry(
   turn: Turn,
   { target, createdAtMs }: InvocationMetadata,
-  result: InvocationResult,
+  isDone: boolean,
 ): void {
   const { catalogue, objects } = turn.state;
   const instance = instanceOf(target);
   turn.effects.push({ kind: "objects-due", service: target.service, timeMs: undefined });
   const service = catalogue.services().get(target.service);
-  if (result.kind !== "success" || service === undefined) return;
+  if (!isDone || service === undefined) return;
+  if ((service.handler ?? target.handler) !== target.handler) return;
   const times = objects.times(instance);
-  // A handler may take longer than the period after it has written.
-  if (times !== undefined && times.writtenAtMs >= createdAtMs) return;
+  // A handler may take longer than the period after it has written, also if that was not noted.
+  if (Math.max(times?.writtenAtMs ?? 0, service.sinceMs) >= createdAtMs) return;
   const idleAtMs = expiresAtMs(service, times) ?? Number.POSITIVE_INFINITY;
   if (idleAtMs > turn.nowMs || objects.inboxHead(instance) !== undefined) return;
   expire(turn, target.service, instance);

@@ -3,7 +3,7 @@ import { failureOf, type InvocationId } from "#core/model/index";
 import { EXPIRY_HANDLERS_MAX } from "#core/state-machine/objects/expiry";
 import { listsOf, type NoteSettings, ObjectPartition } from "#fixtures/object-partition";
 import { CRAMPED, effectsOf, START_MS, TestPartition } from "#fixtures/partition";
-import { command, END, output, PIN } from "#fixtures/partition-commands";
+import { command, END, KEPT, local, output, PIN } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 
 const K = "acme/Note/k";
@@ -102,7 +102,7 @@ test("an object stays while a call holds it or waits for it, and goes soon after
   await notes.pass(PERIOD);
   await notes.end(K);
 
-  await expectTurnIn(PERIOD / 10);
+  await expectTurnIn((2 * PERIOD) / 10);
 });
 
 test("the handler runs in the object's scope, and the object goes when it ends", async () => {
@@ -129,6 +129,14 @@ test.each<[string, () => Promise<unknown>]>([
     async () => {
       const invocationId = (await notes.owner(K)) as InvocationId;
       await notes.apply({ kind: "kill-invocation", invocationId, requestId: undefined });
+    },
+  ],
+  [
+    "is cancelled, and returns all the same",
+    async () => {
+      const invocationId = (await notes.owner(K)) as InvocationId;
+      await notes.apply({ kind: "cancel-invocation", invocationId, requestId: undefined });
+      await notes.end(K);
     },
   ],
   [
@@ -166,7 +174,34 @@ test("a handler that has written keeps its object, however long it runs after th
   expect(await notes.has(K)).toBe(true);
 });
 
-test.each([{}, { ...HANDLED, afterMs: 2 * PERIOD }])(
+test("a handler keeps its object by a write while the service has no expiry", async () => {
+  await begin(HANDLED);
+  await notes.pass(PERIOD);
+  await notes.set({});
+  await notes.attempt(K, PIN, ...notes.changesOf({ other: 2 }));
+  await notes.set(HANDLED);
+  await notes.pass(PERIOD);
+
+  await notes.attempt(K, output(), END);
+
+  expect(await notes.has(K)).toBe(true);
+});
+
+test("an operator's restart of a handler removes nothing", async () => {
+  await begin(HANDLED);
+  await notes.pass(PERIOD);
+  const invocationId = (await notes.owner(K)) as InvocationId;
+  await notes.attempt(K, PIN, FAILED, END);
+  const ids = { invocationId, newInvocationId: local("again"), requestId: undefined };
+  const how = { from: 0, pinChange: { kind: "keep" }, retention: KEPT } as const;
+  await notes.apply({ kind: "restart-invocation", ...ids, ...how });
+
+  await notes.end(K);
+
+  await expectTurnIn(PERIOD);
+});
+
+test.each([{}, { ...HANDLED, afterMs: 2 * PERIOD }, { ...HANDLED, handler: "archive" }])(
   "an object stays if the settings become %j while its handler runs",
   async (settings) => {
     await begin(HANDLED);
