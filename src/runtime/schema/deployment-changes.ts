@@ -10,6 +10,7 @@ import type {
   StoredDeployment,
   StoredService,
 } from "./schema-document.ts";
+import { SCOPE_METADATA } from "./scope-rule.ts";
 
 /** What discovery learnt about a deployment, already parsed and negotiated. */
 export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"> {
@@ -167,40 +168,46 @@ export function updateDeployment(
 }
 
 function withRegistered(before: SchemaDocument, deployment: StoredDeployment) {
-  const document = carrySettings(before, withDeployment(before, deployment), "registration");
+  const document = carrySettings(before, withDeployment(before, deployment));
   return { document, deployment: requireDeployment(document, deployment.id) };
 }
 
 /**
- * Removes a deployment; the next lower revisions of its services become the latest. Calls that were
- * accepted before may still go there, until `forgetRemoved`.
+ * Removes deployments; the next lower revisions of their services become the latest. Calls that
+ * were accepted before may still go there, until `forgetRemoved`.
  *
  * @throws ServerError `DEPLOYMENT_NOT_FOUND`
  */
-export function deleteDeployment(
+export function deleteDeployments(
   document: SchemaDocument,
-  id: DeploymentId,
+  ids: readonly DeploymentId[],
   nowMs: number,
 ): SchemaDocument {
-  const deployment = requireDeployment(document, id);
-  const removed: RemovedDeployment = {
-    ...deployment,
-    metadata: {},
-    services: deployment.services.map(withoutDescription),
-    removedAtMs: nowMs,
-  };
-  const rest = {
+  if (ids.length === 0) return document;
+  const gone = new Set(ids.map((id) => requireDeployment(document, id)));
+  const removed = [...gone].map(
+    (deployment): RemovedDeployment => ({
+      ...deployment,
+      metadata: {},
+      services: deployment.services.map(withoutDescription),
+      removedAtMs: nowMs,
+    }),
+  );
+  // In one step, since partitions never follow the revisions in between.
+  return carrySettings(document, {
     ...document,
-    deployments: document.deployments.filter((other) => other !== deployment),
-    removed: [...document.removed, removed],
-  };
-  return carrySettings(document, rest, "removal");
+    deployments: document.deployments.filter((other) => !gone.has(other)),
+    removed: [...document.removed, ...removed],
+  });
 }
 
 function withoutDescription(service: StoredService): StoredService {
   const { documentation, metadata, operatorOptions, ...rest } = service;
+  // It decides in which scope the streams of the remaining calls are.
+  const scopeRule = metadata?.[SCOPE_METADATA];
   return {
     ...rest,
+    ...(scopeRule !== undefined && { metadata: { [SCOPE_METADATA]: scopeRule } }),
     handlers: service.handlers.map((handler) => {
       const { documentation, metadata, input, output, ...rest } = handler;
       return rest;

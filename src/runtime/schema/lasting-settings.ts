@@ -13,24 +13,23 @@ export function withoutSettings(service: StoredService, names: readonly string[]
 }
 
 /**
- * Passes the lasting settings on to the revisions that a change makes the latest. When a removal
+ * Passes the lasting settings on to the revisions that a change makes the latest. When a change
  * brings back a revision with a shorter time, the present time stays, as a setting.
  *
  * @throws ServerError `INVALID_ARGUMENT` if a registration lacks the handler that an operator named
  */
-export function carrySettings(
-  before: SchemaDocument,
-  after: SchemaDocument,
-  change: "registration" | "removal",
-): SchemaDocument {
+export function carrySettings(before: SchemaDocument, after: SchemaDocument): SchemaDocument {
   const earlier = latestOf(before);
+  const known = new Set(before.deployments.flatMap(({ services }) => services));
   const replaced = new Map<StoredService, StoredService>();
   for (const [name, service] of latestOf(after)) {
     const old = earlier.get(name);
-    if (old === undefined || old === service || service.type !== "virtual-object") continue;
+    if (old === service || old?.type !== "virtual-object" || service.type !== old.type) continue;
     const carried = withSettings(service, old.options);
-    if (change === "registration") requireHandler(carried);
-    const kept = change === "removal" ? withLongerTime(carried, old) : carried;
+    // Also a deployment that is replaced by one without the service brings an earlier one back.
+    const isBack = known.has(service);
+    if (!isBack) requireHandler(carried);
+    const kept = isBack ? withLongerTime(carried, old) : carried;
     if (kept !== service) replaced.set(service, kept);
   }
   if (replaced.size === 0) return after;

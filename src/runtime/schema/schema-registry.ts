@@ -19,7 +19,7 @@ import {
   type DeploymentConnection,
   type DeploymentRegistration,
   type DeploymentUpdate,
-  deleteDeployment,
+  deleteDeployments,
   forgetRemoved,
   registerDeployment,
   updateDeployment,
@@ -199,7 +199,7 @@ export class SchemaRegistry {
   deleteDeployment(id: DeploymentId): Promise<void> {
     const nowMs = this.#options.clock.nowMs();
     return this.#document.change((document) => ({
-      content: deleteDeployment(document, id, nowMs),
+      content: deleteDeployments(document, [id], nowMs),
       result: undefined,
     }));
   }
@@ -210,7 +210,7 @@ export class SchemaRegistry {
     return this.#document.change((document) => {
       const known = new Set(document.deployments.map(({ id }) => id));
       const present = ids.filter((id) => known.has(id));
-      const content = present.reduce((rest, id) => deleteDeployment(rest, id, nowMs), document);
+      const content = deleteDeployments(document, present, nowMs);
       return { content, result: new Set(present) };
     });
   }
