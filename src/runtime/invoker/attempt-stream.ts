@@ -214,8 +214,13 @@ export class AttemptStream
     this.#advanceAndSettle({ kind: "run-durable", entryIndex, completionId });
   }
 
-  /** The oldest report that was not applied yet is applied. */
-  onReportApplied(): void {
+  /**
+   * The oldest report that was not applied yet is applied.
+   *
+   * @param leftCount reports that still wait; those to limits among them are not from this stream
+   */
+  onReportApplied(leftCount: number): void {
+    if (this.#reportBytes.length <= leftCount) return;
     this.#unappliedBytes -= this.#reportBytes.shift() ?? 0;
     if (!this.#isClosed) this.#hold(this.#decoder.bufferedBytes + this.#unappliedBytes);
     if (this.#held !== undefined) this.#lookUp(this.#held);

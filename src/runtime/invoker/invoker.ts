@@ -230,7 +230,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     stay.unappliedReports--;
-    stay.stream?.onReportApplied();
+    stay.stream?.onReportApplied(stay.unappliedReports);
     if (stay.phase === "backing-off") this.#outages.offerToPark(stay);
   }
 

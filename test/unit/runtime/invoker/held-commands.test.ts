@@ -58,6 +58,21 @@ test("a list begins when the commands before it are applied, and reading resumes
   expect([asked.length, node.stream.isReading]).toEqual([1, true]);
 });
 
+test("a list does not take the report to its limits for that of its own commands", async () => {
+  const { node, id, asked, kinds } = start(true);
+  const grant = { index: 1, atMs: node.nowMs, askNumber: undefined, backOffOn: [] };
+  node.invoker.grantLimits(id, 1, { ...grant, owesReport: true });
+  node.pass(100);
+  expect(kinds()).toEqual(["started"]);
+  node.stream.send(sleep(1), list(2));
+
+  node.invoker.reportApplied(id, 1);
+  const early = asked.length;
+  node.invoker.reportApplied(id, 1);
+
+  expect([early, asked.length]).toEqual([0, 1]);
+});
+
 test("a list that cannot be made now fails the attempt, and nothing behind it is recorded", async () => {
   const { node, answer, kinds } = start();
   node.stream.send(list(1), output(), END);
