@@ -178,6 +178,8 @@ const METADATA_FIELDS = [
   "streams",
   "isExpiry",
 ] as const;
+/** What only tenants lead to. */
+const OF_TENANTS = ["field promisesOf", "field lacksScope", "refusal scope-required"];
 /** Results that never leave an invocation. */
 const INNER_RESULTS: ReadonlySet<string> = new Set(["invocation-id", "state-keys"]);
 
@@ -190,6 +192,9 @@ export async function findMissing(partition: TestPartition): Promise<string[]> {
     for (const effect of effects) {
       if (effect.kind === "enqueue-outbox") seeMessage(effect.message, see);
       if (effect.kind === "set-timer") see("timer", effect.timer.kind);
+      if (effect.kind === "reply" && effect.reply.kind === "schedule-refused") {
+        see("refusal", effect.reply.reason);
+      }
     }
   }
   await seeTables(partition, see);
@@ -213,6 +218,7 @@ function requirements(): string[] {
     ...BY_HAND.map((what) => `by hand ${what}`),
     ...every("rule", RULES),
     ...[...METADATA_FIELDS, "landmark"].map((name) => `field ${name}`),
+    ...OF_TENANTS,
     ...every("timer", TIMERS),
     ...every("status", STATUSES),
     ...every("invoked by", INVOKED_BY),
@@ -243,6 +249,9 @@ function seeCommand(command: Command, see: See): void {
     case "tend-objects":
       see("tend step", command.step.kind);
       return;
+    case "patch-state":
+      if (command.promisesOf !== undefined) see("field", "promisesOf");
+      return;
     case "append-signal":
     case "complete-promise":
       if (command.ifOpen === true) see("if open", command.kind);
@@ -272,6 +281,9 @@ async function seeTables(partition: TestPartition, see: See): Promise<void> {
     see("status", status.kind);
     see("invoked by", status.metadata.invokedBy.kind);
     for (const name of METADATA_FIELDS) if (status.metadata[name] !== undefined) see("field", name);
+  }
+  for await (const { callee } of tables.schedules()) {
+    if (callee?.lacksScope === true) see("field", "lacksScope");
   }
   const producers = await partition.read((state) => [...state.producers.rows.values()]);
   const floors = producers.flatMap((row) => row.floors);

@@ -1,7 +1,20 @@
-/** The chapter of the story about objects that expire and have an index. */
+/** The chapters of the story about tenants, and objects that expire and have an index. */
 import { noteRule, ObjectPartition } from "#fixtures/object-partition";
 import type { TestPartition } from "#fixtures/partition";
-import { END, output, PIN } from "#fixtures/partition-commands";
+import {
+  bytes,
+  command,
+  END,
+  invoke,
+  KEPT,
+  local,
+  output,
+  PIN,
+  requestId,
+  schedule,
+  target,
+  workflowTarget,
+} from "#fixtures/partition-commands";
 
 const PERIOD_MS = 1_000;
 
@@ -26,4 +39,26 @@ export async function catalogue(partition: TestPartition): Promise<void> {
   // The story ends during a walk.
   await notes.follow(noteRule({ afterMs: PERIOD_MS, handler: "expiring", index: "user" }));
   await notes.step(1);
+}
+
+export async function tenants(partition: TestPartition): Promise<void> {
+  // The erasure of a scope removes the promise of a workflow that has never run.
+  const payer = local("tenant-payer");
+  const shared = { ...workflowTarget("unrun", "shared"), scope: "acme" };
+  await partition.apply(invoke(payer, { target: shared }));
+  const result = { kind: "success", value: bytes("paid") } as const;
+  const pay = command({ kind: "complete-promise", key: "paid", result, completionId: 1 });
+  await partition.attempt(payer, PIN, pay, output(), END);
+  const names = { serviceType: "workflow", service: "Flow", key: "unrun", scope: "acme" } as const;
+  const mutation = { ...names, expectedVersion: undefined, state: [], waiter: undefined };
+  const promisesOf = local("tenant-run");
+  await partition.apply({ kind: "patch-state", mutation, promisesOf, requestId: requestId(41) });
+
+  // A schedule without a scope, whose service has come to require one. Its refusal is remembered.
+  const of = { scheduleId: local("tenant-schedule"), requestId: requestId(42) };
+  const created = { definition: schedule("unscoped"), next: undefined, expected: undefined };
+  await partition.apply({ kind: "put-schedule", ...of, ...created });
+  const callee = { target: target(), retention: KEPT, lacksScope: true };
+  const change = { kind: "trigger", callee } as const;
+  await partition.apply({ kind: "change-schedule", ...of, change, deduplicationId: "unscoped" });
 }

@@ -38,7 +38,7 @@ import { changeFeed } from "./change-feed-story.ts";
 import { events, lineages } from "./event-story.ts";
 import { groups } from "./group-story.ts";
 import { limits, tickets } from "./limit-story.ts";
-import { catalogue, STORY_RULE } from "./object-story.ts";
+import { catalogue, STORY_RULE, tenants } from "./object-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 import { links, streams } from "./stream-story.ts";
@@ -100,6 +100,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     links,
     atRandom,
     catalogue,
+    tenants,
     whatStaysOpen,
   ];
   for (const chapter of chapters) {
