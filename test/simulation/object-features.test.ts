@@ -191,6 +191,20 @@ test.each([
   expect(await list(copy)).toEqual([]);
 });
 
+test("a longer time that is set in a paused cluster keeps the objects of an old backup", async () => {
+  const bank = await start(EXPIRING);
+  await write(bank, "acme", "a");
+  await bank.backUp();
+  const copy = await bank.restored({ restoreBackup: "latest", restore: "paused" });
+  await copy.world.runFor(90_000);
+
+  const { status } = await copy.manage("PATCH", "/services/Note", { expires_after: "1h" });
+  await copy.operate("cluster.release", {});
+  await copy.world.runFor(2_000);
+
+  expect([status, await list(copy)]).toEqual([200, ["a open"]]);
+});
+
 test("metadata from an earlier build has no effect until the upgrade is finished", async () => {
   const format = vi.spyOn(DataDirectory.prototype, "formatVersion", "get").mockReturnValue(4);
   onTestFinished(() => format.mockRestore());
