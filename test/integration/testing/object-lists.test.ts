@@ -1,4 +1,9 @@
 // Lists of objects for handlers, clients and tests, in a test server.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ServerError } from "#core/errors/index";
@@ -123,6 +128,49 @@ describe("a handler", () => {
   test("lists its earlier writes and not its later ones", async () => {
     expect((await call("own", "Ticket/t/toggle", null)).json).toEqual(["t", ""]);
   });
+
+  test.each(["h2", "keep-alive", "close"])(
+    "whose response ends while the list is made loses nothing: %s",
+    async (how) => {
+      const name = `Slip-${how}`;
+      const { list } = ObjectLists.prototype;
+      const slowed = vi.spyOn(ObjectLists.prototype, "list");
+      onTestFinished(() => slowed.mockRestore());
+      slowed.mockImplementation(async function (this: ObjectLists, ...asked) {
+        await sleep(100);
+        return list.apply(this, asked);
+      });
+      const toggle = async (context: restate.ObjectContext) => {
+        context.set("status", "open");
+        const parameter = { service: name };
+        const asked = { service: "stet.objects", method: "list", parameter };
+        const first = context.genericCall({ ...asked, inputSerde: serde, outputSerde: serde });
+        context.set("large", "x".repeat(200_000));
+        context.clearAll();
+        const second = await listObjects(context, name, {});
+        return [keysOf((await first) as typeof second), keysOf(second)];
+      };
+      const services = [restate.object({ name, metadata, handlers: { toggle } })];
+      const handler = restate.createEndpointHandler({ ...options, services, bidirectional: false });
+      const deployment =
+        how === "h2"
+          ? createHttp2Server(handler)
+          : createServer((request, response) =>
+              handler(request, response.setHeader("connection", how)),
+            );
+      await once(deployment.listen(0, "127.0.0.1"), "listening");
+      onTestFinished(() => void deployment.close());
+      const uri = `http://127.0.0.1:${(deployment.address() as AddressInfo).port}`;
+      await ask("/deployments", { uri, use_http_11: how !== "h2" }, server.adminAPIBaseUrl());
+
+      expect((await call(how, `${name}/s/toggle`, null)).json).toEqual(["s", ""]);
+      const sql = `SELECT * FROM sys_journal_events WHERE scope = '${how}' AND event_type <> 'Suspended'`;
+      const headers = { "content-type": "application/json", accept: "application/json" };
+      const query = { method: "POST", headers, body: JSON.stringify({ query: sql }) };
+      const failures = await fetch(`${server.adminAPIBaseUrl()}/query`, query);
+      expect(await failures.json()).toEqual({ rows: [] });
+    },
+  );
 
   test("gets the recorded list again after every crash", async () => {
     const runs = everyCrash({ ...options, alwaysReplay: true }, async (crashing) => {

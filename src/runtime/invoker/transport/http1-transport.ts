@@ -186,7 +186,10 @@ class Http1Stream implements RequestStream {
       if (!this.#isOver) this.#handlers.onDrain?.();
     });
     request.on("error", (cause) => this.#onRequestError(cause));
-    request.on("close", () => this.fail(lost(undefined)));
+    request.on("close", () => {
+      // A whole response that is paused outlives its connection, and ends when it has been read.
+      if (this.#response?.complete !== true) this.fail(lost(undefined));
+    });
     request.on("socket", (socket) => {
       if (!socket.connecting) {
         this.#measureStart();
