@@ -30,6 +30,7 @@ const NOT_ERASED = [
   "old bytes in the files of the nodes, until these are rewritten",
   "the change feed until its retention ends, and what it has delivered or exported",
   "events and their dead letters, and what its handlers have passed to other scopes or to none",
+  "short messages of its last failures, until later calls displace them",
   "its name and keys in the audit log, logs, traces, rules and tokens",
 ];
 
