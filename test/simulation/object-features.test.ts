@@ -191,7 +191,7 @@ test.each([
   expect(await list(copy)).toEqual([]);
 });
 
-test("a longer time that is set in a paused cluster keeps the objects of an old backup", async () => {
+test("a longer time, set in a paused cluster, keeps the objects of an old backup", async () => {
   const bank = await start(EXPIRING);
   await write(bank, "acme", "a");
   await bank.backUp();

@@ -164,7 +164,8 @@ describe("a handler", () => {
       await ask("/deployments", { uri, use_http_11: how !== "h2" }, server.adminAPIBaseUrl());
 
       expect((await call(how, `${name}/s/toggle`, null)).json).toEqual(["s", ""]);
-      const sql = `SELECT * FROM sys_journal_events WHERE scope = '${how}' AND event_type <> 'Suspended'`;
+      const where = `scope = '${how}' AND event_type <> 'Suspended'`;
+      const sql = `SELECT * FROM sys_journal_events WHERE ${where}`;
       const headers = { "content-type": "application/json", accept: "application/json" };
       const query = { method: "POST", headers, body: JSON.stringify({ query: sql }) };
       const failures = await fetch(`${server.adminAPIBaseUrl()}/query`, query);
