@@ -40,6 +40,7 @@ export class TestMachine {
   readonly #rows = new SortedRows();
   readonly #platform: NodePlatform;
   #node: RunningNode | undefined;
+  #conditions: ConditionRegistry | undefined;
   #ports: TestPorts | undefined;
 
   constructor(settings: TestSettings, parts: TestNodeParts) {
@@ -66,6 +67,7 @@ export class TestMachine {
     });
     const testPorts = new TestPorts(ports, this.#parts.gate);
     this.#ports = testPorts;
+    this.#conditions = new ConditionRegistry({ clock: time, scheduler: time, logger });
     this.#node = await startNode({
       configuration: this.#configuration,
       logger,
@@ -75,7 +77,7 @@ export class TestMachine {
         version: VERSION,
         watchesProcess: false,
       }),
-      conditions: new ConditionRegistry({ clock: time, scheduler: time, logger }),
+      conditions: this.#conditions,
       version: VERSION,
       world: {
         clock: time,
@@ -111,6 +113,7 @@ export class TestMachine {
     await this.#ports?.dismissCallers();
     this.#node?.invoker.close();
     await this.#node?.close();
+    this.#conditions?.close();
   }
 }
 

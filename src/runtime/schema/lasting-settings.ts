@@ -9,7 +9,8 @@ import type { SchemaDocument, StoredService } from "./schema-document.ts";
 export function withoutSettings(service: StoredService, names: readonly string[]): StoredService {
   const options = Object.entries(service.options).filter(([name]) => !names.includes(name));
   const operatorOptions = service.operatorOptions?.filter((name) => !names.includes(name));
-  return { ...service, options: Object.fromEntries(options), operatorOptions };
+  const isTimeKept = names.includes("expires_after") ? undefined : service.isTimeKept;
+  return { ...service, options: Object.fromEntries(options), operatorOptions, isTimeKept };
 }
 
 /**
@@ -25,7 +26,7 @@ export function carrySettings(before: SchemaDocument, after: SchemaDocument): Sc
   for (const [name, service] of latestOf(after)) {
     const old = earlier.get(name);
     if (old === service || old?.type !== "virtual-object" || service.type !== old.type) continue;
-    const carried = withSettings(service, old.options);
+    const carried = withSettingsOf(old, service);
     // Also a deployment that is replaced by one without the service brings an earlier one back.
     const isBack = known.has(service);
     if (!isBack) requireHandler(carried);
@@ -41,6 +42,15 @@ export function carrySettings(before: SchemaDocument, after: SchemaDocument): Sc
   return { ...after, deployments };
 }
 
+/** A time that Stet has kept is there to save state, so it ends with a revision that saves more. */
+function withSettingsOf(old: StoredService, service: StoredService): StoredService {
+  const carried = withSettings(service, old.options);
+  if (old.isTimeKept !== true) return carried;
+  const own = withoutSettings(carried, ["expires_after"]);
+  const [ms, keptMs = 0] = [own, old].map((each) => objectSettingsOf(each).expiresAfterMs);
+  return ms === undefined || ms >= keptMs ? own : { ...carried, isTimeKept: true };
+}
+
 function withSettings(service: StoredService, wanted: StoredService["options"]): StoredService {
   if (LASTING_SETTINGS.every((name) => service.options[name] === wanted[name])) return service;
   const names = LASTING_SETTINGS.filter((name) => wanted[name] !== undefined);
@@ -49,13 +59,15 @@ function withSettings(service: StoredService, wanted: StoredService["options"]):
     ...service,
     options: { ...options, ...Object.fromEntries(names.map((name) => [name, wanted[name]])) },
     operatorOptions: [...operatorOptions, ...names],
+    isTimeKept: undefined,
   };
 }
 
 function withLongerTime(service: StoredService, old: StoredService): StoredService {
   const [ms, oldMs] = [service, old].map((each) => objectSettingsOf(each).expiresAfterMs);
   if (ms === undefined || oldMs === undefined || ms >= oldMs) return service;
-  return withSettings(service, { ...service.options, expires_after: formatDuration(oldMs) });
+  const wanted = { ...service.options, expires_after: formatDuration(oldMs) };
+  return { ...withSettings(service, wanted), isTimeKept: true };
 }
 
 function requireHandler({ name, options, handlers }: StoredService): void {

@@ -18,6 +18,8 @@ export interface StoredService extends ManifestService {
   readonly revision: number;
   /** Names of those that an operator has set since the revision was registered. */
   readonly operatorOptions?: readonly string[] | undefined;
+  /** Its `expires_after` is not an operator's: Stet has kept it through a rollback. */
+  readonly isTimeKept?: true | undefined;
   readonly handlers: readonly StoredHandler[];
 }
 

@@ -50,6 +50,10 @@ export function modifyService(
     ...service,
     options: { ...options, ...Object.fromEntries(changes) },
     operatorOptions: [...names],
+    isTimeKept:
+      names.has("expires_after") && modification.expires_after === undefined
+        ? service.isTimeKept
+        : undefined,
   };
   // Wrong metadata that an earlier build has stored must not stand in the way of other changes.
   const known = findFlowProblems(service);

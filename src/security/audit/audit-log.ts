@@ -1,3 +1,4 @@
+import type { ScheduledCall } from "#base/clock";
 import { findErrorDefinition } from "#core/errors/index";
 import type { Refusal } from "#security/auth/authorizer";
 import { AuditQueue, type AuditQueueOptions } from "./audit-queue.ts";
@@ -43,7 +44,7 @@ export class AuditLog {
   readonly #others: Repeats<Ended>;
   readonly #budget: RefusalBudget;
   #begunCount = 0;
-  #isClosed = false;
+  #care: ScheduledCall | undefined;
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
@@ -118,7 +119,7 @@ export class AuditLog {
 
   /** Writes what is left, if that is possible in time. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#care?.cancel();
     for (const repeats of [this.#refusals, this.#reads, this.#others]) repeats.flush();
     await this.#queue.close();
   }
@@ -171,8 +172,7 @@ export class AuditLog {
   /** Old entries are removed with new ones; without any, somebody has to look. */
   #careForLog(): void {
     const { scheduler, clock, retentionMs, needsCare } = this.#options;
-    scheduler.after(CARE_MS, () => {
-      if (this.#isClosed) return;
+    this.#care = scheduler.after(CARE_MS, () => {
       if (needsCare(clock.nowMs() - retentionMs)) this.#queue.sendEmpty();
       this.#careForLog();
     });

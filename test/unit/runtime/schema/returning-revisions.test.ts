@@ -82,3 +82,23 @@ test("calls that finish on a removed deployment keep its rule about scopes", asy
   expect(forAcceptedCalls.resolvePinnedHandler(id, "Chat", "say")?.scopeRule?.inherits).toBe(true);
   expect(document.removed[0]?.services[0]?.metadata).not.toHaveProperty("team");
 });
+
+test("the time that a rollback has kept ends with a deployment that asks for more", async () => {
+  await register("one", after("1d"));
+  await registry.deleteDeployment(await register("two", after("30d")));
+
+  await register("three", after("2d"));
+  expect(expiryText()).toBe("30d");
+  await register("four", after("90d"));
+  expect(expiryText()).toBe("90d");
+});
+
+test("a kept time that an operator sets again is the operator's", async () => {
+  await register("one", after("1d"));
+  await registry.deleteDeployment(await register("two", after("30d")));
+  await registry.modifyService("Chat", { expires_after: "30d" });
+
+  await register("three", after("90d"));
+
+  expect(expiryText()).toBe("30d");
+});
