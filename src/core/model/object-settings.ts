@@ -35,7 +35,8 @@ export type IndexValue = string | number | boolean | null;
 
 const EXPIRY_MS = { min: 1_000, max: 100 * 366 * 24 * 60 * 60_000 };
 /** A longer text is kept as its start and a hash. */
-const TEXT_LENGTH_MAX = 200;
+export const TEXT_LENGTH_MAX = 200;
+const SHORTENED = new RegExp(`^.{${TEXT_LENGTH_MAX}}…[\\da-z]{1,13}$`, "s");
 
 /** `never` is undefined. */
 export function parseExpiresAfter(text: string): Parsed<number | undefined> {
@@ -106,14 +107,14 @@ function parseValue(bytes: Uint8Array | undefined): unknown {
   }
 }
 
-/** Filters go through this as well, so a long text still equals only itself. */
+/** Filters go through this as well, so they find a long text whole, and as a list shows it. */
 export function asIndexValue(value: unknown): IndexValue {
   if (typeof value === "boolean") return value;
   // Adding zero turns -0 into 0.
   if (typeof value === "number") return Number.isFinite(value) ? value + 0 : null;
   if (typeof value !== "string") return null;
   const text =
-    value.length <= TEXT_LENGTH_MAX
+    value.length <= TEXT_LENGTH_MAX || SHORTENED.test(value)
       ? value
       : `${value.slice(0, TEXT_LENGTH_MAX)}…${xxh3(encoder.encode(value)).toString(36)}`;
   return text.replace(/\p{Cs}/gu, "\ufffd");

@@ -9,7 +9,7 @@ import type { NodeParts } from "../feature.ts";
 
 /** Lists objects. Partitions keep their index and let them expire by the rules of `events.ts`. */
 export function openObjects(parts: NodeParts) {
-  const { host, cluster, keys } = parts;
+  const { host, cluster, keys, world } = parts;
   const encryption = () => keys?.encryption;
   const lists = new ObjectLists({
     partitions: host,
@@ -17,7 +17,7 @@ export function openObjects(parts: NodeParts) {
     requireKey: (scope) => encryption()?.requireKey(scope),
   });
   parts.deployments.lists = handlerLists(lists);
-  const inspector = listInspector({ host, engine: cluster.engine, encryption });
+  const inspector = listInspector({ host, engine: cluster.engine, clock: world.clock, encryption });
   return {
     lists,
     reportConditions: () => reportStuckExpiry(parts),

@@ -1,10 +1,12 @@
 /** How the leader of a partition answers its part of a list. */
-import { Semaphore } from "#async/semaphore";
+import type { Clock } from "#base/clock";
+import { ServerError } from "#core/errors/index";
 import type { KeyValueEngine } from "#engine";
 import type { Inspector, PartitionHost } from "#runtime/partition/index";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
 import type { Encryption } from "#security/encryption/index";
-import type { SpaceAnswer, SpaceQuery } from "./list-query.ts";
+import { countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
+import { ScanQueue } from "./scan-queue.ts";
 import { scanState } from "./scan-state.ts";
 import { searchIndex } from "./search-index.ts";
 
@@ -17,17 +19,16 @@ const ENCRYPTED_BYTES_MAX = 64 * 1024 * 1024;
 export const ENCRYPTED_SCAN = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: ENCRYPTED_BYTES_MAX };
 /** The same while an index is built. Beyond it, the list has what the index has. */
 const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
-/** Scans that run on a node at a time. */
-const SCANS_MAX = 2;
 
 export interface ListInspectorOptions {
   readonly host: Pick<PartitionHost, "processor" | "flush">;
   readonly engine: Pick<KeyValueEngine, "snapshot">;
+  readonly clock: Pick<Clock, "monotonicMs">;
   encryption(): Encryption | undefined;
 }
 
 export function listInspector(options: ListInspectorOptions): Inspector {
-  const scans = new Semaphore(SCANS_MAX);
+  const scans = new ScanQueue(options.clock);
   return async ({ partitionId }, request) => {
     const query = request as SpaceQuery;
     const store = options.host.processor(partitionId)?.store;
@@ -44,12 +45,16 @@ export function listInspector(options: ListInspectorOptions): Inspector {
       const decrypt = (value: Uint8Array) => encryption?.decryptor.requireValue(value) ?? value;
       const decryptorOf = (scope?: string) => (encryption?.problemOf(scope) ? undefined : decrypt);
       await options.host.flush();
-      const scanned = await scans.run(() =>
+      const scanned = await scans.run(`${partitionId}/${query.space}`, () =>
         withSnapshot(options, (reader) =>
           scanState({ partitionId, reader, bounds, decryptorOf }, query),
         ),
       );
-      if (scanned !== undefined) return answer(scanned, isEncrypted ? "complete" : "building");
+      if (typeof scanned === "object")
+        return answer(scanned, isEncrypted ? "complete" : "building");
+      if (isEncrypted && scanned === "late") {
+        throw new ServerError("TOO_MANY_REQUESTS", "Too many lists wait to read the same state");
+      }
       if (isEncrypted) return answer({ found: [] }, "too-large");
     }
     if (service === undefined) return answer({ found: [] }, "incomplete");
@@ -65,8 +70,11 @@ export function listInspector(options: ListInspectorOptions): Inspector {
   };
 }
 
+/** No more travels than a page can hold. */
 function answer(page: Omit<SpaceAnswer, "state">, state: SpaceAnswer["state"]): SpaceAnswer {
-  return { ...page, state };
+  const found = page.found.slice(0, countFitting(page.found));
+  const frontier = found.length < page.found.length ? found.at(-1)?.position : page.frontier;
+  return { found, frontier, state };
 }
 
 async function withSnapshot<T>(

@@ -2,6 +2,9 @@
 import type { IndexValue } from "#core/model/object-settings";
 import { encodeValue } from "#runtime/partition-store/index-keys";
 
+/** A page ends with the object whose key and values pass this, so that it fits into a journal. */
+const PAGE_CHARACTERS_MAX = 1_000_000;
+
 /** Encoded values or positions, from `from` to before `to`. */
 export interface Bounds {
   readonly from: string;
@@ -52,6 +55,11 @@ export function isWithin(text: string, { from, to }: Bounds): boolean {
   return text >= from && text < to;
 }
 
+/** What is left of the bounds once a walk has passed a position. */
+export function boundsAfter(last: string, { from, to }: Bounds, isDescending: boolean): Bounds {
+  return isDescending ? { from, to: last } : { from: `${last}\0`, to };
+}
+
 export function comparePositions(left: string, right: string, isDescending: boolean): number {
   if (left === right) return 0;
   return left < right === isDescending ? 1 : -1;
@@ -62,4 +70,14 @@ export function firstOf(all: FoundObject[], { isDescending, limit }: SpaceQuery)
   all.sort((left, right) => comparePositions(left.position, right.position, isDescending));
   const found = all.slice(0, limit);
   return { found, frontier: all.length > limit ? found.at(-1)?.position : undefined };
+}
+
+/** How many of these objects a page has room for. */
+export function countFitting(found: readonly FoundObject[]): number {
+  let left = PAGE_CHARACTERS_MAX;
+  const last = found.findIndex(({ instance, values }) => {
+    left -= instance.length + values.join().length;
+    return left < 0;
+  });
+  return last < 0 ? found.length : last + 1;
 }

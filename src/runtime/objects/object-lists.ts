@@ -7,12 +7,7 @@ import { findValueProblem } from "#core/model/scope-name";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/index-keys";
 import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
-import {
-  comparePositions,
-  type FoundObject,
-  type SpaceAnswer,
-  type SpaceQuery,
-} from "./list-query.ts";
+import { comparePositions, countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
 import { cursorOf, readQuery } from "./read-query.ts";
 
 /** Whose objects are listed. `scope: undefined` are those without one. */
@@ -28,8 +23,6 @@ export interface ObjectListsOptions {
 
 /** Questions to partitions that one node has under way. */
 const ASKED_MAX = 2_000;
-/** A page ends with the object whose key and values pass this, so that it fits into a journal. */
-const PAGE_CHARACTERS_MAX = 1_000_000;
 
 /** Lists objects by the fields that their service has declared, from any node. */
 export class ObjectLists {
@@ -109,15 +102,6 @@ export class ObjectLists {
     const partitionId = partitions.partitionOfKey(scopePartitionKey(range.scope));
     return [{ partitionId, space: range.scope }];
   }
-}
-
-function countFitting(found: readonly FoundObject[]): number {
-  let left = PAGE_CHARACTERS_MAX;
-  const last = found.findIndex(({ instance, values }) => {
-    left -= instance.length + values.join().length;
-    return left < 0;
-  });
-  return last < 0 ? found.length : last + 1;
 }
 
 function tooLarge(): ServerError {

@@ -1,9 +1,14 @@
 /** Checks what a caller asks of a list. A problem quotes names of fields, and no values. */
 import { ServerError } from "#core/errors/index";
 import { xxh3 } from "#core/model/index";
-import { asIndexValue, type IndexField, KEY_SOURCE } from "#core/model/object-settings";
+import {
+  asIndexValue,
+  type IndexField,
+  KEY_SOURCE,
+  TEXT_LENGTH_MAX,
+} from "#core/model/object-settings";
 import { behind, encodeStart, encodeValue } from "#runtime/partition-store/index-keys";
-import type { Bounds, FieldFilter, SpaceQuery } from "./list-query.ts";
+import { type Bounds, boundsAfter, type FieldFilter, type SpaceQuery } from "./list-query.ts";
 
 const PAGE_MAX = 1_000;
 export const PAGE_SIZES = { usual: 50, max: PAGE_MAX };
@@ -62,8 +67,7 @@ export function readQuery(
   const sources = [...new Set([KEY_SOURCE, ...fields.map((field) => field.source)])];
   const query = { sources, filters, order: whole, isDescending, limit };
   if (cursor === undefined) return query;
-  const last = readCursor(cursor, query);
-  const rest = isDescending ? { ...EVERYTHING, to: last } : { ...EVERYTHING, from: `${last}\0` };
+  const rest = boundsAfter(readCursor(cursor, query), EVERYTHING, isDescending);
   return { ...query, order: { ...whole, ...intersect(whole, rest) } };
 }
 
@@ -97,7 +101,7 @@ function conditionOf(name: string, how: string, value: unknown): Bounds {
   if (how === "eq" && (isOrdered || value === null || typeof value === "boolean")) {
     return { from: encoded, to: behind(encoded) };
   }
-  if (how === "prefix" && typeof value === "string" && asIndexValue(value) === value) {
+  if (how === "prefix" && typeof value === "string" && isPrefix(value)) {
     return { from: encodeStart(value), to: behind(encodeStart(value)) };
   }
   if (isOrdered && how === "gt") return { ...type, from: behind(encoded) };
@@ -108,6 +112,11 @@ function conditionOf(name: string, how: string, value: unknown): Bounds {
     `The filter for ${name} is wrong: eq takes a text, a number, true, false or null; gt, gte, ` +
       "lt and lte take a text or a number; and prefix takes a text of up to 200 characters",
   );
+}
+
+/** The index has no more of a long text than its start. */
+function isPrefix(text: string): boolean {
+  return text.length <= TEXT_LENGTH_MAX && asIndexValue(text) === text;
 }
 
 /** A whole value ends as a prefix of texts never does, or has the length of its type. */

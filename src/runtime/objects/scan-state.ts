@@ -23,7 +23,7 @@ import {
 export interface ScanPlace {
   readonly partitionId: number;
   readonly reader: KeyValueReader;
-  /** Values of state that it reads at most, of all services in the range, and their bytes. */
+  /** Values of state that it reads at most, of all services in the range, and bytes with keys. */
   readonly bounds: { readonly rowsMax: number; readonly bytesMax: number };
   /** Undefined if the key of the scope is destroyed, and its objects are as good as gone. */
   decryptorOf(scope: string | undefined): ((value: Uint8Array) => Uint8Array) | undefined;
@@ -41,7 +41,7 @@ export async function scanState(
   const start = prefixOf(place.partitionId, query.space);
   const rows = place.reader.iterate({ start, end: prefixEnd(start) }, { bytesMax: 1024 * 1024 });
   for await (const { key, value } of rows) {
-    bytes += value.length;
+    bytes += key.length + value.length;
     if (++rowCount > place.bounds.rowsMax || bytes > place.bounds.bytesMax) return undefined;
     const { instance, rest } = readInstanceKey(key);
     if (instance !== object?.instance) {

@@ -4,6 +4,7 @@ import type { KeyValueReader } from "#engine";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { entryKey, fieldPrefix, instanceAt, positionOf } from "#runtime/partition-store/index-keys";
 import {
+  boundsAfter,
   type FieldFilter,
   type FoundObject,
   firstOf,
@@ -18,6 +19,10 @@ const WALKED_MAX = 10_000;
 /** If a filter leaves at most this many objects, they are read and sorted. */
 const SORTED_MAX = 1_000;
 const PAGE = 1_000;
+/** Keys may be long. A walk ends after so many bytes of them, and so does the look at a filter. */
+const WALKED_BYTES_MAX = 2 * 1024 * 1024;
+/** The engine reads entries by their number, whatever their size. */
+const READ_MAX = 128;
 
 export interface IndexPlace {
   readonly store: PartitionStore;
@@ -39,42 +44,60 @@ export async function searchIndex(
   const found: FoundObject[] = [];
   let rest = query.order;
   let count = Math.min(others.length === 0 ? limit : 2 * limit, PAGE);
+  let bytesLeft = WALKED_BYTES_MAX;
   for (let walked = 0; ; count = Math.min(2 * count, PAGE)) {
-    const positions = await readPositions(place, query, { ...rest, count });
+    const read = await readPositions(place, query, { ...rest, count, bytesLeft });
+    const { positions } = read;
+    bytesLeft = read.bytesLeft;
     found.push(...(await readObjects(place, query, positions)));
     const last = positions.at(-1);
     if (found.length > limit) return firstOf(found, query);
-    if (last === undefined || positions.length < count) return { found };
-    if (found.length === limit || walked >= WALKED_MAX) return { found, frontier: last };
+    if (last === undefined || read.isAll) return { found };
+    const isSpent = walked >= WALKED_MAX || bytesLeft <= 0;
+    if (found.length === limit || isSpent) return { found, frontier: last };
     for (const filter of walked === 0 ? others : []) {
       const all = await readFew(place, query, filter);
       if (all !== undefined) return firstOf(all, query);
     }
     walked += count;
-    rest = isDescending ? { ...rest, to: last } : { ...rest, from: `${last}\0` };
+    rest = { ...rest, ...boundsAfter(last, rest, isDescending) };
   }
 }
 
 /** All objects that match; undefined if the filter leaves too many. */
 async function readFew(place: IndexPlace, query: SpaceQuery, filter: FieldFilter) {
-  const positions = await readPositions(place, query, { ...filter, count: SORTED_MAX });
-  return positions.length < SORTED_MAX ? readObjects(place, query, positions) : undefined;
+  const most = { count: SORTED_MAX, bytesLeft: WALKED_BYTES_MAX };
+  const { positions, isAll } = await readPositions(place, query, { ...filter, ...most });
+  return isAll ? readObjects(place, query, positions) : undefined;
 }
 
+/** The first entries of a field, until there are `count` of them or no bytes are left. */
 async function readPositions(
   { store, reader, service }: IndexPlace,
-  { space, isDescending }: SpaceQuery,
-  { source, from, to, count }: FieldFilter & { readonly count: number },
-): Promise<readonly string[]> {
+  { space, isDescending: reverse }: SpaceQuery,
+  { source, count, bytesLeft, ...bounds }: FieldFilter & Record<"count" | "bytesLeft", number>,
+) {
+  const positions: string[] = [];
   const field = service.fields.find((each) => each.source === source);
-  if (field === undefined || from >= to) return [];
+  if (field === undefined) return { positions, bytesLeft, isAll: true };
   const prefix = fieldPrefix(store.partitionId, field.number);
-  const range = { start: entryKey(prefix, space, from), end: entryKey(prefix, space, to) };
-  const rows = await reader.scan(range, { limit: count, reverse: isDescending, keysOnly: true });
   const skipped = prefix.length + space.length + 1;
-  return rows.map(({ key }) =>
-    Buffer.from(key.buffer, key.byteOffset + skipped, key.length - skipped).toString("latin1"),
-  );
+  for (let { from, to } = bounds; from < to; ) {
+    const range = { start: entryKey(prefix, space, from), end: entryKey(prefix, space, to) };
+    const limit = Math.min(count - positions.length, READ_MAX);
+    const rows = await reader.scan(range, { limit, reverse, keysOnly: true });
+    for (const { key } of rows) {
+      positions.push(
+        Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1", skipped),
+      );
+      bytesLeft -= key.length - skipped;
+      if (bytesLeft <= 0 || positions.length === count)
+        return { positions, bytesLeft, isAll: false };
+    }
+    if (rows.length < limit) break;
+    ({ from, to } = boundsAfter(positions.at(-1) ?? "", bounds, reverse));
+  }
+  return { positions, bytesLeft, isAll: true };
 }
 
 /** Those of the objects at these positions, of any field, that the query asks for. */

@@ -35,7 +35,7 @@ export async function measureLists(engine: KeyValueEngine, tenantCount: number):
 async function openLists(engine: KeyValueEngine): Promise<ObjectLists> {
   const stores = await openStores(engine);
   const host = { processor: (id: number) => ({ store: stores[id] }), flush: async () => undefined };
-  const options = { host, engine, encryption: () => undefined };
+  const options = { host, engine, clock: { monotonicMs: () => 0 }, encryption: () => undefined };
   const inspector = listInspector(options as unknown as ListInspectorOptions);
   const partitions: Partial<PartitionInspection> = {
     allPartitionIds: PARTITION_IDS,

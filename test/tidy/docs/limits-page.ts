@@ -472,15 +472,29 @@ const OBJECT_LISTS: readonly Limit[] = [
   ],
   ["a query", [QUERY, "QUERY_BYTES_MAX"], "it is refused"],
   ["objects in a page", [QUERY, "PAGE_MAX"], "INVALID_ARGUMENT"],
-  ["characters of their keys and values", [LISTS, "PAGE_CHARACTERS_MAX"], "the page ends early"],
+  [
+    "characters of their keys and values",
+    ["src/runtime/objects/list-query.ts", "PAGE_CHARACTERS_MAX"],
+    "the page ends early",
+  ],
   [
     "entries of a partition that one page searches, roughly",
     ["src/runtime/objects/search-index.ts", "WALKED_MAX"],
     "the page ends early",
   ],
+  [
+    "their size",
+    ["src/runtime/objects/search-index.ts", "WALKED_BYTES_MAX"],
+    "the page ends early",
+  ],
   ["questions to partitions at a time, on one node", [LISTS, "ASKED_MAX"], "TOO_MANY_REQUESTS"],
   ["values of a scope's state, under encryption", [SCAN, "ENCRYPTED_ROWS_MAX"], "LIST_TOO_LARGE"],
-  ["their size", [SCAN, "ENCRYPTED_BYTES_MAX"], "LIST_TOO_LARGE"],
+  ["their size, with their keys", [SCAN, "ENCRYPTED_BYTES_MAX"], "LIST_TOO_LARGE"],
+  [
+    "the wait for other lists of the scope, under encryption",
+    ["src/runtime/objects/scan-queue.ts", "WAIT_MS_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
 ];
 
 const DEFAULTS = fileSchema.encode(inherit(fileSchema.parse({}), { hostName: "the host name" }));

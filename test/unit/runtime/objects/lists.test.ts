@@ -100,6 +100,16 @@ test("a long text equals only itself, and is found by its start", async () => {
   expect(await keys({ where: { a: { prefix: start.slice(0, 200) } } })).toEqual(["one", "two"]);
 });
 
+test("a long text is also found as a list shows it", async () => {
+  const start = `${"x".repeat(199)}😀\n`;
+  const objects = { one: { a: `${start}1` }, two: { a: `${start}2` } };
+  const { list, keys } = await notesWith("a", objects);
+
+  for (const { key, values } of (await list()).objects) {
+    expect(await keys({ where: values })).toEqual([key]);
+  }
+});
+
 test("a range of neighbouring numbers is in the order of the keys", async () => {
   const above = (steps: number) => 1 + steps * Number.EPSILON;
   const { keys } = await notesWith("a", { x: { a: above(300) }, y: { a: above(256) } });
