@@ -9,7 +9,7 @@ import {
   widthOf,
   wrap,
 } from "./fit-table.ts";
-import { showControls } from "./terminal.ts";
+import { showForPeople } from "./terminal.ts";
 
 /** A value of a cell; nothing is shown as a dash. */
 export type Cell = string | number | boolean | undefined;
@@ -93,7 +93,7 @@ export function renderBorderedTable(
 
 /** As the terminal shows it, which decides its width. */
 function printable(text: string): string {
-  return showControls(text).replaceAll("\t", " ");
+  return showForPeople(text).replaceAll("\t", " ");
 }
 
 function textOf(cell: Cell): string {

@@ -22,11 +22,21 @@ const CLEAR_LINE = "\r\u001B[K";
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are looked for
 const CONTROLS = /[\u0000-\u0008\u000B-\u001F\u007F-\u009F]/g;
 
+/** These change the direction of the text behind them, or end its line. */
+const TURNING = /[\u2028-\u202E\u2066-\u2069]/g;
+
 /** Errors and values are texts of users, which must not move the cursor or change colours. */
 export function showControls(text: string): string {
-  return text.replace(CONTROLS, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
+  return text.replace(CONTROLS, escaped);
+}
+
+/** For what people read, where a text of a user must not rearrange its neighbours either. */
+export function showForPeople(text: string): string {
+  return showControls(text).replace(TURNING, escaped);
+}
+
+function escaped(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
 /** The terminal that the process was started from; its streams are touched when they are needed. */
@@ -38,13 +48,13 @@ export function processTerminal(): Terminal {
     },
     print: (text) => {
       output ??= watchedOutput();
-      output.write(`${showControls(text)}\n`);
+      output.write(`${output.isTTY ? showForPeople(text) : showControls(text)}\n`);
     },
     note: (text) => {
-      process.stderr.write(`${showControls(text)}\n`);
+      process.stderr.write(`${showForPeople(text)}\n`);
     },
     status: (text) => {
-      if (process.stderr.isTTY === true) process.stderr.write(CLEAR_LINE + showControls(text));
+      if (process.stderr.isTTY === true) process.stderr.write(CLEAR_LINE + showForPeople(text));
     },
     clear: () => {
       if (process.stdout.isTTY === true) process.stdout.write(CLEAR_SCREEN);

@@ -144,3 +144,9 @@ test("in a pipe, a large value is not split into characters", () => {
 
   expect([text, segment.mock.calls.length]).toEqual([`VALUE  N\n${large}  1`, 0]);
 });
+
+test("a cell cannot turn the rest of its row around", () => {
+  const table = renderTable(["KEY", "N"], [["a\u202eb\u2066\u2028", 1]], Number.POSITIVE_INFINITY);
+
+  expect(table.split("\n")).toEqual([`${"KEY".padEnd(20)}  N`, "a\\u202eb\\u2066\\u2028  1"]);
+});
