@@ -18,6 +18,9 @@ export function exampleCall(ingress: string, services: readonly Service[]): stri
   const [handler] = service?.handlers ?? [];
   if (service === undefined || handler === undefined) return undefined;
   const path = [service.name, ...(service.ty === "Service" ? [] : ["my-key"]), handler.name];
+  if (service.metadata?.["stet.scope"]?.includes("required")) {
+    path.unshift("restate", "scope", "my-scope", "call");
+  }
   const schema = handler.input_json_schema as JsonSchema | undefined;
   const input = JSON.stringify(schema === undefined ? "Ada" : exampleOf(schema, 0));
   const body = `-d '${input.replaceAll("'", "’")}'`;

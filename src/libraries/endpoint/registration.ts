@@ -30,6 +30,7 @@ export interface Service {
   readonly name: string;
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly revision: number;
+  readonly metadata?: Readonly<Record<string, string>>;
   readonly handlers: readonly { readonly name: string; readonly input_json_schema?: unknown }[];
 }
 

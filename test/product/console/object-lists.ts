@@ -27,6 +27,13 @@ export const FILTER_OBJECTS: Deed = {
     };
     try {
       await Promise.all(Array.from({ length: 52 }, (_, size) => put("acme", size)));
+      await page.goto(`${ui}services/Ticket`);
+      await page.getByLabel("Key", { exact: true }).fill("t99");
+      await page.getByLabel("Scope", { exact: true }).fill("globex");
+      await page.getByLabel("Input as JSON").fill('{"status": "open", "size": 99}');
+      await press("Call");
+      await page.waitForURL(/invocations/);
+      // It waits for the call before it.
       await put("globex", 99);
       await page.goto(`${ui}objects/Ticket`);
       await press("Filter by value");

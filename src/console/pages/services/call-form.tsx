@@ -67,14 +67,19 @@ export function CallForm({ service }: { readonly service: ServiceReply }) {
             <input name="key" required autocomplete="off" defaultValue={query.get("key") ?? ""} />
           </label>
         )}
-        {["scope", "limit_key"].map(
-          (name) =>
-            query.has(name) && (
-              <label key={name}>
-                {name === "scope" ? "Scope" : "Limit key"}
-                <input name={name} autocomplete="off" defaultValue={query.get(name) ?? ""} />
-              </label>
-            ),
+        <label>
+          Scope
+          <input name="scope" autocomplete="off" defaultValue={query.get("scope") ?? ""} />
+        </label>
+        {query.has("limit_key") && (
+          <label>
+            Limit key
+            <input
+              name="limit_key"
+              autocomplete="off"
+              defaultValue={query.get("limit_key") ?? ""}
+            />
+          </label>
         )}
         <label>
           After
