@@ -1,5 +1,5 @@
 /** `--scope` and `--no-scope`: the same key names another object in each scope. */
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { printWord } from "#core/filter-words/index";
 import { findValueProblem } from "#core/model/scope-name";
 import type { Run } from "../command.ts";
@@ -18,10 +18,16 @@ export interface ScopeOptions {
 /** So many scopes are named in a message. */
 const NAMED_MAX = 5;
 
-export function withScope(command: Command): Command {
+/** @param mayRepeat the last `--scope` wins, as it did when the command was released */
+export function withScope(command: Command, { mayRepeat = false } = {}): Command {
+  const once = (scope: string | undefined, before: ScopeChoice): ScopeChoice => {
+    const choice = scope ?? false;
+    if ((before ?? choice) === choice || (mayRepeat && before && choice)) return choice;
+    throw new InvalidArgumentError("Give --scope or --no-scope once.");
+  };
   return command
-    .option("--scope <scope>", "only in this scope")
-    .option("--no-scope", "only outside all scopes");
+    .addOption(new Option("--scope <scope>", "only in this scope").argParser(once))
+    .addOption(new Option("--no-scope", "only outside all scopes").argParser(once));
 }
 
 /** @throws OperatorError if no scope can have this name */

@@ -4,7 +4,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { AdminClient } from "#cli/admin/admin-client";
 import { TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
@@ -180,6 +181,28 @@ test("an export has all of one tenant, and nothing of another", async () => {
   expect((await attempt(`scopes export two ${file}`)).noted).toContain("--force");
   expect((await attempt(`scopes export nobody ${file} --force`)).exitCode).toBe(4);
   expect([readFileSync(file, "utf8"), existsSync(`${file}.partial`)]).toEqual([text, false]);
+});
+
+test("an export does not read the scope anew for each hundred invocations", async () => {
+  const put = (_: unknown, key: number) =>
+    server.client(basket, `${key}`, { scope: "big" }).put("");
+  await Promise.all(Array.from({ length: 101 }, put));
+  const query = vi.spyOn(AdminClient.prototype, "query");
+
+  const { counts } = await json(`scopes export big ${join(folder, "big.jsonl")}`);
+
+  const reads = query.mock.calls.filter(([sql]) => /FROM sys_invocation\w* WHERE scope/.test(sql));
+  query.mockRestore();
+  expect([counts.invocation, counts.payloads, reads.length]).toEqual([101, 101, 1]);
+});
+
+test("a command does not choose between two scopes that it is given", async () => {
+  const flags = ["--scope a --scope b", "--scope a --no-scope", "--no-scope --scope a"];
+
+  for (const words of flags) {
+    const outcome = await attempt(`invocations purge Basket ${words} --dry-run`);
+    expect(outcome, words).toMatchObject({ exitCode: 2, noted: expect.stringContaining("once") });
+  }
 });
 
 test("erasing removes all of one tenant once it is agreed, and can be repeated", async () => {

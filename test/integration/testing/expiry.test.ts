@@ -84,6 +84,9 @@ test("next-timer goes to the expiry that the last write has set, also after a re
   expect((await stet("state get Chat/ada")).noted).toContain(`expires at ${at}`);
   expect((await time.advance("next-timer")).toISOString()).toBe(at);
   expect(await has("ada")).toBe(false);
+  // No URL can ask when this key expires.
+  await server.stateOf(CHAT, "..").set("text", "hello");
+  expect(await stet("state get Chat/..")).toMatchObject({ exitCode: 0 });
 });
 
 test("state expires in a test that runs in real time", async () => {

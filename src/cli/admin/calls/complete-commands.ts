@@ -48,7 +48,7 @@ export function rejectCommand(): Command {
 }
 
 function completingCommand(name: string, description: string): Command {
-  return withScope(changingCommand(name, description))
+  return withScope(changingCommand(name, description), { mayRepeat: true })
     .argument("<what>", WHAT)
     .option(
       "--step <step>",

@@ -13,6 +13,8 @@ import { fromScope, hasLimitedToken, hasStreams, printCounts, schedulesOf } from
 
 /** As many as the admin API gives payloads for. */
 const INVOCATIONS_AT_ONCE = 100;
+/** Each query for ids may read all invocations of the scope. */
+const IDS_AT_ONCE = 50_000;
 const JOURNAL_COLUMNS = "id, index, entry_type, name, appended_at, payload_utf8, entry_json";
 const PROGRESS_EVERY = 1_000;
 
@@ -68,17 +70,21 @@ class ScopeExport {
       for (const schedule of page) this.#addValue("schedule", schedule);
     }
     for (let after: string | undefined = ""; after !== undefined; ) {
-      const page = `AND id > ${literal(after)} ORDER BY id LIMIT ${INVOCATIONS_AT_ONCE}`;
-      after = await this.#copyInvocations(`${all("sys_invocation")} ${page}`);
+      const from = fromScope("sys_invocation_status", this.#scope);
+      const rows: readonly { readonly id: string }[] = await client.rows(
+        `SELECT id ${from} AND id > ${literal(after)} ORDER BY id LIMIT ${IDS_AT_ONCE}`,
+      );
+      const ids = rows.map(({ id }) => id);
+      for (let start = 0; start < ids.length; start += INVOCATIONS_AT_ONCE) {
+        await this.#copyInvocations(ids.slice(start, start + INVOCATIONS_AT_ONCE));
+      }
+      after = ids[IDS_AT_ONCE - 1];
     }
   }
 
-  /** @returns the last id, if there was any */
-  async #copyInvocations(query: string): Promise<string | undefined> {
-    const ids: string[] = [];
-    await this.#copy("invocation", query, (row) => ids.push(JSON.parse(row.toString()).id));
-    if (ids.length === 0) return undefined;
+  async #copyInvocations(ids: readonly string[]): Promise<void> {
     const where = `WHERE ${isOneOf("id", ids)}`;
+    await this.#copy("invocation", `SELECT * FROM sys_invocation ${where} ORDER BY id`);
     await this.#copy("journal_entry", `SELECT ${JOURNAL_COLUMNS} FROM sys_journal ${where}`);
     await this.#copy("journal_event", `SELECT * FROM sys_journal_events ${where}`);
     // A result may be kept for longer than its journal.
@@ -94,15 +100,11 @@ class ScopeExport {
       }
       left = page.left;
     }
-    return ids.at(-1);
   }
 
   /** Writes the rows of a query as they arrive. */
-  async #copy(kind: string, query: string, onRow?: (row: Buffer) => void): Promise<void> {
-    const rows = new RowSplitter((row) => {
-      this.#add(kind, row);
-      onRow?.(row);
-    });
+  async #copy(kind: string, query: string): Promise<void> {
+    const rows = new RowSplitter((row) => this.#add(kind, row));
     await this.#run.client.query(query, undefined, (piece) => rows.add(piece));
     if (rows.isWhole) return;
     throw new OperatorError("QUERY_FAILED", `The node has not sent all rows of the kind ${kind}`);

@@ -1,6 +1,6 @@
 /** What commands say about objects that expire. */
 import type { Command } from "commander";
-import { urlPath } from "#base/url-path";
+import { isSegment, urlPath } from "#base/url-path";
 import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
@@ -77,7 +77,8 @@ export async function noteExpiry(
   run: Run,
   { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
 ): Promise<void> {
-  if (!namesExpiry(await readService(run.client, service))) return;
+  // A key like `..` has no URL.
+  if (!isSegment(key) || !namesExpiry(await readService(run.client, service))) return;
   const query = { preview: 0, ...(scope !== undefined && { scope }) };
   const path = urlPath`/stet/objects/${service}/${key}`;
   const { expiry, as_of } = await run.client.call<ObjectView>(path, { query });
