@@ -154,8 +154,15 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node_name }}: A schedule makes no calls: the handler that it names is not registered"
-          description: 'Register it, or name another with "stet schedules change --call", then call it with "stet schedules trigger"'
+          summary: "{{ $labels.node_name }}: A schedule makes no calls: its handler is not registered, or requires a scope"
+          description: 'Register it, or name another handler or a scope with "stet schedules change", then call it with "stet schedules trigger"'
+      - alert: StetExpiryStuck
+        expr: max by (cluster_name, node_name) (stet_condition{code="EXPIRY_STUCK"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: Idle objects do not expire, since the handlers that run before them do not end"
+          description: '"stet invocations describe" tells why they fail, wait or are paused; correct that and resume them, or kill them, which keeps their objects for another period'
       - alert: StetLimitBackingOff
         expr: max by (cluster_name, node_name) (stet_condition{code="LIMIT_BACKING_OFF"}) > 0
         for: 1m

@@ -47,7 +47,7 @@ describe("work that is under way at the cut", () => {
   );
 });
 
-test("every row of the story survives a split and a merge, except what only old nodes need", async () => {
+test("every row of the story survives a split and a merge, except what is not needed or built again", async () => {
   const story = await TestPartition.open();
   const cluster = new PlainCluster([story]);
   await liveStory(story);
@@ -59,12 +59,13 @@ test("every row of the story survives a split and a merge, except what only old 
   const tablesWhere = (isMet: (name: string) => boolean) => Object.keys(TABLES).filter(isMet);
   const differs = (name: string) => `${before[name]}` !== `${after[name]}`;
   const lacks = (name: string) => before[name]?.length !== after[name]?.length;
+  const rebuilt = ["objectValues", "objectEntry", "objectQueue"];
   expect({ changed: tablesWhere(differs), gone: tablesWhere(lacks) }).toEqual({
     changed: [
       ...["facts", "invocation", "deduplication", "request", "sinkPage", "ends"],
-      ...["change", "changeHead", "streamSender"],
+      ...["change", "changeHead", "streamSender", "objectService", ...rebuilt],
     ],
-    gone: ["deduplication", "request", "ends", "streamSender"],
+    gone: ["deduplication", "request", "ends", "streamSender", ...rebuilt],
   });
   await assertPartitionInvariants(merged);
 });

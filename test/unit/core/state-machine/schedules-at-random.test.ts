@@ -46,7 +46,7 @@ class Scene {
     this.#partition.nowMs += afterMs;
     const context = {
       clock: { nowMs: () => this.#partition.nowMs },
-      schema: { resolveHandler: () => HANDLER },
+      schema: { handlerNames: () => [], resolveHandler: () => HANDLER },
       format: 99,
     } as unknown as BuildContext;
     if (action === "wake") return this.#wake();
