@@ -251,6 +251,7 @@ export interface PromiseRow {
 /** One queued entry of an object key. */
 export interface InboxRow {
   readonly partitionKey: bigint;
+  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;
@@ -260,6 +261,7 @@ export interface InboxRow {
 /** Lock of an object key. */
 export interface LockRow {
   readonly partitionKey: bigint;
+  readonly scope?: string | undefined;
   readonly service: string;
   readonly serviceKey: string;
   readonly invocationId: InvocationId;

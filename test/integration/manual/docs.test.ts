@@ -60,7 +60,9 @@ beforeAll(async () => {
   const approval = restate.service({ name: "Approval", handlers: { wait } });
   const sales = restate.object({ name: "Sales", handlers: { report: async () => 1 } });
   const handlers = { checkout: async () => 1, pay: async () => 1 };
-  const services = [reports, sales, approval, restate.service({ name: "Orders", handlers })];
+  const metadata = { "stet.expires-after": "30d", "stet.index": "status, touched" };
+  const chat = restate.object({ name: "Chat", metadata, handlers: { say: async () => 1 } });
+  const services = [reports, sales, chat, approval, restate.service({ name: "Orders", handlers })];
   const options = { bidirectional: true, logger: () => {} };
   const handler = restate.createEndpointHandler({ services, ...options });
   await serveGrpc(handler, { port: sampleOverGrpc });

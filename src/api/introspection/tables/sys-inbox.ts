@@ -12,6 +12,7 @@ export const sysInbox = table<InboxRow>({
     ["uint64 sequence_number", "Place in the queue; lower ones come first", "sequence"],
     // Null in the original too.
     ["timestamp created_at", "Always null"],
+    ["text scope", "Scope of the object", "scope"],
   ]),
   pushed: { service: "service_name", serviceKey: "service_key", scope: "scope" },
   yieldsScope: true,

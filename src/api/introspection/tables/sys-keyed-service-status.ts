@@ -9,6 +9,7 @@ export const sysKeyedServiceStatus = table<LockRow>({
     ["text service_name", "Service of the object", "service"],
     ["text service_key", "Key of the object", "serviceKey"],
     ["text invocation_id", "Invocation that holds it", "invocationId"],
+    ["text scope", "Scope of the object", "scope"],
   ]),
   pushed: { service: "service_name", serviceKey: "service_key", scope: "scope" },
   yieldsScope: true,

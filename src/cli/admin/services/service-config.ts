@@ -88,8 +88,10 @@ async function applyChanges(
 ): Promise<0> {
   const changes = Object.entries(wanted).filter(([name, value]) => service[name] !== value);
   const withdraw = withdrawn.filter((name) => service[name] !== undefined);
+  const metadata = service["metadata"] as Readonly<Record<string, string>> | undefined;
+  const present = (name: string) => service[name] ?? metadata?.[`stet.${name.replace("_", "-")}`];
   const rows = [
-    ...changes.map(([name, value]) => [name, printed(service[name]), printed(value)]),
+    ...changes.map(([name, value]) => [name, printed(present(name)), printed(value)]),
     ...withdraw.map((name) => [name, printed(service[name]), "as its metadata says"]),
   ];
   const body = { ...Object.fromEntries(changes), ...(withdraw.length > 0 && { withdraw }) };
