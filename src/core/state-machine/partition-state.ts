@@ -163,6 +163,8 @@ export interface ObjectTables {
   /** Only objects that can expire have times, and only while they have state. */
   times(instance: string): ObjectTimes | undefined;
   setTimes(instance: string, times: ObjectTimes | undefined): void;
+  /** Says that no call is expected for it soon, so that the store need not keep it in memory. */
+  release(instance: string): void;
 
   promise(instance: string, key: string): PromiseStatus | undefined;
   promises(instance: string): ReadonlyMap<string, PromiseStatus>;

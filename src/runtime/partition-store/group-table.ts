@@ -55,6 +55,9 @@ export class GroupTable<V> {
   readonly #loads = new Map<Group<V>, Promise<void>>();
   /** Groups of which many single rows were read. */
   readonly #large = new Set<Group<V>>();
+  /** Groups that leave memory after the next write, and after the one under way. */
+  #released: string[] = [];
+  #releasing: readonly string[] = [];
 
   constructor(format: GroupFormat<V>, reader: KeyValueReader, undo: UndoLog) {
     this.#format = format;
@@ -120,6 +123,11 @@ export class GroupTable<V> {
       return;
     }
     for (const key of [...group.rows.keys()]) this.delete(parent, key);
+  }
+
+  /** Lets a group leave memory once it is written: it is not expected to be needed soon. */
+  release(parent: string): void {
+    this.#released.push(parent);
   }
 
   /** Reads what `clear` will need. */
@@ -259,6 +267,7 @@ export class GroupTable<V> {
   // --- writing --------------------------------------------------------------------------------
 
   collect(batch: WriteBatch): void {
+    if (this.#released.length > 0) [this.#releasing, this.#released] = [this.#released, []];
     for (const group of this.#cache.collect()) {
       const { changedKey, changedKeys } = group;
       const prefix = this.#prefixOf(group);
@@ -283,6 +292,12 @@ export class GroupTable<V> {
 
   flushed(): void {
     this.#cache.flushed();
+    if (this.#releasing.length === 0) return;
+    for (const parent of this.#releasing) {
+      const group = this.#cache.get(parent);
+      if (group?.isDirty === false && group.readCount === 0) this.#cache.delete(parent);
+    }
+    this.#releasing = [];
   }
 
   #change(group: Group<V>, key: string, value: V | undefined): void {

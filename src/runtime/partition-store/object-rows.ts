@@ -170,6 +170,12 @@ export class ObjectRows implements ObjectTables {
     if (facts?.hasRows === true) this.#instances.put(instance, { ...facts, times });
   }
 
+  release(instance: string): void {
+    this.#instances.release(instance);
+    this.#states.release(instance);
+    this.#promises.release(instance);
+  }
+
   /** Reads what `clearState` will need. Throws `MissSignal` until all of that is in memory. */
   expectClear(instance: string): void {
     if (!this.hasRows(instance)) return;

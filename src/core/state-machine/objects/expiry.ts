@@ -127,6 +127,7 @@ function expire(turn: Turn, service: string, instance: string): void {
   if (object === undefined || !turn.state.objects.hasState(instance)) return;
   turn.state.objects.clearState(instance);
   afterChange(turn, object);
+  turn.state.objects.release(instance);
   const change = { kind: "clear-all", instance, cause: "expiry", invocationId: undefined } as const;
   noteChange(turn, service, change);
   turn.effects.push({ kind: "object-expired", service });

@@ -76,6 +76,7 @@ export function applyPass(turn: Turn, step: TendStep & { readonly kind: "pass" }
   if (service?.pass?.number !== number) return;
   const enqueues = service.pass.enqueues && service.expiresAfterMs !== undefined;
   for (const instance of instances) {
+    objects.release(instance);
     if (!objects.hasState(instance)) continue;
     const object = { name, service, instance, times: objects.times(instance) };
     if (service.epoch !== 0) index(turn, object, { hasState: true, isStale: () => false });

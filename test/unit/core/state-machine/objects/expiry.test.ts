@@ -39,6 +39,20 @@ test("an idle object leaves the state and the index, and is counted", async () =
   expect(effectsOf(effects, "object-expired")).toHaveLength(1);
 });
 
+test("an object that has expired leaves memory with the next write", async () => {
+  notes = new ObjectPartition(await TestPartition.open());
+  await notes.set({ afterMs: PERIOD });
+  await notes.write(K, { status: "open" });
+
+  await notes.pass(PERIOD);
+  await notes.partition.flush();
+
+  // Only what is in memory can be answered at once.
+  const answer = notes.partition.store.readStored((state) => state.objects.stateValues(K).size);
+  expect(answer).toBeInstanceOf(Promise);
+  expect(await answer).toBe(0);
+});
+
 test.each<[string, () => Promise<unknown>, number]>([
   ["a call that only reads", () => notes.write(K), PERIOD - 10],
   ["a value that is set", () => notes.write(K, { other: 1 }), PERIOD],
