@@ -113,6 +113,7 @@ const FOR_MEMBERS = {
   "partition.changes": read("invocations", "Tell which invocations change"),
   "partition.busy-handlers": read("invocations", "Tell which handlers are at work for this node"),
   "subscriptions.report": read("deployments", "Tell how far this node is with its subscriptions"),
+  "releases.counts": read("deployments", "Tell how the sides of a release do on this node"),
   "snapshots.export": change("snapshots", "Save a partition that this node leads"),
   "snapshots.folder": read("snapshots", "Tell where this node saves snapshots"),
   "backups.sync": change("snapshots", "Hear how far backups are, and tell how far the logs are"),

@@ -29,6 +29,7 @@ import { openKeys } from "./features/keys.ts";
 import { openLimits } from "./features/limits.ts";
 import { openLinks } from "./features/links.ts";
 import { openObjects } from "./features/objects.ts";
+import { openReleases } from "./features/releases.ts";
 import { openPause, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
 import { openSnapshots } from "./features/snapshots.ts";
@@ -108,7 +109,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ snapshots: openSnapshots })
     .open({ backups: openBackups })
     .open({ audit: openAudit })
-    .open({ changeFeed: openChangeFeed }).opened;
+    .open({ changeFeed: openChangeFeed, releases: openReleases }).opened;
 }
 
 /** The parts of a node with all its features. The ports serve them. */

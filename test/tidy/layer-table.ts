@@ -9,7 +9,8 @@ const WINGS: Readonly<Record<string, string>> = {
     api-types cluster-status`,
   platform: "version.ts outbound config telemetry http2 listener aws object-store documents",
   security: "permissions signing auth oidc ca tls audit encryption",
-  runtime: "schema calls invoker partition-store partition streams objects submit replay-check",
+  runtime:
+    "schema calls invoker partition-store partition streams objects releases submit replay-check",
   connectors: "subscriptions kafka postgres-outbox events change-feed tracing",
   backup: "snapshots backups resize restore",
   api: "contracts ingress introspection admin",

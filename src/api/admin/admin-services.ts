@@ -30,6 +30,7 @@ import type { EventServices } from "./routes/events.ts";
 import type { ObjectListServices } from "./routes/find-objects.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
 import type { LimitUsageServices } from "./routes/limit-usage.ts";
+import type { ReleaseServices } from "./routes/releases.ts";
 import type { RuleServices } from "./routes/rules.ts";
 import type { SigningServices } from "./routes/signed-tokens.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
@@ -118,6 +119,7 @@ export type AllServices = AdminServices &
   KafkaServices &
   LimitUsageServices &
   ObjectListServices &
+  ReleaseServices &
   RuleServices &
   SigningServices &
   StreamViewServices &

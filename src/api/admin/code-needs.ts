@@ -15,6 +15,7 @@ import {
   type ServiceType,
 } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
+import { candidatesOf } from "#runtime/schema/latest-services";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { askThrough } from "./ask-rows.ts";
@@ -56,7 +57,8 @@ export async function findNeeds(
     .map((demand) => place(schema, demand));
   const same = Map.groupBy(placed, ({ count, example, ...rest }) => JSON.stringify(rest));
   const needs = [...same.values()].map((all) => ({ ...(all[0] as CodeNeed), count: sumOf(all) }));
-  const active = new Set(schema.latestRevisions().map(({ deployment }) => deployment.id));
+  const latest = schema.latestRevisions().map(({ deployment }) => deployment);
+  const active = new Set([...latest, ...candidatesOf(schema.document)].map(({ id }) => id));
   const byDeployment = Map.groupBy(needs, ({ deployment }) => deployment);
   const deployments = schema.document.deployments.map(({ id }) =>
     stateOf(id, active.has(id), byDeployment.get(id) ?? []),

@@ -1,6 +1,9 @@
 import type { Secret } from "#base/secret";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
+import type { ReleaseSummary } from "#core/api-types/releases";
 import { revealUri, type SchemaSnapshot, type StoredDeployment } from "#runtime/schema/index";
+import { lastChangeOf } from "#runtime/schema/release";
+import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { formatNanoTimestamp } from "./nano-timestamp.ts";
 import { serviceBody } from "./service-body.ts";
 
@@ -58,10 +61,14 @@ function addressFields(
 
 export function deploymentSummary(
   deployment: StoredDeployment,
+  snapshot: SchemaSnapshot,
   hidesSecrets: boolean,
 ): DeploymentReply {
   const services = deployment.services.map(({ name, revision }) => ({ name, revision }));
-  return deploymentBody(deployment, services, hidesSecrets);
+  return {
+    ...deploymentBody(deployment, services, hidesSecrets),
+    release: releaseOf(deployment, snapshot),
+  };
 }
 
 export function deploymentDetails(
@@ -69,7 +76,19 @@ export function deploymentDetails(
   snapshot: SchemaSnapshot,
   hidesSecrets = false,
 ): DeploymentReply<ServiceReply> {
-  return deploymentBody(deployment, servicesOf(deployment, snapshot), hidesSecrets);
+  const body = deploymentBody(deployment, servicesOf(deployment, snapshot), hidesSecrets);
+  return { ...body, release: releaseOf(deployment, snapshot) };
+}
+
+function releaseOf(
+  deployment: StoredDeployment,
+  { document }: SchemaSnapshot,
+): ReleaseSummary | undefined {
+  const release = currentReleaseOf(document, deployment);
+  // The registry forgets old releases, but not that their deployments take no calls.
+  if (release === undefined) return deployment.isHeld && { state: "rolled-back", percent: 0 };
+  const { state, percent } = lastChangeOf(release);
+  return { state, percent };
 }
 
 export function servicesOf(

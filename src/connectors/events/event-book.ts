@@ -57,7 +57,11 @@ export interface Destination extends DeliverySettings {
   readonly receiver: Webhook | KafkaTopic;
 }
 
-export type StoredRule = Omit<EventRule, "kind" | "retentionMs">;
+export interface StoredRule extends Omit<EventRule, "kind" | "retentionMs"> {
+  /** The keeper of releases sends these events; partitions do not know of them. */
+  readonly onPromoted?: boolean | undefined;
+  readonly onRolledBack?: boolean | undefined;
+}
 
 /** Never changed in place. */
 export interface EventBook {
@@ -159,7 +163,7 @@ export function validSecrets({ secrets }: Webhook, nowMs: number): readonly Sign
 
 /** The rules as partitions follow them. */
 export function partitionRulesOf(book: EventBook): readonly EventRule[] {
-  return book.rules.map((rule) => {
+  return book.rules.map(({ onPromoted, onRolledBack, ...rule }) => {
     const { retentionMs } = findDestination(book, rule.destination);
     return { ...rule, kind: "event", retentionMs };
   });

@@ -176,6 +176,11 @@ export class EventService {
 
   /** Resolves when the rule holds for every invocation that ends from now on. */
   async setRule(rule: StoredRule): Promise<void> {
+    const isRecent = rule.onPaused || rule.onPromoted || rule.onRolledBack;
+    if (isRecent && !allows(this.#options.format(), "releases")) {
+      const text = 'Rules can name pauses and releases after "stet cluster finish-upgrade"';
+      throw new ServerError("UPGRADE_UNFINISHED", text);
+    }
     await this.#change((book) => withRule(book, rule));
     await this.#options.whenRulesApply();
   }

@@ -69,8 +69,9 @@ export function eventOf(
 
 function describeEnd(notice: EndNotice, result: Uint8Array, message: string | undefined): string {
   const { rule, invocationId, service, handler, key, scope, failure } = notice;
+  const outcome = notice.isPaused ? "paused" : failure === undefined ? "completed" : "failed";
   const facts = JSON.stringify({
-    type: failure === undefined ? "invocation.completed" : "invocation.failed",
+    type: `invocation.${outcome}`,
     timestamp: new Date(notice.endedAtMs).toISOString(),
     data: {
       rule,
@@ -83,7 +84,7 @@ function describeEnd(notice: EndNotice, result: Uint8Array, message: string | un
       result_omitted: notice.omitsResult || undefined,
     },
   });
-  if (failure !== undefined || notice.omitsResult) return facts;
+  if (outcome !== "completed" || notice.omitsResult) return facts;
   return `${facts.slice(0, -2)},${resultMember(result)}}}`;
 }
 

@@ -1,5 +1,6 @@
 /** The replies of `/deployments` and `/services`. */
 import type { ExpiryForecast } from "./expiry.ts";
+import type { ReleaseReply, ReleaseSummary } from "./releases.ts";
 
 /** A handler. Its other members are the settings that it overrides. */
 export interface HandlerReply {
@@ -35,7 +36,7 @@ export interface ServiceList {
 }
 
 /** `POST /deployments` */
-export interface RegisteredDeployment<Service = ServiceReply> {
+export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseReply> {
   readonly id: string;
   readonly min_protocol_version: number;
   readonly max_protocol_version: number;
@@ -43,10 +44,13 @@ export interface RegisteredDeployment<Service = ServiceReply> {
   readonly services: readonly Service[];
   /** The first page of a count for each service whose objects the change lets expire sooner. */
   readonly expiry?: readonly ExpiryForecast[] | undefined;
+  /** Only if it was registered with a share. */
+  readonly release?: Release | undefined;
 }
 
 /** A deployment. Lists only name its services; `GET /deployments/{id}` describes them. */
-export interface DeploymentReply<Service = ServiceName> extends RegisteredDeployment<Service> {
+export interface DeploymentReply<Service = ServiceName>
+  extends RegisteredDeployment<Service, ReleaseSummary> {
   readonly type: "http" | "lambda";
   /** A Lambda function has `arn` instead. */
   readonly uri?: string;

@@ -106,6 +106,29 @@ export const DEPLOYMENT_ERRORS = defineErrors({
     meaning: "Several deployments are registered at this address",
     advice: "Delete all but one of them, then try again",
   },
+  RELEASE_NOT_FOUND: {
+    status: 404,
+    meaning: "The deployment was registered without a share, or its release ended long ago",
+    advice: "`stet releases list` shows the running releases and the last ones that have ended",
+  },
+  RELEASE_RUNNING: {
+    status: 409,
+    grpc: "FAILED_PRECONDITION",
+    meaning: "The change concerns a service or deployment whose release is running",
+    advice: "Promote the release or roll it back first",
+  },
+  RELEASE_ENDED: {
+    status: 409,
+    grpc: "FAILED_PRECONDITION",
+    meaning: "The release has been promoted, rolled back or superseded",
+    advice: "Look at `stet releases describe`; a registration with force starts another one",
+  },
+  RELEASE_INCOMPATIBLE: {
+    status: 409,
+    grpc: "FAILED_PRECONDITION",
+    meaning: "The new deployment cannot serve calls side by side with the old one",
+    advice: "Change what the message names, or register the deployment without a share",
+  },
   SERDE_FAILED: {
     status: 500,
     meaning: "The deployment did not convert a value between its stored form and JSON",

@@ -12,7 +12,7 @@ export const END_ERROR_HEADER = "stet-end-error";
 /** Metadata of the failure of a dead letter: what the receiver has answered. */
 export const ANSWER_METADATA = "answer";
 
-/** What a rule says about an invocation that has ended; the payload is its result. */
+/** What a rule says about an invocation that has ended or is paused; the payload is its result. */
 export interface EndNotice {
   readonly rule: string;
   readonly invocationId: string;
@@ -24,6 +24,8 @@ export interface EndNotice {
   readonly failure:
     | { readonly code: number; readonly reason: "error" | "cancelled" | "killed" }
     | undefined;
+  /** Only if it is paused. Then `failure` is that of its last attempt, if that has failed. */
+  readonly isPaused?: true | undefined;
   /** The rule leaves results out, or this one is too large. */
   readonly omitsResult: boolean;
 }

@@ -88,6 +88,8 @@ const FIRST_FORMATS = {
   streams: 5,
   /** Objects can expire, and have an index. */
   "object-catalogue": 5,
+  /** A deployment may take a share of calls, and event rules may name pauses and releases. */
+  releases: 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

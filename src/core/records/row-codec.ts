@@ -312,6 +312,7 @@ const eventRuleCodec = message<Omit<EventRule, "kind">>({
   includesResult: field(6, bool),
   destination: field(7, string),
   retentionMs: field(8, uint),
+  onPaused: optional(9, bool),
 });
 
 const storedRuleCodec = message<StoredRule>({

@@ -1,4 +1,4 @@
-/** The ids of events, and rules that send an event in the record that ends an invocation. */
+/** The ids of events, and rules that send an event in the record that ends or pauses an invocation. */
 import { assertPresent } from "#base/assert";
 import {
   CANCELED,
@@ -10,6 +10,7 @@ import {
   type Failure,
   type Header,
   type InvocationId,
+  type InvocationMetadata,
   type InvocationRequest,
   type InvocationResult,
   type InvocationStatus,
@@ -24,7 +25,7 @@ import { send } from "./messages.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { Turn } from "./turn.ts";
 
-/** Sends an event when an invocation of a service ends. */
+/** Sends an event when an invocation of a service ends, or is paused. */
 export interface EventRule {
   readonly kind: "event";
   readonly name: string;
@@ -34,6 +35,7 @@ export interface EventRule {
   readonly handler: string | undefined;
   readonly onCompleted: boolean;
   readonly onFailed: boolean;
+  readonly onPaused?: boolean | undefined;
   readonly includesResult: boolean;
   readonly destination: string;
   /** How long the event is kept after its delivery. */
@@ -49,6 +51,8 @@ export interface Ended {
 }
 
 type Contents = Pick<InvocationRequest, "headers" | "payload">;
+type Notice = Contents & { readonly notice: EndNotice };
+type Identity = Pick<InvocationRequest, "id" | "target">;
 
 /** Larger results are left out, since each rule copies them. */
 const RESULT_BYTES_MAX = 512 * 1024;
@@ -74,6 +78,29 @@ export function announceEnd(turn: Turn, ended: Ended): void {
   for (const rule of eventRulesOf(rules)) {
     const isMeant = covers(rule, ended.status.metadata.target);
     if (isMeant && (hasFailed ? rule.onFailed : rule.onCompleted)) sendEvent(turn, rule, ended);
+  }
+}
+
+/** @param failure that of the last attempt; undefined if only an operator has stopped it */
+export function announcePause(
+  turn: Turn,
+  { id, status: { metadata } }: Pick<Ended, "id" | "status">,
+  failure: Failure | undefined,
+): void {
+  for (const rule of eventRulesOf(turn.state.rules())) {
+    if (rule.onPaused !== true || !covers(rule, metadata.target)) continue;
+    const notice: EndNotice = {
+      ...subjectOf(turn, rule, id, metadata.target),
+      failure: failure && { code: failure.code, reason: "error" },
+      isPaused: true,
+      omitsResult: false,
+    };
+    const headers: Header[] =
+      failure && rule.includesResult ? [[END_ERROR_HEADER, failure.message]] : [];
+    const target = eventTargetOf(rule.destination, eventKeyOf(turn, id, metadata));
+    // Each pause is a new one, also in a restored cluster.
+    const identity = { target, id: uniqueIdOf(turn, target, id) };
+    sendNotice(turn, rule, { id, metadata }, { ...identity, notice, headers, payload: NO_RESULT });
   }
 }
 
@@ -117,17 +144,11 @@ export function senderScopeOf(turn: Turn, request: InvocationRequest): string | 
 
 function sendEvent(turn: Turn, rule: EventRule, ended: Ended): void {
   const { id, result } = ended;
-  const { target: source, traceParent } = ended.status.metadata;
+  const { metadata } = ended.status;
   const hasResult =
     result.kind === "success" && rule.includesResult && result.value.length <= RESULT_BYTES_MAX;
   const notice: EndNotice = {
-    rule: rule.name,
-    invocationId: id,
-    service: source.service,
-    handler: source.handler,
-    key: source.key,
-    scope: source.scope,
-    endedAtMs: turn.nowMs,
+    ...subjectOf(turn, rule, id, metadata.target),
     failure:
       result.kind === "failure"
         ? { code: result.failure.code, reason: reasonOf(result.failure, ended) }
@@ -137,10 +158,30 @@ function sendEvent(turn: Turn, rule: EventRule, ended: Ended): void {
   const hasError = result.kind === "failure" && rule.includesResult;
   const headers: Header[] = hasError ? [[END_ERROR_HEADER, result.failure.message]] : [];
   const payload = hasResult ? result.value : NO_RESULT;
+  const contents = { notice, headers, payload };
+  sendNotice(
+    turn,
+    rule,
+    { id, metadata },
+    { ...identify(turn, rule, ended, contents), ...contents },
+  );
+}
+
+function subjectOf(turn: Turn, rule: EventRule, id: InvocationId, target: InvocationTarget) {
+  const { service, handler, key, scope } = target;
+  return { rule: rule.name, invocationId: id, service, handler, key, scope, endedAtMs: turn.nowMs };
+}
+
+function sendNotice(
+  turn: Turn,
+  rule: EventRule,
+  { id, metadata }: { readonly id: InvocationId; readonly metadata: InvocationMetadata },
+  { notice, headers, ...event }: Identity & Notice,
+): void {
+  const { target: source, traceParent } = metadata;
   const request = {
-    ...identify(turn, rule, ended, { notice, headers, payload }),
+    ...event,
     headers: [[END_NOTICE_HEADER, JSON.stringify(notice)] as const, ...headers],
-    payload,
     idempotencyKey: undefined,
     limitKey: undefined,
     executionTimeMs: undefined,
@@ -155,18 +196,23 @@ function identify(
   turn: Turn,
   { destination }: EventRule,
   { id, status }: Ended,
-  { notice, ...contents }: { readonly notice: EndNotice } & Contents,
-): Pick<InvocationRequest, "id" | "target"> {
+  { notice, ...contents }: Notice,
+): Identity {
   const { metadata } = status;
-  if (!keepsLineages(turn.state)) {
-    const target = eventTargetOf(destination, metadata.target.key ?? id);
-    // An id can end more than once, when it is used again after its retention.
-    return { target, id: idOf(target, `${id}/${turn.nowMs}/${turn.state.nextSequence()}`) };
-  }
-  // The key is a part of the id. Receivers get the invocation id in place of a lineage.
-  const target = eventTargetOf(destination, metadata.target.key ?? lastingNameOf(id, metadata));
+  const target = eventTargetOf(destination, eventKeyOf(turn, id, metadata));
+  // An id can end more than once, when it is used again after its retention.
+  if (!keepsLineages(turn.state)) return { target, id: uniqueIdOf(turn, target, id) };
   const facts = { ...notice, invocationId: lineageAtEnd(turn, id, status), endedAtMs: undefined };
   return { target, id: eventIdOf(JSON.stringify(facts), { target, ...contents }) };
+}
+
+/** The key is a part of the id. Receivers get the invocation id in place of a lineage. */
+function eventKeyOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): string {
+  return metadata.target.key ?? (keepsLineages(turn.state) ? lastingNameOf(id, metadata) : id);
+}
+
+function uniqueIdOf(turn: Turn, target: InvocationTarget, about: InvocationId): InvocationId {
+  return idOf(target, `${about}/${turn.nowMs}/${turn.state.nextSequence()}`);
 }
 
 function idOf(target: InvocationTarget, idempotencyKey: string): InvocationId {

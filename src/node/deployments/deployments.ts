@@ -13,6 +13,7 @@ import {
   RequestIdentity,
   type Transport,
 } from "#runtime/invoker/index";
+import { TrialCounts } from "#runtime/releases/trial-counts";
 import { parseDeploymentAddress, type SchemaView } from "#runtime/schema/index";
 import { watchAttempts } from "../health/deployment-conditions.ts";
 import { invokerObserver } from "../metrics/metrics.ts";
@@ -29,6 +30,8 @@ export class Deployments {
   readonly post: Post;
   /** Those whose handlers have dialled in. */
   readonly dialIns = new DialIns();
+  /** How the sides of running releases do on this node. */
+  readonly trials: TrialCounts;
   /** Connects to a receiver of webhooks, under the same rules as to deployments. */
   readonly connectTo: (origin: string) => Transport;
   /** Serves the deployments that are built in, once there are any. */
@@ -76,6 +79,7 @@ export class Deployments {
     const asking = { identity, clusterName, scheduler: world.scheduler };
     this.discover = discoverThrough((address) => connect(address, outbound), asking);
     this.post = postThrough((address) => connect(address, outbound), asking);
+    this.trials = new TrialCounts(world.clock);
     this.invoker = createInvoker({
       ...invokerSettings(options),
       observer: watchAttempts(
@@ -85,6 +89,7 @@ export class Deployments {
         options.caches,
       ),
       tracer: options.tracer,
+      trials: this.trials,
       schema,
       partitions,
       builtIn: (request, call) =>

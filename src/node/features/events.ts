@@ -19,11 +19,17 @@ const REFRESH_PAUSE_MS = 1_000;
 
 type Parts = NodeParts & { rules: NodeRules; kafka: NodeKafka };
 
+export type NodeEventFeature = Awaited<ReturnType<typeof openEvents>>;
+
 /** Resolves when the node can call the destinations that the cluster has. */
 export async function openEvents(parts: Parts) {
   const events = new NodeEvents(parts);
   await events.open();
-  return { routeServices: { events: () => events.service() }, close: () => events.close() };
+  return {
+    routeServices: { events: () => events.service() },
+    readBook: () => events.readBook(),
+    close: () => events.close(),
+  };
 }
 
 /** Also gives partitions their rules, since those of events and of flow control are one list. */
@@ -73,6 +79,12 @@ class NodeEvents {
     return this.#opening;
   }
 
+  /** The latest destinations and rules; undefined if the cluster has never had any. */
+  async readBook() {
+    const hasEvents = (await this.#parts.cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
+    return hasEvents ? await (await this.service()).read() : undefined;
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const unwatch of this.#unwatchers) unwatch();
@@ -117,13 +129,12 @@ class NodeEvents {
 
   /** Reads all kinds of rules from the leader of the metadata, as soon as there is one. */
   async #refresh(): Promise<boolean> {
-    const { cluster, rules, registry } = this.#parts;
+    const { rules, registry } = this.#parts;
     while (!this.#isClosed) {
       try {
         await rules.registry.refresh();
         await registry.refresh();
-        const hasEvents = (await cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
-        if (hasEvents) await (await this.service()).read();
+        await this.readBook();
         return true;
       } catch {
         await sleep(this.#parts.world.scheduler, REFRESH_PAUSE_MS);

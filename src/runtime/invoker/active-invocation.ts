@@ -12,9 +12,11 @@ import type { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptTrace } from "./attempt-tracer.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
+import type { AttemptResult } from "./invoker-observer.ts";
 import type { StayLimits } from "./limited-stays.ts";
 import type { Line } from "./line.ts";
 import type { Waiting } from "./quota.ts";
+import type { Trial } from "./release-trial.ts";
 import { DEFAULT_RETRY_POLICY } from "./retry-policy.ts";
 
 export interface ActiveInvocationDriver {
@@ -85,6 +87,8 @@ export class ActiveInvocation implements Deadline, Waiting {
   stream: AttemptStream | undefined;
   /** Of the current attempt, if the node exports traces. */
   trace: AttemptTrace | undefined;
+  /** Of the current attempt, if a release compares it. */
+  trial: Trial | undefined;
   /** The trace context of the last attempt, for the deployment and the log. */
   traceParent: string | undefined;
   /** When it began to wait for a slot; only set if the node exports traces. */
@@ -152,9 +156,17 @@ export class ActiveInvocation implements Deadline, Waiting {
     this.phase = "over";
   }
 
-  endTrace(...outcome: Parameters<AttemptTrace["end"]>): void {
-    this.trace?.end(...outcome);
+  /** Shows what the handler has sent to the trace and the trial of the attempt. */
+  noteEvents(events: AttemptEvent[]): void {
+    this.trace?.note(events);
+    this.trial?.note(events);
+  }
+
+  noteEnd(result: AttemptResult | "abandoned", cause?: AttemptFailure): void {
+    this.trace?.end(result, cause);
     this.trace = undefined;
+    this.trial?.end(result);
+    this.trial = undefined;
   }
 
   get holdsSlot(): boolean {

@@ -4,6 +4,7 @@ import type { UnitsTemplate } from "#core/model/flow-metadata";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
+  type DeploymentId,
   INVOCATION_ID_BYTES,
   type InvocationId,
   isNotificationType,
@@ -53,21 +54,23 @@ export type PlannedAttempt =
  * call was accepted, so that it may go where new ones do not.
  *
  * @param versionMax newest protocol version for invocations that are not pinned
+ * @param sideId the side of a running release that takes the call, in place of the latest
  */
 export function planAttempt(
   input: AttemptInput,
   view: SchemaView,
   versionMax: number,
+  sideId?: DeploymentId,
 ): PlannedAttempt {
   const schema = view.forAcceptedCalls ?? view;
-  const { pinnedDeploymentId, target } = input;
+  const { target } = input;
+  const chosenId = input.pinnedDeploymentId ?? sideId;
   const latest = schema.resolveHandler(target.service, target.handler);
-  const pinned =
-    pinnedDeploymentId === undefined
-      ? undefined
-      : schema.resolvePinnedHandler(pinnedDeploymentId, target.service, target.handler);
-  const handler = pinnedDeploymentId === undefined ? latest : pinned;
-  const id = pinnedDeploymentId ?? latest?.deploymentId;
+  const handler =
+    chosenId === undefined
+      ? latest
+      : schema.resolvePinnedHandler(chosenId, target.service, target.handler);
+  const id = chosenId ?? latest?.deploymentId;
   const deployment = id === undefined ? undefined : schema.deployment(id);
   if (handler === undefined || deployment === undefined) {
     const cause = causeOf("RT0011", describeMissing(input, schema));

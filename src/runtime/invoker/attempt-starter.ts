@@ -17,6 +17,7 @@ import type { DeploymentCalls } from "./deployment-call.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { confirmGrant } from "./late-grants.ts";
+import { joinRelease } from "./release-trial.ts";
 import type { SlotRelief } from "./slot-relief.ts";
 
 export interface StarterParts {
@@ -73,7 +74,9 @@ export class AttemptStarter {
     const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
     const schema = this.#options.schema();
     stay.schemaVersion = schema.version;
-    const planned = planAttempt(input, schema, versionMax);
+    const split = schema.splitOf?.(input.target.service, input.target.handler);
+    const sideId = split && joinRelease(stay, input, split, this.#options.trials);
+    const planned = planAttempt(input, schema, versionMax, sideId);
     stay.trace = this.#options.tracer?.beginAttempt({
       invocationId: stay.invocationId,
       input,

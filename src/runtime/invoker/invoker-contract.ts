@@ -38,6 +38,8 @@ export interface AttemptInput {
   readonly traceParent: string | undefined;
   readonly invokedBy?: InvokedBy;
   readonly createdAtMs: number;
+  /** When it first ran. */
+  readonly runningAtMs?: number;
   /** Seed of the journal that it goes on with; undefined: its own. */
   readonly randomSeed?: Uint64Halves | undefined;
   /** The id that the handler is told, if it is not its own: that of an event that is sent again. */

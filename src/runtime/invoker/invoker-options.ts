@@ -8,6 +8,7 @@ import type { AttemptTracer } from "./attempt-tracer.ts";
 import type { BuiltInCalls } from "./call-resolver.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerLimits } from "./limits.ts";
+import type { Trials } from "./release-trial.ts";
 import type { RequestIdentity } from "./request-identity.ts";
 import type { Suspects } from "./suspects.ts";
 import type { Transport } from "./transport/transport.ts";
@@ -39,6 +40,8 @@ export interface InvokerOptions {
   readonly countsAppliedReports?: boolean;
   readonly observer?: InvokerObserver;
   readonly tracer?: AttemptTracer | undefined;
+  /** Counts how the sides of running releases do. */
+  readonly trials?: Trials | undefined;
   /** Remembers whose message was read when the process ended; nothing does if undefined. */
   readonly suspects?: Suspects | undefined;
 }

@@ -409,7 +409,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     outcome: AttemptOutcome | undefined,
   ): void {
     if (stay.stream !== stream || stay.phase !== "running") return;
-    stay.trace?.note(events);
+    stay.noteEvents(events);
     if (outcome === undefined) {
       this.#noteRecovery(stay, stream);
       stay.report(events);
@@ -526,7 +526,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #endStay(stay: ActiveInvocation): void {
     const { holdsSlot, phase } = stay;
     stay.end();
-    stay.endTrace("abandoned");
+    stay.noteEnd("abandoned");
     stay.limits?.endAttempt();
     this.#forget(stay);
     this.#outages.remove(stay);
@@ -574,7 +574,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   #observeEnd(stay: ActiveInvocation, result: AttemptResult, isTransient: boolean): void {
     const cause = result === "failed" ? stay.lastFailure : undefined;
-    stay.endTrace(result, cause);
+    stay.noteEnd(result, cause);
     const { onAttemptFinished } = this.#observer;
     if (onAttemptFinished === undefined) return;
     const durationMs = this.#options.clock.monotonicMs() - stay.startedAtMs;

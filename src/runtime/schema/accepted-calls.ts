@@ -23,14 +23,20 @@ export class AcceptedCalls implements SchemaView {
     return this.#present.resolveHandler(service, handler) ?? this.#findOlder(service, handler);
   }
 
-  /** Where a handler is that the latest revision of its service lacks; removed last, if nowhere. */
+  /**
+   * Where a handler is that the latest revision of its service lacks. Deployments that were rolled
+   * back come after the others, and removed ones last.
+   */
   #findOlder(service: string, handler: string): ResolvedHandler | undefined {
     const { deployments, removed } = this.#present.document;
     const find = ({ id }: StoredDeployment) => this.#all.resolvePinnedHandler(id, service, handler);
-    const newest = deployments
-      .map(find)
-      .filter((found) => found !== undefined)
-      .toSorted((left, right) => right.revision - left.revision)[0];
+    const newestOf = (isHeld: true | undefined) =>
+      deployments
+        .filter((each) => each.isHeld === isHeld)
+        .map(find)
+        .filter((found) => found !== undefined)
+        .toSorted((left, right) => right.revision - left.revision)[0];
+    const newest = newestOf(undefined) ?? newestOf(true);
     return newest ?? removed.map(find).findLast((found) => found !== undefined);
   }
 

@@ -3,12 +3,15 @@ import type { DeploymentId, Manifest } from "#core/model/index";
 import { matcherOf } from "./deployment-address.ts";
 import { guardUri, revealUri } from "./deployment-secrets.ts";
 import { carrySettings } from "./lasting-settings.ts";
+import { candidatesOf, latestOf, newestOf } from "./latest-services.ts";
 import { checkServices } from "./manifest-check.ts";
-import type {
-  RemovedDeployment,
-  SchemaDocument,
-  StoredDeployment,
-  StoredService,
+import { type ReleaseWish, requireNoSide, startRelease, supersede } from "./release-changes.ts";
+import {
+  type RemovedDeployment,
+  type SchemaDocument,
+  type StoredDeployment,
+  type StoredService,
+  withDeployment,
 } from "./schema-document.ts";
 import { SCOPE_METADATA } from "./scope-rule.ts";
 
@@ -32,6 +35,8 @@ export interface DeploymentRegistration extends DeploymentConnection {
   readonly isForced: boolean;
   /** Services may change their type. */
   readonly isBreakingAllowed: boolean;
+  /** It is to take a share of calls. Then only `isBreakingAllowed` allows breaking changes. */
+  readonly release?: ReleaseWish | undefined;
 }
 
 /** What a registration gets from outside. */
@@ -89,6 +94,7 @@ function findDeployments(
  * Adds or replaces a deployment.
  *
  * @throws ServerError `SERVICE_TYPE_CHANGED`, `DEPLOYMENT_ADDRESS_AMBIGUOUS`, or about the manifest
+ *         or the release
  */
 export function registerDeployment(
   document: SchemaDocument,
@@ -98,6 +104,7 @@ export function registerDeployment(
   const known = findDeployments(document, registration, facts.routingHeaders);
   const present = known[0];
   if (present !== undefined && !registration.isForced) {
+    requireRepeatable(document, present, registration.release);
     return { document, deployment: present, outcome: "unchanged" };
   }
   if (known.length > 1) {
@@ -108,27 +115,52 @@ export function registerDeployment(
         "Delete all but one of them, then try again",
     );
   }
-  const names = new Set(registration.discovered.services.map(({ name }) => name));
-  const revisions = latestServices(document, names);
+  const revisions = newestOf(document.deployments);
   const services = checkServices(
     registration.discovered.services,
-    (service) => (revisions.get(service)?.revision ?? 0) + 1,
+    (service) => (revisions.get(service)?.service.revision ?? 0) + 1,
   );
   if (!registration.isForced && !registration.isBreakingAllowed) {
-    for (const service of services) assertSameType(service, revisions.get(service.name));
+    const latest = latestOf(document);
+    for (const service of services) assertSameType(service, latest.get(service.name)?.service);
   }
+  const { isHeld, ...kept }: Partial<StoredDeployment> = present ?? {};
   const deployment: StoredDeployment = {
-    ...present,
+    ...kept,
     ...storedConnection(registration, registration.discovered),
     id: present?.id ?? facts.freshId,
     metadata: registration.metadata,
     createdAtMs: facts.nowMs,
     services,
   };
-  return {
-    ...withRegistered(document, deployment),
-    outcome: present === undefined ? "created" : "overwritten",
-  };
+  const outcome = present === undefined ? "created" : "overwritten";
+  const { release: wish, isBreakingAllowed } = registration;
+  if (wish === undefined)
+    return { ...withRegistered(supersede(document, deployment), deployment), outcome };
+  const started = startRelease(document, deployment, { wish, isBreakingAllowed });
+  return { document: started, deployment: requireDeployment(started, deployment.id), outcome };
+}
+
+/**
+ * A repeated registration changes nothing, which must not look as if it had.
+ *
+ * @throws ServerError `RELEASE_ENDED`, `RELEASE_RUNNING`
+ */
+export function requireRepeatable(
+  document: SchemaDocument,
+  known: StoredDeployment,
+  wish: ReleaseWish | undefined,
+): void {
+  if (known.isHeld !== true) return;
+  if (candidatesOf(document).includes(known)) {
+    if (wish === undefined) requireNoSide(document, known);
+    return;
+  }
+  throw new ServerError(
+    "RELEASE_ENDED",
+    `The release of '${known.id}' at this address has ended without a promotion, so it takes no ` +
+      "calls. To try again, register it with force",
+  );
 }
 
 /**
@@ -164,6 +196,7 @@ export function updateDeployment(
     ...storedConnection(update, discovered),
     services,
   };
+  if (update.isOverwriting) for (const each of [present, deployment]) requireNoSide(document, each);
   return withRegistered(document, deployment);
 }
 
@@ -176,7 +209,7 @@ function withRegistered(before: SchemaDocument, deployment: StoredDeployment) {
  * Removes deployments; the next lower revisions of their services become the latest. Calls that
  * were accepted before may still go there, until `forgetRemoved`.
  *
- * @throws ServerError `DEPLOYMENT_NOT_FOUND`
+ * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `RELEASE_RUNNING`
  */
 export function deleteDeployments(
   document: SchemaDocument,
@@ -185,6 +218,7 @@ export function deleteDeployments(
 ): SchemaDocument {
   if (ids.length === 0) return document;
   const gone = new Set(ids.map((id) => requireDeployment(document, id)));
+  for (const deployment of gone) requireNoSide(document, deployment);
   const removed = [...gone].map(
     (deployment): RemovedDeployment => ({
       ...deployment,
@@ -224,20 +258,6 @@ export function forgetRemoved(
   return removed.length === document.removed.length ? document : { ...document, removed };
 }
 
-/** Replaces a deployment in its place, or adds it at the end. */
-export function withDeployment(
-  document: SchemaDocument,
-  deployment: StoredDeployment,
-): SchemaDocument {
-  const isKnown = document.deployments.some(({ id }) => id === deployment.id);
-  return {
-    ...document,
-    deployments: isKnown
-      ? document.deployments.map((other) => (other.id === deployment.id ? deployment : other))
-      : [...document.deployments, deployment],
-  };
-}
-
 function requireDeployment(document: SchemaDocument, id: DeploymentId): StoredDeployment {
   const deployment = document.deployments.find((candidate) => candidate.id === id);
   if (deployment === undefined) {
@@ -247,23 +267,6 @@ function requireDeployment(document: SchemaDocument, id: DeploymentId): StoredDe
     );
   }
   return deployment;
-}
-
-function latestServices(
-  document: SchemaDocument,
-  names: ReadonlySet<string>,
-): ReadonlyMap<string, StoredService> {
-  const latest = new Map<string, StoredService>();
-  for (const { services } of document.deployments) {
-    for (const service of services) {
-      if (!names.has(service.name)) continue;
-      const other = latest.get(service.name);
-      if (other === undefined || other.revision <= service.revision) {
-        latest.set(service.name, service);
-      }
-    }
-  }
-  return latest;
 }
 
 function assertSameType(service: StoredService, previous: StoredService | undefined): void {

@@ -15,8 +15,9 @@ export type {
   DeploymentRegistration,
   DiscoveredDeployment,
 } from "./deployment-changes.ts";
-export { findDeployment, lambdaSettingsOf } from "./deployment-changes.ts";
+export { findDeployment, lambdaSettingsOf, requireRepeatable } from "./deployment-changes.ts";
 export { guardUri, revealUri } from "./deployment-secrets.ts";
+export type { ServiceRevision } from "./latest-services.ts";
 export { limitSnapshot } from "./limit-snapshot.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";
@@ -24,7 +25,6 @@ export { findPatternProblem } from "./rule-book.ts";
 export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";
-export type { ServiceRevision } from "./schema-snapshot.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
 export { findFlowProblems, impliedRules } from "./service-flow.ts";
 export type {

@@ -2,6 +2,7 @@
 import { formatDuration } from "#base/duration";
 import { ServerError } from "#core/errors/index";
 import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { latestOf, releasedOf } from "./latest-services.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";
 
@@ -21,10 +22,10 @@ export function withoutSettings(service: StoredService, names: readonly string[]
  */
 export function carrySettings(before: SchemaDocument, after: SchemaDocument): SchemaDocument {
   const earlier = latestOf(before);
-  const known = new Set(before.deployments.flatMap(({ services }) => services));
+  const known = new Set(releasedOf(before).flatMap(({ services }) => services));
   const replaced = new Map<StoredService, StoredService>();
-  for (const [name, service] of latestOf(after)) {
-    const old = earlier.get(name);
+  for (const [name, { service }] of latestOf(after)) {
+    const old = earlier.get(name)?.service;
     if (old === service || old?.type !== "virtual-object" || service.type !== old.type) continue;
     const carried = withSettingsOf(old, service);
     // Also a deployment that is replaced by one without the service brings an earlier one back.
@@ -78,14 +79,4 @@ function requireHandler({ name, options, handlers }: StoredService): void {
     `An operator has set on_expiry of ${name} to ${wanted}, and the deployment has no such ` +
       `exclusive handler. Run "stet services config patch ${name} --withdraw on_expiry" first`,
   );
-}
-
-function latestOf({ deployments }: SchemaDocument): ReadonlyMap<string, StoredService> {
-  const latest = new Map<string, StoredService>();
-  for (const service of deployments.flatMap(({ services }) => services)) {
-    const other = latest.get(service.name);
-    if (other === undefined || other.revision <= service.revision)
-      latest.set(service.name, service);
-  }
-  return latest;
 }

@@ -1,6 +1,7 @@
 import { assert } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { HandlerType, ManifestHandler, ManifestService } from "#core/model/index";
+import type { Release } from "./release.ts";
 import type { ResolvedDeployment } from "./types.ts";
 
 /** Largest encoded registry, in bytes; a change that would exceed it is refused. */
@@ -29,6 +30,8 @@ export interface StoredDeployment extends ResolvedDeployment {
   readonly sdkVersion?: string | undefined;
   readonly createdAtMs: number;
   readonly services: readonly StoredService[];
+  /** Its release has not been promoted: it takes its share while that runs, and then no call. */
+  readonly isHeld?: true | undefined;
 }
 
 /**
@@ -44,9 +47,25 @@ export interface SchemaDocument {
   readonly deployments: readonly StoredDeployment[];
   /** No new call goes there; those that were accepted before still may. In order of removal. */
   readonly removed: readonly RemovedDeployment[];
+  /** In the order of their starts. */
+  readonly releases?: readonly Release[];
 }
 
 export const EMPTY_SCHEMA_DOCUMENT: SchemaDocument = { deployments: [], removed: [] };
+
+/** Replaces a deployment in its place, or adds it at the end. */
+export function withDeployment(
+  document: SchemaDocument,
+  deployment: StoredDeployment,
+): SchemaDocument {
+  const isKnown = document.deployments.some(({ id }) => id === deployment.id);
+  return {
+    ...document,
+    deployments: isKnown
+      ? document.deployments.map((other) => (other.id === deployment.id ? deployment : other))
+      : [...document.deployments, deployment],
+  };
+}
 
 /** @param write gives the stored form of a deployment */
 export function encodeSchemaDocument(

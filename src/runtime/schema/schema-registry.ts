@@ -10,7 +10,7 @@ import {
   ulidFromParts,
 } from "#core/model/index";
 import { OBJECT_METADATA, type ObjectSettingName } from "#core/model/object-settings";
-import { allows } from "#core/records/formats";
+import { allows, type Feature } from "#core/records/formats";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import { VersionedDocument } from "#platform/documents/versioned-document";
 import type { SchemaDefaults } from "./defaults.ts";
@@ -25,6 +25,7 @@ import {
   updateDeployment,
 } from "./deployment-changes.ts";
 import { type PartStore, RegistryFormat } from "./registry-format.ts";
+import { decide, requireRelease } from "./release-changes.ts";
 import {
   EMPTY_SCHEMA_DOCUMENT,
   type SchemaDocument,
@@ -152,6 +153,7 @@ export class SchemaRegistry {
     isDryRun: boolean,
   ): Promise<RegistrationOutcome> {
     this.#assertReadable(registration);
+    if (registration.release !== undefined) this.#require("releases", "Releases can be gradual");
     const { clock, random, routingHeaders } = this.#options;
     const nowMs = clock.nowMs();
     const ulid = ulidFromParts(nowMs, random.nextBytes(ULID_RANDOM_BYTES));
@@ -246,13 +248,37 @@ export class SchemaRegistry {
     });
   }
 
+  /**
+   * Makes one of the changes of `release-changes.ts`. Resolves with the registry as it is then, or
+   * would be.
+   */
+  changeReleases(
+    change: (document: SchemaDocument, nowMs: number) => SchemaDocument,
+    isDryRun = false,
+  ): Promise<SchemaSnapshot> {
+    return this.#document.change((document, version) => {
+      const changed = change(document, this.#options.clock.nowMs());
+      return { content: isDryRun ? document : changed, result: this.#snapshotOf(changed, version) };
+    });
+  }
+
+  /** The registry as it will be if the release of a deployment is promoted. */
+  ifPromoted({ document, version }: SchemaSnapshot, id: DeploymentId): SchemaSnapshot {
+    const decision = { to: "promoted", by: "operator" } as const;
+    const promoted = decide(document, requireRelease(document, id), decision, 0);
+    return this.#snapshotOf(promoted, version);
+  }
+
   /** Nodes of the release before would take the ARN of a function for a URI. */
   #assertReadable({ lambda }: DeploymentConnection): void {
+    if (lambda !== undefined)
+      this.#require("lambda-deployments", "Lambda functions can be registered");
+  }
+
+  #require(feature: Feature, what: string): void {
     const { format } = this.#options;
-    if (lambda === undefined || format === undefined) return;
-    if (allows(format(), "lambda-deployments")) return;
-    const text = 'Lambda functions can be registered after "stet cluster finish-upgrade"';
-    throw new ServerError("UPGRADE_UNFINISHED", text);
+    if (format === undefined || allows(format(), feature)) return;
+    throw new ServerError("UPGRADE_UNFINISHED", `${what} after "stet cluster finish-upgrade"`);
   }
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {

@@ -1,15 +1,12 @@
 import type { DeploymentId } from "#core/model/index";
 import { AcceptedCalls } from "./accepted-calls.ts";
 import type { SchemaDefaults } from "./defaults.ts";
+import { latestOf, type ServiceRevision } from "./latest-services.ts";
+import { isRunning, type Release } from "./release.ts";
 import { resolveHandler } from "./resolve.ts";
 import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
+import type { Split } from "./split.ts";
 import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
-
-/** A service revision beside the deployment that serves it. */
-export interface ServiceRevision {
-  readonly deployment: StoredDeployment;
-  readonly service: StoredService;
-}
 
 /** A service revision whose handlers are resolved when the first of them is asked for. */
 class ResolvedService implements ServiceRevision {
@@ -68,10 +65,13 @@ export class SchemaSnapshot implements SchemaView {
   readonly document: SchemaDocument;
   readonly defaults: SchemaDefaults;
   readonly allowsFlow: (() => boolean) | undefined;
+  readonly splitOf: SchemaView["splitOf"];
   readonly #deployments = new Map<string, DeploymentEntry>();
   readonly #latest = new Map<string, ResolvedService>();
   /** The latest revisions, and what is built in. */
   readonly #callable = new Map<string, ResolvedService>();
+  /** The revisions of running releases. */
+  readonly #candidates = new Map<string, readonly [ResolvedService, Release]>();
   readonly #builtIn: readonly StoredDeployment[];
   readonly #serviceNames: readonly string[];
   #forAcceptedCalls: SchemaView | undefined;
@@ -86,7 +86,8 @@ export class SchemaSnapshot implements SchemaView {
     this.version = version;
     this.document = document;
     this.defaults = defaults;
-    for (const deployment of document.deployments) this.#addDeployment(deployment);
+    this.#addDeployments();
+    this.splitOf = this.#candidates.size === 0 ? undefined : this.#findSplit;
     this.#serviceNames = [...this.#latest.keys()];
     this.#builtIn = builtIn;
     for (const deployment of builtIn) {
@@ -96,21 +97,32 @@ export class SchemaSnapshot implements SchemaView {
     }
   }
 
-  #addDeployment(deployment: StoredDeployment): void {
-    const entry = entryOf(deployment, this.defaults);
-    this.#deployments.set(deployment.id, entry);
-    for (const resolved of entry.services) {
-      const { name, revision } = resolved.service;
-      const latest = this.#latest.get(name);
-      if (latest === undefined || latest.service.revision <= revision) {
-        this.#latest.set(name, resolved);
-        this.#callable.set(name, resolved);
-      }
+  #addDeployments(): void {
+    const { document, defaults } = this;
+    for (const each of document.deployments)
+      this.#deployments.set(each.id, entryOf(each, defaults));
+    for (const [name, { deployment, service }] of latestOf(document)) {
+      const { services } = entryOf(deployment, defaults);
+      const resolved = services[deployment.services.indexOf(service)] as ResolvedService;
+      this.#latest.set(name, resolved);
+      this.#callable.set(name, resolved);
+    }
+    for (const release of document.releases?.filter(isRunning) ?? []) {
+      for (const each of this.#deployments.get(release.deploymentId)?.services ?? [])
+        this.#candidates.set(each.service.name, [each, release]);
     }
   }
 
+  #findSplit(service: string, handler: string): Split | undefined {
+    const [candidate, release] = this.#candidates.get(service) ?? [];
+    if (release === undefined || candidate?.handler(handler) === undefined) return undefined;
+    const oldId = this.#latest.get(service)?.handler(handler)?.deploymentId;
+    return oldId === undefined || oldId === release.deploymentId ? undefined : { release, oldId };
+  }
+
   resolveHandler(service: string, handler: string): ResolvedHandler | undefined {
-    return this.#callable.get(service)?.handler(handler);
+    const latest = this.#callable.get(service)?.handler(handler);
+    return latest ?? this.#candidates.get(service)?.[0].handler(handler);
   }
 
   resolvePinnedHandler(
@@ -131,7 +143,9 @@ export class SchemaSnapshot implements SchemaView {
   }
 
   handlerNames(service: string): readonly string[] {
-    return this.#callable.get(service)?.service.handlers.map(({ name }) => name) ?? [];
+    const revisions = [this.#callable.get(service), this.#candidates.get(service)?.[0]];
+    const handlers = revisions.flatMap((each) => each?.service.handlers ?? []);
+    return [...new Set(handlers.map(({ name }) => name))];
   }
 
   deployment(id: DeploymentId): ResolvedDeployment | undefined {
@@ -147,7 +161,7 @@ export class SchemaSnapshot implements SchemaView {
   #withRemoved(): SchemaSnapshot {
     const { deployments, removed } = this.document;
     if (removed.length === 0) return this;
-    const all = { deployments: [...removed, ...deployments], removed: [] };
+    const all = { ...this.document, deployments: [...removed, ...deployments], removed: [] };
     return new SchemaSnapshot(all, this.version, this.defaults, { builtIn: this.#builtIn });
   }
 

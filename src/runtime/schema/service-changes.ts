@@ -1,15 +1,21 @@
 import { ServerError } from "#core/errors/index";
 import type { SetOptions } from "#core/model/index";
-import { withDeployment } from "./deployment-changes.ts";
 import { withoutSettings } from "./lasting-settings.ts";
-import type { SchemaDocument, StoredService } from "./schema-document.ts";
+import { candidatesOf, latestOf, newestOf, type ServiceRevision } from "./latest-services.ts";
+import {
+  type SchemaDocument,
+  type StoredDeployment,
+  type StoredService,
+  withDeployment,
+} from "./schema-document.ts";
 import { findFlowProblems } from "./service-flow.ts";
 
 /** Options of a service that an operator may set. Undefined: leave as it is. */
 export type ServiceModification = SetOptions;
 
 /**
- * Sets options of the latest revision of a service; the revision number stays.
+ * Sets options of the latest revision of a service, and of that of a running release. The revision
+ * numbers stay.
  *
  * @param withdrawn settings of an operator that end, so that the metadata holds again
  * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
@@ -20,22 +26,25 @@ export function modifyService(
   modification: ServiceModification,
   withdrawn: readonly string[] = [],
 ): SchemaDocument {
-  let latest: { deploymentIndex: number; service: StoredService } | undefined;
-  document.deployments.forEach((deployment, deploymentIndex) => {
-    const service = deployment.services.find((candidate) => candidate.name === name);
-    if (service === undefined) return;
-    if (latest === undefined || latest.service.revision <= service.revision) {
-      latest = { deploymentIndex, service };
-    }
-  });
-  const deployment = document.deployments[latest?.deploymentIndex ?? -1];
-  if (latest === undefined || deployment === undefined) {
+  const latest = latestOf(document).get(name);
+  if (latest === undefined) {
     throw new ServerError(
       "SERVICE_NOT_FOUND",
       `not found in the schema registry: service with name '${name}'`,
     );
   }
-  const { service } = latest;
+  const changed = withDeployment(document, modify(latest, modification, withdrawn));
+  const candidate = newestOf(candidatesOf(document)).get(name);
+  return candidate === undefined
+    ? changed
+    : withDeployment(changed, modify(candidate, modification, withdrawn));
+}
+
+function modify(
+  { deployment, service }: ServiceRevision,
+  modification: ServiceModification,
+  withdrawn: readonly string[],
+): StoredDeployment {
   if (modification.workflowCompletionRetentionMs !== undefined && service.type !== "workflow") {
     const printed = service.type === "service" ? "Service" : "VirtualObject";
     throw new ServerError(
@@ -59,8 +68,8 @@ export function modifyService(
   const known = findFlowProblems(service);
   const problem = findFlowProblems(modified).find((each) => !known.includes(each));
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);
-  return withDeployment(document, {
+  return {
     ...deployment,
     services: deployment.services.map((other) => (other === service ? modified : other)),
-  });
+  };
 }

@@ -2,6 +2,7 @@ import type { Secret, SecretHeader } from "#base/secret";
 import type { ScopeRule } from "#core/model/calling-handler";
 import type { HandlerFlow } from "#core/model/flow-metadata";
 import type { DeploymentId, HandlerType, ServiceOptions, ServiceType } from "#core/model/index";
+import type { Split } from "./split.ts";
 
 /** Retry policy of failed attempts, fully resolved. */
 export interface RetryPolicy {
@@ -100,6 +101,8 @@ export interface SchemaView {
   /** Handlers on the latest revision of the service; none if it is unknown. */
   handlerNames(service: string): readonly string[];
   deployment(id: DeploymentId): ResolvedDeployment | undefined;
+  /** The running release that shares the calls of a handler. Absent while none is running. */
+  readonly splitOf?: ((service: string, handler: string) => Split | undefined) | undefined;
   /** Whether all nodes can read what flow control stores; absent where they always can. */
   readonly allowsFlow?: (() => boolean) | undefined;
   /** Changes with every change of the registry; caches key on it. */

@@ -73,6 +73,18 @@ export function restoreText(restore: Restore, timeMs: number, node: number): str
   });
 }
 
+/** The members of the entry for a change that the cluster has made by itself. */
+export function decisionText(
+  operation: string,
+  facts: PrintedFacts,
+  timeMs: number,
+  node: number,
+): string {
+  const time = new Date(timeMs).toISOString();
+  const change = { port: "node", operation, access: "change", identity: "the cluster" };
+  return membersOf({ time, node, ...change, ...facts, result: "done" });
+}
+
 export function outcomeText({ result, error, count }: AuditOutcome): string {
   return membersOf({ result, error, count: count === 1 ? undefined : count });
 }

@@ -268,6 +268,7 @@ export async function startAdmin(
     documents,
     format: () => 4,
     events: () => Promise.reject(new Error("No events are sent here")),
+    releases: { inspect: async () => ({ silentNodes: [] }) },
     partitions,
     payloadRules: { checkSize: () => undefined, checkInput: () => undefined },
     sendCall: async () => Promise.reject(new Error("Nothing is called here")),

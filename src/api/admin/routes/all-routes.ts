@@ -28,6 +28,7 @@ import { modifyState } from "./modify-state.ts";
 import { operationRoutes } from "./operations.ts";
 import { query } from "./query.ts";
 import { registerDeployment } from "./register-deployment.ts";
+import { releaseRoutes } from "./releases.ts";
 import { replay } from "./replay.ts";
 import { ruleRoutes } from "./rules.ts";
 import { scheduleRoutes } from "./schedules.ts";
@@ -61,6 +62,7 @@ export const ALL_ROUTES: readonly Route[] = [
   updateDeployment,
   putDeployment,
   deleteDeployment,
+  ...releaseRoutes,
   replay,
   listServices,
   getService,

@@ -28,8 +28,10 @@ export const listDeployments = route({
   records: "nothing",
 
   handle({ identity }, { registry }) {
-    const { deployments } = registry.view().document;
-    const shown = deployments.map((each) => deploymentSummary(each, hidesHeadersFrom(identity)));
+    const snapshot = registry.view();
+    const shown = snapshot.document.deployments.map((each) =>
+      deploymentSummary(each, snapshot, hidesHeadersFrom(identity)),
+    );
     return { status: 200, json: { deployments: shown } satisfies DeploymentList };
   },
 });

@@ -1,4 +1,4 @@
-/** Destinations of outgoing events, and the rules that send events when invocations end. */
+/** Destinations of outgoing events, and the rules that send events. */
 
 import { z } from "zod";
 import { formatDuration } from "#base/duration";
@@ -267,9 +267,18 @@ const deleteDestination = route({
   },
 });
 
+const FLAGS = {
+  completed: "onCompleted",
+  failed: "onFailed",
+  paused: "onPaused",
+  promoted: "onPromoted",
+  "rolled-back": "onRolledBack",
+} as const satisfies Record<string, keyof StoredRule>;
+const OCCASIONS = Object.keys(FLAGS) as (keyof typeof FLAGS)[];
+
 function ruleBody(rule: StoredRule): EventRule {
   const { name, destination, service = "*", handler = "*" } = rule;
-  const on = [...(rule.onCompleted ? ["completed"] : []), ...(rule.onFailed ? ["failed"] : [])];
+  const on = OCCASIONS.filter((each) => rule[FLAGS[each]]);
   return { name, destination, service, handler, on, include_result: rule.includesResult };
 }
 
@@ -297,15 +306,12 @@ const setRule = route({
   path: `${RULES}/{name}`,
   operationId: "set_event_rule",
   access: "change",
-  summary: "Create or replace a rule that sends an event when an invocation ends",
+  summary: "Create or replace a rule that sends events about invocations or releases",
   body: z.strictObject({
     destination: z.string().max(TEXT_LENGTH_MAX),
     service: nameOrAll,
     handler: nameOrAll.default("*"),
-    on: z
-      .array(z.enum(["completed", "failed"]))
-      .min(1)
-      .default(["completed", "failed"]),
+    on: z.array(z.enum(OCCASIONS)).min(1).default(["completed", "failed"]),
     include_result: z.boolean().default(true).describe("The result, or the text of the error"),
     force: z.boolean().default(false).describe("Accept a handler that is not registered yet"),
   }),
@@ -339,6 +345,9 @@ const setRule = route({
       handler,
       onCompleted: body.on.includes("completed"),
       onFailed: body.on.includes("failed"),
+      onPaused: body.on.includes("paused") || undefined,
+      onPromoted: body.on.includes("promoted") || undefined,
+      onRolledBack: body.on.includes("rolled-back") || undefined,
       includesResult: body.include_result,
     };
     await (await events()).setRule(rule);

@@ -1,6 +1,8 @@
 import { z } from "zod";
 import type { RegisteredDeployment } from "#core/api-types/registry";
-import { findDeployment } from "#runtime/schema/index";
+import { describeRelease } from "#runtime/releases/describe-release";
+import { findDeployment, requireRepeatable } from "#runtime/schema/index";
+import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
@@ -12,6 +14,7 @@ import {
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { changeWithForecast } from "../expiry-forecast.ts";
+import { releaseSchema, wishOf } from "../release-request.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
 import { connectionFacts } from "../route-facts.ts";
@@ -33,6 +36,7 @@ const bodySchema = z
     force: z.boolean().nullish().describe("Overwrite a known deployment; implies breaking"),
     dry_run: z.boolean().default(false).describe("Discover and validate, but store nothing"),
     require_replay: requireReplaySchema,
+    release: releaseSchema.nullish().describe("Send only a share of new calls there at first"),
     auth: z.unknown().optional(),
   })
   .refine((body) => body.uri !== undefined || body.arn !== undefined, {
@@ -55,7 +59,11 @@ export const registerDeployment = route({
   errors: [400, 409, 422, 500],
   bodySize: "lists",
   dryRun: { in: "body", as: "dry_run" },
-  records: ({ body }) => ({ ...connectionFacts(body), force: body.force || undefined }),
+  records: ({ body }) => ({
+    ...connectionFacts(body),
+    force: body.force || undefined,
+    ...body.release,
+  }),
 
   async handle(request, services) {
     const { body, apiVersion } = request;
@@ -71,7 +79,9 @@ export const registerDeployment = route({
     const isForced = body.force ?? apiVersion === 2;
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
+    const release = body.release ? wishOf(body.release) : undefined;
     if (known !== undefined && !isForced) {
+      requireRepeatable(snapshot.document, known, release);
       if (!body.dry_run) await followDeclaredLimits(services, known.services, snapshot);
       return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
     }
@@ -83,15 +93,20 @@ export const registerDeployment = route({
       discovered,
       isForced,
       isBreakingAllowed: body.breaking,
+      release,
     };
     const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
-    const outcome = await changeWithForecast(services, plan, (isDryRun) =>
-      registry.registerDeployment(registration, isDryRun),
-    );
+    const { stored, ...outcome } = await changeWithForecast(services, plan, async (isDryRun) => {
+      const done = await registry.registerDeployment(registration, isDryRun);
+      // Stet may promote it without asking again, so the forecast is that of the promotion.
+      const { id, isHeld } = done.deployment;
+      const snapshot = isHeld ? registry.ifPromoted(done.snapshot, id) : done.snapshot;
+      return { ...done, snapshot, stored: done.snapshot };
+    });
     services.noteDeploymentChange();
     if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services, snapshot);
     if (!body.dry_run) await followExpiry(services, snapshot);
-    return reply(outcome, apiVersion);
+    return reply({ ...outcome, snapshot: stored }, apiVersion);
   },
 });
 
@@ -105,6 +120,7 @@ function reply(
       `Conflict: deployment ${deployment.id} already exists`,
     );
   }
+  const release = currentReleaseOf(snapshot.document, deployment);
   return {
     status: outcome === "created" || (outcome === "overwritten" && apiVersion === 2) ? 201 : 200,
     headers: { location: `deployments/${deployment.id}` },
@@ -115,6 +131,7 @@ function reply(
       max_protocol_version: deployment.maxProtocolVersion,
       sdk_version: deployment.sdkVersion,
       expiry,
+      release: release && describeRelease(release),
     } satisfies RegisteredDeployment,
   };
 }

@@ -2,6 +2,7 @@ import { assertNever } from "#base/assert";
 import type { AttemptFailure, InvocationId, InvokedStatus } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
+import { announcePause } from "../event-rules.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
@@ -71,6 +72,7 @@ export function enterPaused(
 ): void {
   draft.appendEvent({ kind: "paused", cause });
   halt(turn, draft.id, { ...status, journal: draft.position() }, hasEnded);
+  announcePause(turn, { id: draft.id, status }, cause?.failure);
 }
 
 /** Makes a started invocation paused, without a word in its journal. */

@@ -47,6 +47,7 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
     traceParent: metadata.traceParent,
     invokedBy: metadata.invokedBy,
     createdAtMs: metadata.createdAtMs,
+    runningAtMs: status.runningAtMs,
     randomSeed: metadata.randomSeed,
     shownId:
       metadata.restartedFrom && isEventService(metadata.target.service)

@@ -1,0 +1,152 @@
+/** Gradual releases. One begins with `POST /deployments`, and has the id of its deployment. */
+import { z } from "zod";
+import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
+import { describeRelease } from "#runtime/releases/describe-release";
+import type { ReleaseKeeper } from "#runtime/releases/release-keeper";
+import { isRunning, type Release } from "#runtime/schema/release";
+import { adjustRelease, decide, requireRelease } from "#runtime/schema/release-changes";
+import type { AdminServices } from "../admin-services.ts";
+import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
+import { changeWithForecast } from "../expiry-forecast.ts";
+import { deploymentIdOf } from "../path-parameters.ts";
+import { releaseSchema, wishOf } from "../release-request.ts";
+import { queryBoolean } from "../request-body.ts";
+import { routeWith } from "../route.ts";
+
+export interface ReleaseServices extends AdminServices {
+  readonly releases: Pick<ReleaseKeeper, "inspect">;
+}
+
+const route = routeWith<ReleaseServices>();
+
+export const RELEASES = "/stet/releases";
+const about = { subject: "deployments", tag: "deployment", refusesBodyIn: "json" } as const;
+
+/** Asks all nodes, so those that it does not name as silent follow the release as it is shown. */
+async function inspected({ releases }: ReleaseServices, release: Release): Promise<ReleaseReply> {
+  const { figures, decision, waitsFor, silentNodes } = await releases.inspect(release);
+  return {
+    ...describeRelease(release),
+    figures,
+    waits_for:
+      decision === undefined ? waitsFor : `Stet, which is about to act: ${decision.reason}`,
+    silent_nodes: silentNodes.length === 0 ? undefined : silentNodes,
+  };
+}
+
+const listReleases = route({
+  ...about,
+  method: "GET",
+  path: RELEASES,
+  operationId: "list_releases",
+  access: "read",
+  summary: "List the running releases with their figures, and the last ones that have ended",
+  replies: { 200: "The releases, newest first" },
+  records: "nothing",
+
+  async handle(_request, services) {
+    const { releases: all = [] } = (await services.registry.latest()).document;
+    const releases = await Promise.all(
+      all
+        .toReversed()
+        .map((each) => (isRunning(each) ? inspected(services, each) : describeRelease(each))),
+    );
+    return { status: 200, json: { releases } satisfies ReleaseList };
+  },
+});
+
+const getRelease = route({
+  ...about,
+  method: "GET",
+  path: `${RELEASES}/{deployment}`,
+  operationId: "get_release",
+  access: "read",
+  summary: "Get the last release of a deployment",
+  replies: { 200: "The release; with its figures while it is running" },
+  errors: [400, 404],
+  records: "nothing",
+
+  async handle({ params }, services) {
+    const id = deploymentIdOf(params["deployment"]);
+    const release = requireRelease((await services.registry.latest()).document, id);
+    const json = isRunning(release) ? await inspected(services, release) : describeRelease(release);
+    return { status: 200, json };
+  },
+});
+
+const changeRelease = route({
+  ...about,
+  method: "PATCH",
+  path: `${RELEASES}/{deployment}`,
+  operationId: "change_release",
+  access: "change",
+  summary: "Give a running release another share, other steps or other limits",
+  body: releaseSchema,
+  replies: { 200: "The release. With `percent`, Stet takes no further steps" },
+  errors: [400, 404, 409, 413, 422],
+  records: ({ body }) => ({ ...body }),
+
+  async handle({ params, body }, services) {
+    const id = deploymentIdOf(params["deployment"]);
+    const { document } = await services.registry.changeReleases((before, nowMs) =>
+      adjustRelease(before, { id, wish: wishOf(body) }, nowMs),
+    );
+    return { status: 200, json: await inspected(services, requireRelease(document, id)) };
+  },
+});
+
+function ending(to: "promoted" | "rolled-back", names: { verb: string; id: string; text: string }) {
+  return route({
+    ...about,
+    method: "POST",
+    path: `${RELEASES}/{deployment}/${names.verb}`,
+    operationId: names.id,
+    access: "change",
+    summary: names.text,
+    query: z.object({ dry_run: queryBoolean() }),
+    dryRun: { in: "query", as: "dry_run" },
+    replies: { 200: "The release, also if it had ended like this before" },
+    errors: [400, 404, 409, 503],
+    records: "path",
+
+    async handle({ params, query }, services) {
+      const { registry } = services;
+      const id = deploymentIdOf(params["deployment"]);
+      const before = await registry.latest();
+      const isPromoted = to === "promoted";
+      const { services: names } = requireRelease(before.document, id);
+      const plan = { isDryRun: query.dry_run === true, names: isPromoted ? names : [] };
+      const { snapshot, expiry } = await changeWithForecast(services, plan, async (isDryRun) => ({
+        snapshot: await registry.changeReleases(
+          (document, nowMs) =>
+            decide(document, requireRelease(document, id), { to, by: "operator" }, nowMs),
+          isDryRun,
+        ),
+      }));
+      const release = requireRelease(snapshot.document, id);
+      if (plan.isDryRun) return { status: 200, json: { ...describeRelease(release), expiry } };
+      const json = { ...(await inspected(services, release)), expiry };
+      if (isPromoted) {
+        await followDeclaredLimits(services, snapshot.storedDeployment(id)?.services ?? [], before);
+        await followExpiry(services, before);
+      }
+      return { status: 200, json };
+    },
+  });
+}
+
+export const releaseRoutes = [
+  listReleases,
+  getRelease,
+  changeRelease,
+  ending("promoted", {
+    verb: "promote",
+    id: "promote_release",
+    text: "Send all new calls to the new deployment, and end its release",
+  }),
+  ending("rolled-back", {
+    verb: "roll-back",
+    id: "roll_back_release",
+    text: "Send no more calls to the new deployment, and end its release",
+  }),
+];

@@ -1,0 +1,79 @@
+/** The replies of `/stet/releases`. A release is named by the id of its deployment. */
+import type { ExpiryForecast } from "./expiry.ts";
+
+/** `superseded`: another deployment of its services was registered without a share. */
+export type ReleaseState = "running" | "promoted" | "rolled-back" | "superseded";
+
+/** What the calls on one side of a release did. */
+export interface SideFigures {
+  readonly calls: number;
+  /** Calls with a failed attempt. */
+  readonly failed: number;
+  /** Calls that ended with an error. */
+  readonly terminal: number;
+  /** Calls whose first attempt returned a result, or suspended. */
+  readonly succeeded: number;
+  /** The geometric mean of the durations of first attempts; null if none was timed. */
+  readonly typical_ms: number | null;
+}
+
+/** Both sides, over the calls that began while the release had one share. */
+export interface ReleaseFigures {
+  /** Such as `Cart/add`; null for all handlers together. */
+  readonly handler: string | null;
+  readonly percent: number;
+  /** Only what happened in the last one to two minutes. */
+  readonly is_recent: boolean;
+  readonly new: SideFigures;
+  readonly old: SideFigures;
+}
+
+/** One change of a release. The first one is its start. */
+export interface ReleaseChangeReply {
+  readonly at: string;
+  /** The state and share after the change. */
+  readonly state: ReleaseState;
+  readonly percent: number;
+  readonly by: "operator" | "stet";
+  readonly reason?: string | undefined;
+  /** What Stet has based its decision on. */
+  readonly figures?: ReleaseFigures | undefined;
+}
+
+/** What `GET /deployments` says of the last release of a deployment. */
+export interface ReleaseSummary {
+  readonly state: ReleaseState;
+  /** Its share of new calls. */
+  readonly percent: number;
+}
+
+export interface ReleaseReply extends ReleaseSummary {
+  readonly deployment_id: string;
+  /** Without its query. */
+  readonly address: string;
+  readonly services: readonly string[];
+  /** The deployments that served these services when the release began. */
+  readonly old_deployment_ids: readonly string[];
+  /** The shares that Stet goes through before it promotes; empty if an operator decides. */
+  readonly steps: readonly number[];
+  readonly step_time: string;
+  readonly min_calls: number;
+  readonly auto_rollback: boolean;
+  readonly max_slowdown: number;
+  /** Sentences about what differs between the sides, and when it takes effect. */
+  readonly notes: readonly string[];
+  readonly history: readonly ReleaseChangeReply[];
+  /** Of a running release, at its present share: all handlers together, then each one. */
+  readonly figures?: readonly ReleaseFigures[] | undefined;
+  /** Of a running release: why it does not go on yet, as a sentence. */
+  readonly waits_for?: string | undefined;
+  /** Nodes that did not answer: their calls are not counted, and they may not know of a change. */
+  readonly silent_nodes?: readonly number[] | undefined;
+  /** Of a promotion: the objects that it lets expire sooner. */
+  readonly expiry?: readonly ExpiryForecast[] | undefined;
+}
+
+/** `GET /stet/releases`, newest first. */
+export interface ReleaseList {
+  readonly releases: readonly ReleaseReply[];
+}

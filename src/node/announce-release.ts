@@ -1,0 +1,109 @@
+/** Tells the audit log and the event rules of a change of a release. */
+
+import { assertPresent } from "#base/assert";
+import { encodeJson } from "#base/json-bytes";
+import type { SideFigures } from "#core/api-types/releases";
+import { deriveInvocationId, eventTargetOf } from "#core/model/index";
+import { describeChange } from "#runtime/releases/describe-release";
+import { type Release, type ReleaseChange, releaseNameOf } from "#runtime/schema/release";
+import { decisionText } from "#security/audit/entry";
+import { printFacts } from "#security/audit/facts";
+import type { NodeParts } from "./feature.ts";
+import type { NodeAudit } from "./features/audit.ts";
+import type { NodeEventFeature } from "./features/events.ts";
+
+/** The entries of releases come from this node, which no cluster has. */
+const KEEPER_NODE = 2 ** 31 - 1;
+
+/** The operations are named like the routes that do the same. */
+const OPERATIONS = {
+  running: "change_release",
+  promoted: "promote_release",
+  "rolled-back": "roll_back_release",
+  superseded: undefined,
+} as const;
+
+export type AnnouncingParts = NodeParts & { audit: NodeAudit; events: NodeEventFeature };
+
+/** Entries and events have names that follow from the change, so a repeat has no effect. */
+export async function announceRelease(parts: AnnouncingParts, release: Release, index: number) {
+  const change = assertPresent(release.history[index], "the release has this change");
+  const name = `${releaseNameOf(release)}/${index}`;
+  // What an operator does has the entry of the request.
+  if (change.by === "stet" && parts.audit.log.isOn) await record(parts, release, change, name);
+  if (change.state === "promoted" || change.state === "rolled-back")
+    await sendEvents(parts, release, change, name);
+}
+
+async function record(
+  { audit, cluster, configuration, world }: AnnouncingParts,
+  { deploymentId }: Release,
+  { state, percent, reason, figures, atMs }: ReleaseChange,
+  run: string,
+): Promise<void> {
+  const facts = printFacts({
+    target: [deploymentId],
+    percent,
+    reason,
+    handler: figures?.handler,
+    new: figures && printSide(figures.new),
+    old: figures && printSide(figures.old),
+  });
+  const text = decisionText(`${OPERATIONS[state]}`, facts, atMs, cluster.membership.self.nodeId);
+  await audit.routeServices.auditStore.append({
+    source: { nodeId: KEEPER_NODE, run, batch: 1 },
+    begun: [],
+    entries: [{ begunId: undefined, text }],
+    keepFromMs: Math.max(0, Math.floor(world.clock.nowMs() - configuration.audit.retentionMs)),
+    bytesMax: configuration.audit.bytesMax,
+  });
+}
+
+function printSide(side: SideFigures): readonly string[] {
+  return Object.entries(side).flatMap(([name, value]) =>
+    value === null ? [] : `${name}=${value}`,
+  );
+}
+
+async function sendEvents(
+  { events, host }: AnnouncingParts,
+  release: Release,
+  change: ReleaseChange,
+  name: string,
+): Promise<void> {
+  const { deploymentId, address, services, oldDeploymentIds } = release;
+  const { at: timestamp, state, percent, ...grounds } = describeChange(change);
+  const isPromoted = state === "promoted";
+  const book = await events.readBook();
+  for (const rule of book?.rules ?? []) {
+    const isMeant = rule.service === undefined || services.includes(rule.service);
+    if (!isMeant || !(isPromoted ? rule.onPromoted : rule.onRolledBack)) continue;
+    const destination = book?.destinations.find((each) => each.name === rule.destination);
+    const { retentionMs } = assertPresent(destination, "a rule has its destination");
+    const target = eventTargetOf(rule.destination, deploymentId);
+    const idempotencyKey = `${name}/${rule.name}`;
+    const id = assertPresent(deriveInvocationId({ target, idempotencyKey }), "it has a key");
+    const data = {
+      rule: rule.name,
+      deployment_id: deploymentId,
+      address,
+      services,
+      old_deployment_ids: oldDeploymentIds,
+      ...grounds,
+    };
+    const type = isPromoted ? "release.promoted" : "release.rolled_back";
+    const request = {
+      id,
+      target,
+      headers: [],
+      payload: encodeJson({ type, timestamp, data }),
+      idempotencyKey,
+      limitKey: undefined,
+      executionTimeMs: undefined,
+      retention: { completionMs: retentionMs, journalMs: retentionMs },
+      invokedBy: { kind: "ingress" } as const,
+      traceParent: undefined,
+    };
+    await host.request(id, { kind: "append-invocation", request, mode: "send", fresh: false });
+  }
+}

@@ -1,0 +1,66 @@
+/** Gradual releases on a node: it tells others what it has counted, and may be their keeper. */
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import { type Counted, needsKeeper, ReleaseKeeper } from "#runtime/releases/release-keeper";
+import type { Cohort } from "#runtime/releases/tally";
+import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
+import { type AnnouncingParts, announceRelease } from "../announce-release.ts";
+import type { NodeParts } from "../feature.ts";
+
+const COUNTS_SERVICE = "releases.counts";
+const COUNTS_TIMEOUT_MS = 2_000;
+
+interface Question {
+  readonly release: string;
+  /** The version of the registry that the asking node knows. */
+  readonly version: number;
+}
+
+export function openReleases(parts: AnnouncingParts) {
+  const { registry, cluster, host, world, deployments } = parts;
+  const keeper = new ReleaseKeeper({
+    registry,
+    clock: world.clock,
+    scheduler: world.scheduler,
+    logger: parts.logger.child({ component: "releases" }),
+    isKeeper: () => host.processor(host.partitionOfKey(0n))?.isLeader === true,
+    count: (release) => askNodes(parts, release),
+    announce: (release, index) => announceRelease(parts, release, index),
+  });
+  cluster.calls.register(COUNTS_SERVICE, async (question) => {
+    const { release, version } = decodeJson<Question>(question);
+    if (registry.view().version < version) await registry.refresh();
+    return encodeJson(deployments.trials.cohortsOf(release));
+  });
+  const follow = (): void => {
+    const { releases = [] } = registry.view().document;
+    deployments.trials.retain(releases.filter(isRunning));
+    if (releases.some(needsKeeper)) keeper.wake();
+  };
+  const unwatch = registry.onChange(follow);
+  return {
+    routeServices: { releases: keeper },
+    start: follow,
+    close() {
+      unwatch();
+      keeper.close();
+    },
+  };
+}
+
+async function askNodes({ cluster, registry }: NodeParts, release: Release): Promise<Counted> {
+  const question: Question = { release: releaseNameOf(release), version: registry.view().version };
+  const nodes = cluster.membership.nodes();
+  const answers = await Promise.all(
+    nodes.map(async ({ nodeId, isAlive }) => {
+      if (!isAlive) return undefined;
+      const target = { nodeId, service: COUNTS_SERVICE } as const;
+      return cluster.calls
+        .call(target, encodeJson(question), { timeoutMs: COUNTS_TIMEOUT_MS })
+        .then(decodeJson<readonly Cohort[]>, () => undefined);
+    }),
+  );
+  return {
+    cohorts: answers.flatMap((each) => each ?? []),
+    silentNodes: nodes.filter((_, at) => answers[at] === undefined).map(({ nodeId }) => nodeId),
+  };
+}

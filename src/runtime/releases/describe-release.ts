@@ -1,0 +1,28 @@
+/** A release as the admin API and events show it. */
+import { formatDuration } from "#base/duration";
+import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
+import { lastChangeOf, type Release, type ReleaseChange } from "#runtime/schema/release";
+
+export function describeRelease(release: Release): ReleaseReply {
+  const { state, percent } = lastChangeOf(release);
+  const { policy } = release;
+  return {
+    deployment_id: release.deploymentId,
+    address: release.address,
+    state,
+    percent,
+    services: release.services,
+    old_deployment_ids: release.oldDeploymentIds,
+    steps: policy.steps,
+    step_time: formatDuration(policy.stepMs),
+    min_calls: policy.callsMin,
+    auto_rollback: policy.rollsBack,
+    max_slowdown: policy.slowdownMax,
+    notes: release.notes,
+    history: release.history.map(describeChange),
+  };
+}
+
+export function describeChange({ atMs, ...change }: ReleaseChange): ReleaseChangeReply {
+  return { at: new Date(atMs).toISOString(), ...change };
+}

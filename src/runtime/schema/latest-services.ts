@@ -1,0 +1,44 @@
+import { isRunning } from "./release.ts";
+import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
+
+/** A service revision beside the deployment that serves it. */
+export interface ServiceRevision {
+  readonly deployment: StoredDeployment;
+  readonly service: StoredService;
+}
+
+/** The highest revision of each service among these deployments. */
+export function newestOf(
+  deployments: readonly StoredDeployment[],
+): ReadonlyMap<string, ServiceRevision> {
+  const newest = new Map<string, ServiceRevision>();
+  for (const deployment of deployments) {
+    for (const service of deployment.services) {
+      const other = newest.get(service.name)?.service;
+      if (other === undefined || other.revision <= service.revision)
+        newest.set(service.name, { deployment, service });
+    }
+  }
+  return newest;
+}
+
+/** The deployments that can be the latest of a service: all that no release holds back. */
+export function releasedOf({ deployments }: SchemaDocument): readonly StoredDeployment[] {
+  return deployments.filter(({ isHeld }) => isHeld !== true);
+}
+
+/** The deployments of running releases. No two of them have a service in common. */
+export function candidatesOf(document: SchemaDocument): readonly StoredDeployment[] {
+  const ids = (document.releases ?? []).filter(isRunning).map((each) => each.deploymentId);
+  return document.deployments.filter(({ id }) => ids.includes(id));
+}
+
+/**
+ * The revision of each service whose settings hold for new calls. That of a running release does
+ * only if no other deployment has the service.
+ */
+export function latestOf(document: SchemaDocument): ReadonlyMap<string, ServiceRevision> {
+  const released = newestOf(releasedOf(document));
+  const added = [...newestOf(candidatesOf(document))].filter(([name]) => !released.has(name));
+  return added.length === 0 ? released : new Map([...released, ...added]);
+}

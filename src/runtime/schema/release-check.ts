@@ -1,0 +1,107 @@
+/** Whether two revisions of a service can take calls side by side, and what differs then. */
+import { isDeepStrictEqual } from "node:util";
+import { ServerError } from "#core/errors/index";
+import type { ServiceRevision } from "./latest-services.ts";
+import type { StoredHandler, StoredService } from "./schema-document.ts";
+
+/** Of differences, and of notes: a message names no more. */
+const NAMED_MAX = 20;
+
+interface Difference {
+  readonly text: string;
+  /** What it means for calls if the release runs all the same. */
+  readonly effect: string;
+  /** A release with this difference needs `breaking`, or is not possible at all. */
+  readonly severity: "none" | "breaking" | "impossible";
+}
+
+/**
+ * Returns notes for the operator.
+ *
+ * @param latest the revisions that take all calls so far
+ * @throws ServerError `RELEASE_INCOMPATIBLE`
+ */
+export function checkSides(
+  services: readonly StoredService[],
+  latest: ReadonlyMap<string, ServiceRevision>,
+  isBreakingAllowed: boolean,
+): readonly string[] {
+  const differences = services.flatMap((each) => compare(each, latest.get(each.name)?.service));
+  const refuse = (severity: Difference["severity"], advice: string): void => {
+    const found = differences.filter((each) => each.severity === severity).map(({ text }) => text);
+    if (found.length === 0) return;
+    const text = `The deployment cannot take a share of calls: ${named(found).join("; ")}. ${advice}`;
+    throw new ServerError("RELEASE_INCOMPATIBLE", text);
+  };
+  refuse("impossible", "Register it without a share, or use a new name");
+  if (!isBreakingAllowed)
+    refuse("breaking", "Change that in a release of its own, or allow it with breaking");
+  return named(differences.map(({ text, effect }) => `${text}: ${effect}`));
+}
+
+function named(texts: readonly string[]): readonly string[] {
+  const moreCount = texts.length - NAMED_MAX;
+  return moreCount > 0 ? [...texts.slice(0, NAMED_MAX), `and ${moreCount} more`] : texts;
+}
+
+const ONLY_NEW = "all its calls go to the new deployment, and are refused after a rollback";
+const AT_PROMOTION = "the old ones hold for all calls until the promotion";
+
+function compare(service: StoredService, old: StoredService | undefined): readonly Difference[] {
+  const { name } = service;
+  if (old === undefined) return [{ text: `${name} is new`, effect: ONLY_NEW, severity: "none" }];
+  if (old.type !== service.type)
+    return [{ text: `${name} changes its type`, effect: "", severity: "impossible" }];
+  const gone = old.handlers
+    .filter((handler) => !service.handlers.some((each) => each.name === handler.name))
+    .map(
+      (handler): Difference => ({
+        text: `the new deployment lacks ${name}/${handler.name}`,
+        effect: "all its calls go to the old deployment, and are refused after the promotion",
+        severity: "breaking",
+      }),
+    );
+  const changed = service.handlers.flatMap((handler) => {
+    const before = old.handlers.find((each) => each.name === handler.name);
+    return compareHandlers(service, handler, before);
+  });
+  return [...gone, ...changed, ...compareSettings(name, service, old)];
+}
+
+function compareHandlers(
+  service: StoredService,
+  handler: StoredHandler,
+  old: StoredHandler | undefined,
+): readonly Difference[] {
+  const name = `${service.name}/${handler.name}`;
+  if (old === undefined) {
+    const changesState = service.type !== "service" && handler.type !== "shared";
+    if (!changesState) return [{ text: `${name} is new`, effect: ONLY_NEW, severity: "none" }];
+    const text = `${name} is new, and can change the state of keys that the old deployment serves`;
+    return [{ text, effect: ONLY_NEW, severity: "breaking" }];
+  }
+  if (old.type !== handler.type) {
+    const text = `${name} is ${handler.type}, and was ${old.type}`;
+    return [{ text, effect: "", severity: "impossible" }];
+  }
+  const typesOf = ({ input, output }: StoredHandler) => [input?.contentType, output?.contentType];
+  const [types, oldTypes] = [typesOf(handler), typesOf(old)];
+  // A handler that names no type has none to disagree with.
+  if (types.every((type, at) => (type ?? oldTypes[at]) === (oldTypes[at] ?? type)))
+    return compareSettings(name, handler, old);
+  return [{ text: `${name} has other content types`, effect: AT_PROMOTION, severity: "breaking" }];
+}
+
+/** What applies when a call is accepted, which is before it has a side. */
+function compareSettings(
+  name: string,
+  ...sides: readonly Pick<StoredService, "metadata" | "options">[]
+): readonly Difference[] {
+  const [own, old] = sides.map(({ metadata = {}, options }) => ({
+    ...Object.fromEntries(Object.entries(metadata).filter(([key]) => key.startsWith("stet."))),
+    public: options.public !== false,
+  }));
+  if (isDeepStrictEqual(own, old)) return [];
+  const text = `${name} has other settings of access, limits, scope, expiry or index`;
+  return [{ text, effect: AT_PROMOTION, severity: "none" }];
+}
