@@ -186,6 +186,7 @@ crash-ingestion: setup test/faults/crash/ingestion/run.ts ## a stream of sends w
 crash-outbox: setup test/faults/everything/run.ts ## rows of an outbox while nodes and PostgreSQL fail; each takes effect once, in order
 crash-outbox: OPTIONS = --mode outbox
 limits: setup test/faults/limits/run.ts ## a model with a rate, behind three nodes, sees no call too many while handlers and leaders fail
+releases: setup test/faults/releases/run.ts ## three nodes withdraw failing code soon, and 1,000 simulated releases of good code go on
 linearizability: setup test/faults/linearizability/run.ts ## what clients of three nodes saw under faults, checked
 failover-bench: setup $(ORACLE) test/faults/failover/run.ts ## kill, stop, freeze and cut off a node: how long who waits, beside the original
 upgrade: setup test/faults/upgrade/run.ts ## a rolling restart under load from an earlier revision, and back: make upgrade FROM=HEAD~5

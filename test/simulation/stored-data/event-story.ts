@@ -65,3 +65,11 @@ export async function lineages(partition: TestPartition): Promise<void> {
   await partition.apply({ kind: "deliver", producer: SENDING_PARTITION, items });
   await partition.apply({ kind: "update-rules", rules: [] });
 }
+
+export async function pauseEvents(partition: TestPartition): Promise<void> {
+  await partition.apply({ kind: "update-rules", rules: [eventRule({ onPaused: true })] });
+  const id = local("told-paused");
+  await partition.apply(invoke(id));
+  await partition.apply({ kind: "pause-invocation", invocationId: id, requestId: undefined });
+  await partition.apply({ kind: "update-rules", rules: [] });
+}

@@ -35,7 +35,7 @@ import {
 } from "#fixtures/partition-commands";
 import { actionsArbitrary, Scenario } from "#fixtures/partition-scenario";
 import { changeFeed } from "./change-feed-story.ts";
-import { events, lineages } from "./event-story.ts";
+import { events, lineages, pauseEvents } from "./event-story.ts";
 import { groups } from "./group-story.ts";
 import { limits, tickets } from "./limit-story.ts";
 import { catalogue, STORY_RULE, tenants } from "./object-story.ts";
@@ -95,6 +95,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     changeFeed,
     events,
     lineages,
+    pauseEvents,
     tickets,
     streams,
     links,

@@ -333,6 +333,7 @@ const rule = union<PartitionRule>({
     handler: optional(text),
     onCompleted: fc.boolean(),
     onFailed: fc.boolean(),
+    onPaused: optional(fc.boolean()),
     includesResult: fc.boolean(),
     destination: text,
     retentionMs: uint,

@@ -1,4 +1,5 @@
 // Rules that send an event in the record that ends an invocation.
+
 import { expect, test } from "vitest";
 import { END_NOTICE_HEADER, type EndNotice, eventTargetOf, failureOf } from "#core/model/index";
 import type { EventRule } from "#core/state-machine/index";
@@ -14,6 +15,7 @@ import {
   target,
 } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
+import { causeOf } from "#runtime/invoker/attempt/failure-cause";
 
 const [ONE, TWO] = [local("one"), local("two")];
 const FAIL = { kind: "fail", failure: failureOf(409, "killed") } as const;
@@ -66,6 +68,27 @@ test("events say why an invocation has failed, also if it never started", async 
 
   const reasons = sent(partition).map(({ notice }) => notice.failure?.reason);
   expect(reasons).toEqual(["cancelled", "killed", "error"]);
+});
+
+test("each pause has an event, under the rules that name pauses", async () => {
+  const partition = await withRules(eventRule({ name: "ends" }), eventRule({ onPaused: true }));
+  const ids = { invocationId: ONE, requestId: undefined };
+  await partition.apply(invoke(ONE));
+
+  await partition.apply({ kind: "pause-invocation", ...ids });
+  await partition.apply({ kind: "pause-invocation", ...ids });
+  await partition.apply({ kind: "resume-invocation", ...ids, pinChange: { kind: "keep" } });
+  await partition.attempt(ONE, { kind: "pause", cause: causeOf(undefined, "no stock") });
+
+  const events = sent(partition);
+  expect(
+    events.map(({ notice, headerCount }) => [notice.isPaused, notice.failure?.code, headerCount]),
+  ).toEqual([
+    [true, undefined, 1],
+    [true, 500, 2],
+  ]);
+  expect(events[0]?.id).not.toBe(events[1]?.id);
+  await assertPartitionInvariants(partition);
 });
 
 test("an id that ends twice has two events", async () => {
