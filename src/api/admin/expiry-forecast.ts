@@ -1,12 +1,14 @@
 /** Counts how many objects an expiry would remove, and when. It changes nothing. */
+
 import { formatDuration } from "#base/duration";
 import { decodeJson } from "#base/json-bytes";
 import { addCounts, type ExpiryCounts, type ExpiryForecast } from "#core/api-types/expiry";
 import { allows } from "#core/records/formats";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import { type ObjectSettings, objectSettingsOf } from "#runtime/schema/object-settings";
-import { AdminError, invalidField } from "./admin-error.ts";
+import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
+import { parsePlace, printPlace } from "./page-place.ts";
 import { ask } from "./views/inspectors.ts";
 import type { ExpiryAnswer } from "./views/object-expiry.ts";
 
@@ -31,11 +33,11 @@ export async function forecastExpiry(
     const text = 'Objects can expire after "stet cluster finish-upgrade"';
     throw new AdminError("UPGRADE_UNFINISHED", text);
   }
-  const { allPartitionIds } = inspection;
   const endMs = clock.monotonicMs() + PAGE_MS_MAX;
-  let { index, next } = placeOf(after, allPartitionIds);
+  const { partitionIds, after: first } = parsePlace(after, inspection.allPartitionIds);
+  let [index, next] = [0, first];
   let counts: ExpiryCounts = { objects: 0, at_once: 0, later: [], is_walking: false };
-  let partitionId = allPartitionIds[index];
+  let partitionId = partitionIds[index];
   for (let rowCount = 0; partitionId !== undefined && rowCount < PAGE_ROWS_MAX; ) {
     const question = { partitionId, service, expiresAfterMs: expiresAfterMs ?? null, after: next };
     const bytes = await ask(inspection, "console.expiry", question);
@@ -43,25 +45,16 @@ export async function forecastExpiry(
     counts = addCounts(counts, answer);
     rowCount += answer.rowCount;
     next = answer.next;
-    if (next === null) partitionId = allPartitionIds[++index];
+    if (next === null) partitionId = partitionIds[++index];
     if (clock.monotonicMs() > endMs) break;
   }
-  const place = `${partitionId}.${Buffer.from(next ?? "").toString("base64url")}`;
   return {
     service,
     expires_after: expiresAfterMs === undefined ? null : formatDuration(expiresAfterMs),
     on_expiry: handler ?? null,
     ...counts,
-    next_page: partitionId === undefined ? null : place,
+    next_page: partitionId === undefined ? null : printPlace(partitionId, next),
   };
-}
-
-function placeOf(text: string | undefined, partitionIds: readonly number[]) {
-  if (text === undefined) return { index: 0, next: null };
-  const [, id, name = ""] = /^(\d+)\.([\w-]*)$/.exec(text) ?? [];
-  const index = partitionIds.indexOf(Number(id ?? -1));
-  if (index < 0) throw invalidField("after", "it is no next_page");
-  return { index, next: Buffer.from(name, "base64url").toString() || null };
 }
 
 /** The time after which the objects of a service expire, in this state of the registry. */

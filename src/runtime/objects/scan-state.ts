@@ -1,13 +1,13 @@
 /** Answers a query by reading the state itself: under encryption, and while an index is built. */
-import { scopePartitionKey, splitInstance } from "#core/model/index";
+import { splitInstance } from "#core/model/index";
 import { fieldReader, stateNameOf } from "#core/model/object-settings";
 import type { KeyValueReader } from "#engine";
 import { ALL_SCOPES, NO_SCOPE, positionOf } from "#runtime/partition-store/index-keys";
 import {
-  concat,
   prefixEnd,
   readInstanceKey,
   readTextKey,
+  scopePrefix,
   TABLES,
   tablePrefix,
 } from "#runtime/partition-store/keys";
@@ -58,10 +58,7 @@ export async function scanState(
 /** The rows of a scope share its partition key. */
 function prefixOf(partitionId: number, space: string): Uint8Array {
   const table = tablePrefix(partitionId, TABLES.state);
-  if (space === NO_SCOPE || space === ALL_SCOPES) return table;
-  const partitionKey = Buffer.allocUnsafe(8);
-  partitionKey.writeBigUInt64BE(scopePartitionKey(space));
-  return concat(table, partitionKey);
+  return space === NO_SCOPE || space === ALL_SCOPES ? table : scopePrefix(table, space);
 }
 
 function examine(

@@ -13,7 +13,7 @@ export type { Cut } from "./facts.ts";
 export { CacheBudget } from "./generational-cache.ts";
 export { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
 export { entriesOfRun, RunPageSizes, runOf, type StoredRun } from "./journal-runs.ts";
-export { instancePartitionKey, partitionRange, splitInstance } from "./keys.ts";
+export { instancePartitionKey, partitionRange } from "./keys.ts";
 export { preparePartition, wipePartition } from "./marker.ts";
 export { partitionDigest } from "./partition-digest.ts";
 export {

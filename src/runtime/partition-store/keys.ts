@@ -17,8 +17,6 @@ import {
   writeInvocationId,
 } from "#core/model/index";
 
-export { splitInstance };
-
 /** Tables by number; numbers are never reused. */
 export const TABLES = {
   facts: 1,

@@ -1,7 +1,8 @@
 import { decode, encode, message, repeated, string } from "#base/wire-codec";
+import { splitInstance } from "#core/model/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import type { InstanceFacts } from "./formats.ts";
-import { scopesKey, splitInstance } from "./keys.ts";
+import { scopesKey } from "./keys.ts";
 import type { RowFollower, WrittenRow } from "./row-table.ts";
 import type { StoredTable } from "./table-registry.ts";
 

@@ -1,7 +1,8 @@
 /** Encrypts what objects have stored before there were keys. */
+
 import type { EncryptReply } from "#core/api-types/operators";
-import { stateVersion } from "#core/model/index";
-import { instancePartitionKey, splitInstance } from "#runtime/partition-store/index";
+import { splitInstance, stateVersion } from "#core/model/index";
+import { instancePartitionKey } from "#runtime/partition-store/index";
 import type { PartitionHost } from "./index.ts";
 
 /** Says where to continue. The first request is empty. */

@@ -5,7 +5,6 @@
  */
 
 export { findPause, type PartitionState } from "#core/state-machine/index";
-export { splitInstance } from "#runtime/partition-store/index";
 export { Admission } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
 export { type Caller, callerOf } from "./caller.ts";

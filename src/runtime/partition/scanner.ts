@@ -1,12 +1,16 @@
 import type { InvocationId, InvocationStatus, ScheduleStatus } from "#core/model/index";
-import { errorFingerprint, scheduleIdOf, scopePartitionKey } from "#core/model/index";
+import {
+  errorFingerprint,
+  scheduleIdOf,
+  scopePartitionKey,
+  splitInstance,
+} from "#core/model/index";
 import type { JournalEvent } from "#core/state-machine/index";
 import {
   instancePartitionKey,
   type PartitionTables,
   RunPageSizes,
   type StoredRun,
-  splitInstance,
 } from "#runtime/partition-store/index";
 import { openAuditStore } from "./audit-store.ts";
 import type {

@@ -2,8 +2,8 @@
 import { decodeJson } from "#base/json-bytes";
 import type { BackupList, BackupStatus } from "#core/api-types/backups";
 import type { InvocationId } from "#core/model/index";
+import { splitInstance } from "#core/model/index";
 import type { StetConfiguration } from "#platform/config/index";
-import { splitInstance } from "#runtime/partition-store/index";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import { SimWorld } from "../sim-world.ts";
 import { leaderOf } from "./node-checks.ts";

@@ -1,4 +1,4 @@
-import { splitInstance } from "#runtime/partition-store/index";
+import { splitInstance } from "#core/model/index";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";

@@ -1,5 +1,6 @@
 import type { InvocationId, InvocationStatus } from "#core/model/index";
-import { partitionDigest, splitInstance } from "#runtime/partition-store/index";
+import { splitInstance } from "#core/model/index";
+import { partitionDigest } from "#runtime/partition-store/index";
 import { decodeValue } from "./sim-attempt.ts";
 import { textOf } from "./sim-caller.ts";
 import type { SimLedger } from "./sim-ledger.ts";

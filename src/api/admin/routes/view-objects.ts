@@ -3,8 +3,9 @@ import { decodeJson } from "#base/json-bytes";
 import type { ListedObject, ObjectList } from "#core/api-types/views";
 import { formatTime, instanceOf, keyedPartitionKey, scopePartitionKey } from "#core/model/index";
 import type { SchemaRegistry } from "#runtime/schema/index";
-import { AdminError, invalidField, serviceNotFound } from "../admin-error.ts";
+import { AdminError, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
+import { parsePlace, printPlace } from "../page-place.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { ask } from "../views/inspectors.ts";
@@ -48,7 +49,7 @@ const listObjects = route({
   async handle(request, services) {
     const { prefix, scope: wanted = null, limit, after } = request.query;
     const service = keyedServiceOf(request.params["service"], services.registry);
-    const place = placeOf(after, services.inspection.allPartitionIds);
+    const place = parsePlace(after, services.inspection.allPartitionIds);
     const search = { service, prefix, scope: wanted, limit, place };
     const answer = (_: boolean, signal: AbortSignal) => findObjects(search, services, signal);
     return replyLive({ name: JSON.stringify(search), answer }, request, services);
@@ -62,7 +63,7 @@ interface ObjectSearch {
   readonly prefix: string;
   readonly scope: string | null;
   readonly limit: number;
-  readonly place: ReturnType<typeof placeOf>;
+  readonly place: ReturnType<typeof parsePlace>;
 }
 
 async function findObjects(
@@ -83,11 +84,12 @@ async function findObjects(
   if (home !== null && home !== place.partitionIds[0]) after = null;
   for (const partitionId of place.partitionIds.filter((id) => (home ?? id) === id)) {
     const limit = most - objects.length;
-    if (limit === 0 || clock.monotonicMs() > giveUpAtMs) return pageOf(`${partitionId}.`);
+    if (limit === 0 || clock.monotonicMs() > giveUpAtMs)
+      return pageOf(printPlace(partitionId, null));
     const question = { partitionId, service, prefix, scope: wanted, after, limit };
     const page = await readPage(question, services, bounds);
     objects.push(...page.objects);
-    if (page.next !== null) return pageOf(`${partitionId}.${encode(page.next)}`);
+    if (page.next !== null) return pageOf(printPlace(partitionId, page.next));
     after = null;
   }
   return pageOf(null);
@@ -119,20 +121,6 @@ async function readPage(
     }
     after = page.next;
   }
-}
-
-/** Partitions that are still to be read, and where in the first of them. */
-function placeOf(text: string | undefined, all: readonly number[]) {
-  if (text === undefined) return { partitionIds: all, after: null };
-  const [, id, after = ""] = /^(\d+)\.([\w-]*)$/.exec(text) ?? [];
-  const at = all.indexOf(Number(id ?? -1));
-  if (at < 0) throw invalidField("after", "it is no next_page");
-  const name = Buffer.from(after, "base64url").toString();
-  return { partitionIds: all.slice(at), after: name === "" ? null : name };
-}
-
-function encode(name: string): string {
-  return Buffer.from(name).toString("base64url");
 }
 
 /** @throws AdminError for a service whose calls have no key */

@@ -2,8 +2,8 @@
 
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ListedObject } from "#core/api-types/views";
+import { splitInstance } from "#core/model/index";
 import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
-import { splitInstance } from "#runtime/partition/index";
 import { isWithin, scopesWithin, type TokenRestrictions } from "#security/permissions/limits";
 import type { Moment } from "./invocation-view.ts";
 import type { KeyQueues } from "./key-queue.ts";
