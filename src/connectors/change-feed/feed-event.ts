@@ -1,7 +1,6 @@
 /** A change as readers get it: opened, with its names apart, and as JSON. */
 import { isUtf8 } from "node:buffer";
-import type { Failure } from "#core/model/index";
-import { splitInstance } from "#core/model/index";
+import { type Failure, splitInstance } from "#core/model/index";
 import type { Change, ChangeRow } from "#core/state-machine/index";
 import type { Encryption } from "#security/encryption/index";
 

@@ -126,7 +126,7 @@ export function partitionRange(partitionId: number): {
 
 /** First key after all keys that start with the prefix. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  const end = prefix.slice();
+  const end = new Uint8Array(prefix);
   for (let i = end.length - 1; i >= 0; i--) {
     if ((end[i] as number) < 0xff) {
       end[i] = (end[i] as number) + 1;

@@ -1,8 +1,7 @@
 /** A simulated cluster that moves money and makes backups, and copies that are restored of it. */
 import { decodeJson } from "#base/json-bytes";
 import type { BackupList, BackupStatus } from "#core/api-types/backups";
-import type { InvocationId } from "#core/model/index";
-import { splitInstance } from "#core/model/index";
+import { type InvocationId, splitInstance } from "#core/model/index";
 import type { StetConfiguration } from "#platform/config/index";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import { SimWorld } from "../sim-world.ts";

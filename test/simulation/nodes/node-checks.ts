@@ -1,5 +1,4 @@
-import type { InvocationId, InvocationStatus } from "#core/model/index";
-import { splitInstance } from "#core/model/index";
+import { type InvocationId, type InvocationStatus, splitInstance } from "#core/model/index";
 import { partitionDigest } from "#runtime/partition-store/index";
 import { decodeValue } from "./sim-attempt.ts";
 import { textOf } from "./sim-caller.ts";
