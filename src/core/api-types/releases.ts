@@ -77,3 +77,55 @@ export interface ReleaseReply extends ReleaseSummary {
 export interface ReleaseList {
   readonly releases: readonly ReleaseReply[];
 }
+
+/** `POST /stet/releases/{deployment}/move-back` handles one page of invocations. */
+export interface MoveBackRequest {
+  /** Check them, and change nothing. */
+  readonly dry_run?: boolean | undefined;
+  /** Also move and resume those that an operator has paused. */
+  readonly resume_paused?: boolean | undefined;
+  /** `next` of the page before. */
+  readonly after?: string | undefined;
+  /** From 1 to 100; 50 if left out. */
+  readonly limit?: number | undefined;
+}
+
+/**
+ * - `movable`: only in a dry run. It passes the replay check.
+ * - `moved`: it continues on the old deployment.
+ * - `incompatible`: it fails the replay check, and stays as it was.
+ * - `kept-paused`: it passes, but an operator has paused it. See `resume_paused`.
+ * - `skipped`: it could not be checked or paused now, and stays as it was.
+ * - `ended`: it has completed meanwhile.
+ * - `left-paused`: the request has paused it, or may have, and could not resume it.
+ */
+export type MoveOutcome =
+  | "movable"
+  | "moved"
+  | "incompatible"
+  | "kept-paused"
+  | "skipped"
+  | "ended"
+  | "left-paused";
+
+export interface InvocationMove {
+  readonly id: string;
+  /** Such as `Cart/7/add`. */
+  readonly target: string;
+  /** Before the request, as `sys_invocation` has it. */
+  readonly status: string;
+  /** The deployment that takes the calls of its service now; null if there is none. */
+  readonly to: string | null;
+  readonly outcome: MoveOutcome;
+  /** Why it was not moved. It may have several lines, and quote payloads. */
+  readonly reason?: string | undefined;
+}
+
+export interface MoveBackReply {
+  /** In the order of their ids. */
+  readonly invocations: readonly InvocationMove[];
+  /** How many come after this page. */
+  readonly remaining: number;
+  /** `after` for the next page; null on the last one. */
+  readonly next: string | null;
+}
