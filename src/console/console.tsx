@@ -9,7 +9,6 @@ import { onDemand } from "./frame/on-demand.tsx";
 import { go, place, to } from "./frame/place.ts";
 import { SignIn } from "./frame/sign-in.tsx";
 import { ClusterPage } from "./pages/cluster/cluster-page.tsx";
-import { DeploymentsPage } from "./pages/deployments/deployments-page.tsx";
 import { InvocationsPage } from "./pages/invocations/invocations-page.tsx";
 import { LimitsPage } from "./pages/limits/limits-page.tsx";
 import { LivePage } from "./pages/live/live-page.tsx";
@@ -26,7 +25,7 @@ const PAGES: readonly Page[] = [
   { name: "services", title: "Services", view: ServicesPage },
   { name: "objects", title: "Objects", view: ObjectsPage },
   { name: "schedules", title: "Schedules", view: SchedulesPage },
-  { name: "deployments", title: "Deployments", view: DeploymentsPage },
+  { name: "deployments", title: "Deployments", view: onDemand("DeploymentsPage") },
   { name: "limits", title: "Limits", view: LimitsPage },
   { name: "cluster", title: "Cluster", view: ClusterPage },
   { name: "sql", title: "SQL", view: SqlPage },

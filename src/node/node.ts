@@ -41,6 +41,7 @@ import { watchNode } from "./health/conditions.ts";
 import { registerMetrics } from "./health/neighbours.ts";
 import { NodeStatus } from "./health/status.ts";
 import { joinCluster } from "./join-cluster.ts";
+import { observeDeployments } from "./metrics/deployment-metrics.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { CachingOptions, NodeOptions } from "./options.ts";
 import { NodePartitions } from "./partitions.ts";
@@ -105,6 +106,11 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ restoreReport: openRestoreReport })
     .open({ events: openEvents }).opened;
   parts.host.start();
+  observeDeployments(
+    parts.metrics,
+    () => parts.registry.view().document,
+    parts.deployments.invoker,
+  );
   return await new Features(first, onOpen)
     .open({ snapshots: openSnapshots })
     .open({ backups: openBackups })

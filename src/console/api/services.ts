@@ -62,12 +62,20 @@ export type Address =
   | { readonly uri: string }
   | { readonly arn: string; readonly assume_role_arn: string };
 
+/** A share that stays, or the steps that Stet goes through. */
+export type ReleaseWish = { readonly auto_rollback: boolean } & (
+  | { readonly percent: number }
+  | { readonly steps: readonly number[]; readonly step_time: string; readonly min_calls: number }
+);
+
 /** @param isDryRun only asks the deployment what it has */
 export function registerDeployment(
   address: Address,
+  release: ReleaseWish | undefined,
   isDryRun: boolean,
 ): Promise<RegisteredDeployment> {
-  return request(["deployments"], { method: "POST", json: { ...address, dry_run: isDryRun } });
+  const json = { ...address, ...(release && { release }), dry_run: isDryRun };
+  return request(["deployments"], { method: "POST", json });
 }
 
 /** New code at an address, or a registered deployment by its id. */

@@ -1,5 +1,6 @@
 /** Pages that few visits need. They share a script, which `frame/on-demand.tsx` loads. */
 export { AuditPage } from "./audit/audit-page.tsx";
+export { DeploymentsPage } from "./deployments/deployments-page.tsx";
 export { EventsPage } from "./events/events-page.tsx";
 export { IndexPage } from "./objects/index-page.tsx";
 export { StreamsPage } from "./streams/streams-page.tsx";

@@ -1,4 +1,4 @@
-/** What `GET /stet/outlook` and `GET /stet/traffic` answer. Types only: pages import them. */
+/** What the routes answer that are made for the console. Types only: pages import them. */
 import type { Indexing, KnownNote, OverTime, StateCounts } from "./lists.ts";
 
 /** `GET /stet/outlook`: what the index of invocations does not know. */
@@ -16,6 +16,28 @@ export interface Outlook {
   readonly failing_schedules: readonly FailingSchedule[];
   /** Of the last 7 days, the newest first; at most 50. */
   readonly changes: readonly Change[];
+  /** Those rolled back in the last day, then those that are running; at most 5. */
+  readonly releases: readonly ReleaseNews[];
+}
+
+/** A gradual release that the first page points to. */
+export interface ReleaseNews {
+  readonly deployment_id: string;
+  /** Its services, such as `Cart, Orders, Stock and 2 more`. */
+  readonly subject: string;
+  readonly state: "running" | "rolled-back";
+  readonly percent: number;
+  /** When it last changed, and why. */
+  readonly at: string;
+  readonly reason?: string | undefined;
+}
+
+/** `GET /stet/deployments/rights`: what the client may do, so that pages offer only that. */
+export interface DeploymentRights {
+  readonly may_read_releases: boolean;
+  /** Register and remove deployments, and change releases. */
+  readonly may_change: boolean;
+  readonly may_move_back: boolean;
 }
 
 export interface NextSchedule {
@@ -44,7 +66,14 @@ export interface FailingSchedule {
 /** Something that an operator or a pipeline has done. */
 export interface Change {
   readonly at: string;
-  readonly kind: "deployment" | "settings" | "rule" | "schedule" | "operation" | "action";
+  readonly kind:
+    | "deployment"
+    | "release"
+    | "settings"
+    | "rule"
+    | "schedule"
+    | "operation"
+    | "action";
   /** Such as `Deployment dp_… took over Payments`. */
   readonly text: string;
   /** Services that it affects; empty if that is not known. */

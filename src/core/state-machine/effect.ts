@@ -1,5 +1,6 @@
 import type {
   AttemptFailure,
+  DeploymentId,
   InvocationId,
   InvocationTarget,
   JournalEntry,
@@ -22,6 +23,7 @@ export type Effect =
       readonly invocationId: InvocationId;
       readonly token: number;
       readonly target: InvocationTarget;
+      readonly pinnedId?: DeploymentId | undefined;
       /** Only for an invocation under a limit. */
       readonly grant?: LimitGrant;
     }

@@ -45,6 +45,7 @@ export class ActiveInvocation implements Deadline, Waiting {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
+  readonly pinnedId: DeploymentId | undefined;
   owner: ContentOwner;
   phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
     "following";
@@ -118,6 +119,7 @@ export class ActiveInvocation implements Deadline, Waiting {
     this.invocationId = handover.invocationId;
     this.token = handover.token;
     this.target = handover.target;
+    this.pinnedId = handover.pinnedId;
     this.owner = handover.target;
   }
 

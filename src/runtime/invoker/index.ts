@@ -9,6 +9,7 @@
 export { encodeReplay } from "./attempt-plan.ts";
 export type { AttemptTrace, AttemptTracer, BegunAttempt } from "./attempt-tracer.ts";
 export type { BuiltInAnswer, BuiltInCalls } from "./call-resolver.ts";
+export { WORK_STATES } from "./deployment-work.ts";
 export { DialIns } from "./dial-in/dial-ins.ts";
 export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";

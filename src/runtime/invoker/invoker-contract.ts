@@ -20,6 +20,8 @@ export interface Handover {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
+  /** Its pin, for metrics. An attempt reads the pin from the store. */
+  readonly pinnedId?: DeploymentId | undefined;
   /** Its limits have let it go. */
   readonly grant?: LimitGrant;
   /** It is under a limit, and ran under an earlier leader: its next attempt counts as a retry. */

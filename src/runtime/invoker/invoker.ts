@@ -17,6 +17,7 @@ import { CallResolver } from "./call-resolver.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Departures } from "./departures.ts";
 import { DeploymentCalls } from "./deployment-call.ts";
+import { countWork } from "./deployment-work.ts";
 import { FailureLog } from "./failure-log.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
@@ -370,6 +371,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       heldBytes: this.#environment.memory.heldBytes,
       memoryBytesMax: this.#limits.memoryBytesMax,
     };
+  }
+
+  work() {
+    return countWork(this.#stays.values(), this.#outages.parked, this.#options.schema());
   }
 
   /** Called by a stay whose retry is due. */

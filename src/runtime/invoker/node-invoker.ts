@@ -1,4 +1,5 @@
-import type { InvocationId, IsDestroyed } from "#core/model/index";
+import type { DeploymentId, InvocationId, IsDestroyed } from "#core/model/index";
+import type { WorkCounts } from "./deployment-work.ts";
 import type { AttemptToken, Invoker, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 
 /** An invoker as its owner sees it. */
@@ -40,6 +41,8 @@ export interface NodeInvoker extends Invoker {
   forgetContents(isDestroyed: IsDestroyed): void;
   /** What runs and what waits, now. */
   statistics(): InvokerStatistics;
+  /** The same by deployment. It visits all stays that are not parked, so it is for scrapes. */
+  work(): ReadonlyMap<DeploymentId, WorkCounts>;
   /** Ends all stays and timers. */
   close(): void;
 }

@@ -89,6 +89,13 @@ export class ParkedStays {
     return this.#deployments.has(deploymentId);
   }
 
+  /** How many wait for each deployment, in one part per service. */
+  *counts(): Iterable<readonly [DeploymentId, number]> {
+    for (const [id, services] of this.#deployments) {
+      if (id !== undefined) for (const { backlog } of services.values()) yield [id, backlog.count];
+    }
+  }
+
   /** Takes the place of a stay whose retry is due after this delay. */
   park(stay: ActiveInvocation, delayMs: number): void {
     const { backlog, kinds } = this.#serviceOf(stay);

@@ -6,6 +6,7 @@ import { parseArgs } from "node:util";
 import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
 import { DEEDS, type Deed, LAST_DEEDS } from "./deeds.ts";
 import { measureFirstRow } from "./first-row.ts";
+import { openReleases, RELEASE_STORY, type Releases } from "./gradual-release.ts";
 import { NIGHT_DEEDS, NIGHT_VIEWS } from "./night-pages.ts";
 import { watchNodeLoss } from "./node-loss.ts";
 import { NOW_DEEDS, watchFirstStart } from "./now.ts";
@@ -33,7 +34,8 @@ light and dark, and as people see them who cannot tell red from green: look at t
 
 Options, each of which selects a part; names match if they contain one of the given ones:
   --view NAME,…  pages, as views.ts calls them
-  --deed NAME,…  changes and questions; also "three nodes", "sign in", "first row"
+  --deed NAME,…  changes and questions; also "three nodes", "sign in", "first row",
+                 "gradual release"
   --task NAME,…  tasks, as docs/console.md calls them; "" for all
 Others:
   --by WAY,…     only these ways to do a task: mouse, keyboard, command
@@ -111,6 +113,10 @@ async function main(): Promise<number> {
     const night = await Night.open();
     await tally.run(night, taskChecks(night, choice));
   }
+  if (wants("deed", "gradual release")) {
+    const releases = await openReleases();
+    await tally.run(releases, releaseChecks(releases, choice));
+  }
   if (tally.passed + tally.failed === 0) throw new UsageError("Nothing has such a name");
   const size = sizeOfConsole(join(BUILD, "ui"));
   print(`${Math.round(size / 1_000)} kB of at most ${SIZE_MAX / 1_000}; pictures: ${PICTURES}`);
@@ -147,6 +153,14 @@ function nightChecks(night: Night, choice: Choice): readonly Check[] {
   return pageChecks(night, { views: NIGHT_VIEWS, deeds: NIGHT_DEEDS }, choice);
 }
 
+function releaseChecks(releases: Releases, { widths }: Choice): readonly Check[] {
+  return RELEASE_STORY.flatMap((part): readonly Check[] =>
+    "does" in part
+      ? [(visitor) => visitor.try(part, releases)]
+      : widths.map((width) => (visitor) => visitor.look(part, width, PICTURES)),
+  );
+}
+
 function taskChecks(night: Night, { wants, ways }: Choice): readonly Check[] {
   return TASKS.filter(({ name }) => wants("task", name)).flatMap((task) =>
     ways.map((way) => (visitor: Visitor) => perform(task, way, night, visitor)),
@@ -174,7 +188,7 @@ class Tally {
   failed = 0;
 
   /** Runs checks against a node, and closes it. */
-  async run(scene: Shop | Night, checks: readonly Check[]): Promise<void> {
+  async run(scene: Shop | Night | Releases, checks: readonly Check[]): Promise<void> {
     let visitor: Visitor | undefined;
     try {
       visitor = await Visitor.start(scene.admin);

@@ -11,6 +11,7 @@ import { clusterRoutes } from "./cluster.ts";
 import { consoleRoutes } from "./console-routes.ts";
 import { contractRoutes } from "./contracts.ts";
 import { deadLetterRoutes } from "./dead-letters.ts";
+import { getDeploymentRights } from "./deployment-rights.ts";
 import {
   bulkDeleteDeployments,
   deleteDeployment,
@@ -54,6 +55,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...clusterRoutes,
   openApi,
   listDeployments,
+  getDeploymentRights,
   listNeeds,
   registerDeployment,
   // Before the routes that take its name for an id.

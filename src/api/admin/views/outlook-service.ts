@@ -15,9 +15,11 @@ import { ask } from "./inspectors.ts";
 import {
   changesOfDeployments,
   changesOfOperations,
+  changesOfReleases,
   changesOfRules,
   changesOfSchedules,
   changesOfSettings,
+  newsOfReleases,
   withAudit,
 } from "./recent-changes.ts";
 import { countCalls, findFailing, findNext } from "./schedule-outlook.ts";
@@ -143,6 +145,7 @@ export class OutlookService {
       ? []
       : [
           ...changesOfDeployments(registry.view().document),
+          ...changesOfReleases(registry.view().document),
           ...this.#settings,
           ...changesOfRules(rules.view()),
           ...changesOfOperations(operated ?? []),
@@ -157,6 +160,7 @@ export class OutlookService {
       next_schedules: findNext(known),
       failing_schedules: findFailing(known),
       changes: latest([...changes, ...changesOfSchedules(known)], as_of),
+      releases: isLimited ? [] : newsOfReleases(registry.view().document, nowMs),
     };
     return { outlook, entries: audited?.entries ?? [] };
   }

@@ -3,17 +3,23 @@
 import { plural } from "#base/plural";
 import type { AuditRow } from "#core/api-types/audit";
 import type { Operation } from "#core/api-types/bulk";
-import type { Change } from "#core/api-types/overview";
+import type { Change, ReleaseNews } from "#core/api-types/overview";
 import { parseFilter } from "#core/filter-words/index";
 import { formatTime, type ScheduleStatus } from "#core/model/index";
 import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
+import { lastChangeOf, type ReleaseChange } from "#runtime/schema/release";
+import { currentReleaseOf } from "#runtime/schema/release-changes";
 
 const NAMES_MAX = 3;
+const NEWS_MAX = 5;
+/** How long the first page points to a rollback, unless its deployment is removed. */
+const NEWS_MS = 24 * 3_600_000;
 /** An entry of the audit log this close to a change of its kind is about that change. */
 const SAME_MS = 5_000;
 /** Operations of the audit log that other sources describe better. */
 const DESCRIBED: readonly (readonly [Change["kind"], RegExp])[] = [
   ["deployment", /^(create|delete)_deployment/],
+  ["release", /^(change|promote|roll_back)_release$/],
   ["settings", /^modify_service$/],
   ["rule", /^(upsert_rules|put_rule_set)$/],
   ["schedule", /^(create|pause)_schedule/],
@@ -33,10 +39,16 @@ function listed(names: readonly string[]): string {
   return names.slice(0, NAMES_MAX).join(", ") + more;
 }
 
-export function changesOfDeployments({ deployments, removed }: Document): readonly Change[] {
-  const registered = [...deployments, ...removed].map(({ uri, createdAtMs, services }) => {
+export function changesOfDeployments(document: Document): readonly Change[] {
+  const { deployments, removed } = document;
+  const registered = [...deployments, ...removed].map((deployment) => {
+    const { uri, createdAtMs, services } = deployment;
     const names = services.map(({ name }) => name);
-    const verb = services.some(({ revision }) => revision > 1) ? "took over" : "added";
+    const release = currentReleaseOf(document, deployment);
+    const whole = services.some(({ revision }) => revision > 1) ? "took over" : "added";
+    const verb = release?.oldDeploymentIds.length
+      ? `got ${release.history[0].percent}% of the calls of`
+      : whole;
     return change("deployment", createdAtMs, `Deployment ${uri} ${verb} ${listed(names)}`, names);
   });
   const gone = removed.map(({ uri, removedAtMs, services }) => {
@@ -44,6 +56,44 @@ export function changesOfDeployments({ deployments, removed }: Document): readon
     return change("deployment", removedAtMs, `Deployment ${uri} was removed`, names);
   });
   return [...registered, ...gone];
+}
+
+/** The start of a release is the registration of its deployment. */
+export function changesOfReleases({ releases = [] }: Document): readonly Change[] {
+  return releases
+    .filter(({ oldDeploymentIds }) => oldDeploymentIds.length > 0)
+    .flatMap(({ services, history }) =>
+      history.slice(1).map((each) => {
+        const text = `The release of ${listed(services)} ${describeStep(each)}`;
+        return change("release", each.atMs, text, [...services]);
+      }),
+    );
+}
+
+function describeStep({ state, percent, by }: ReleaseChange): string {
+  const what = state === "running" ? `set to ${percent}%` : state.replace("-", " ");
+  return `was ${what}${by === "stet" ? " by Stet" : ""}`;
+}
+
+/** A rollback is no news once a later deployment has one of its services. */
+export function newsOfReleases(document: Document, nowMs: number): readonly ReleaseNews[] {
+  const { deployments, releases = [] } = document;
+  const news = releases.toReversed().flatMap((release): readonly ReleaseNews[] => {
+    const { deploymentId: deployment_id, services } = release;
+    const { state, percent, atMs, reason } = lastChangeOf(release);
+    const isNews = () =>
+      nowMs - atMs < NEWS_MS &&
+      deployments.some(({ id }) => id === deployment_id) &&
+      !deployments.some(
+        (each) =>
+          each.createdAtMs > atMs && each.services.some(({ name }) => services.includes(name)),
+      );
+    if (state !== "running" && !(state === "rolled-back" && isNews())) return [];
+    const subject = listed(services);
+    return [{ deployment_id, subject, state, percent, at: formatTime(atMs), reason }];
+  });
+  const rankOf = ({ state }: ReleaseNews) => Number(state === "running");
+  return news.sort((left, right) => rankOf(left) - rankOf(right)).slice(0, NEWS_MAX);
 }
 
 /** Settings have no time of their own: a node notes it when it sees them change. */

@@ -1,32 +1,35 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
-import type { ServiceReply } from "#core/api-types/registry";
-import { type Address, foresee, registerDeployment } from "../../api/services.ts";
+import type { RegisteredDeployment } from "#core/api-types/registry";
+import { type Address, foresee, type ReleaseWish, registerDeployment } from "../../api/services.ts";
 import { counted, visible } from "../../model/format.ts";
+import { ReleaseFields, ReleasePreview, readReleaseFields } from "./release-fields.tsx";
 import { ReplayCheck } from "./replay-check.tsx";
+
+interface Found {
+  readonly kind: "found";
+  readonly address: Address;
+  readonly wish: ReleaseWish | undefined;
+  readonly reply: RegisteredDeployment;
+  readonly expiry: readonly string[];
+}
 
 type Stage =
   | { readonly kind: "idle" }
   | { readonly kind: "asks" }
-  | {
-      readonly kind: "found";
-      readonly address: Address;
-      readonly services: readonly ServiceReply[];
-      readonly expiry: readonly string[];
-    }
+  | Found
   | { readonly kind: "problem"; readonly problem: string };
 
 /** Registers a deployment: first it is shown what that would bring. */
 export function Register({ onDone }: { readonly onDone: () => void }) {
   const stage = useSignal<Stage>({ kind: "idle" });
   const isLambda = useSignal(false);
-  const ask = async (address: Address, isDryRun: boolean): Promise<void> => {
+  const ask = async (address: Address, wish: ReleaseWish | undefined, isDryRun: boolean) => {
     stage.value = { kind: "asks" };
     try {
-      const reply = await registerDeployment(address, isDryRun);
-      const { services } = reply;
+      const reply = await registerDeployment(address, wish, isDryRun);
       const expiry = isDryRun ? (await foresee(reply)).map(describeForecast) : [];
-      stage.value = isDryRun ? { kind: "found", address, services, expiry } : { kind: "idle" };
+      stage.value = isDryRun ? { kind: "found", address, wish, reply, expiry } : { kind: "idle" };
       if (!isDryRun) onDone();
     } catch (error) {
       stage.value = { kind: "problem", problem: (error as Error).message };
@@ -36,11 +39,16 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
   return (
     <form
       class="register"
+      onInput={() => {
+        // "Register" must not send what the fields said earlier.
+        if (value.kind === "found") stage.value = { kind: "idle" };
+      }}
       onSubmit={(event) => {
         event.preventDefault();
         const form = new FormData(event.currentTarget);
         const [uri, role] = [String(form.get("uri")), String(form.get("role") ?? "")];
-        void ask(isLambda.value ? { arn: uri, assume_role_arn: role } : { uri }, true);
+        const address = isLambda.value ? { arn: uri, assume_role_arn: role } : { uri };
+        void ask(address, readReleaseFields(form), true);
       }}
     >
       <Fields isLambda={isLambda} isBusy={value.kind === "asks"} />
@@ -50,28 +58,34 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
         </p>
       )}
       {value.kind === "found" && (
-        <div class="notice">
-          <p class="users">
-            It has {counted(value.services.length, "service")}:{" "}
-            {value.services
-              .map(
-                ({ name, handlers }) => `${visible(name)} (${counted(handlers.length, "handler")})`,
-              )
-              .join(", ")}
-            . Nothing is changed yet.
-          </p>
-          {value.expiry.map((text) => (
-            <p key={text} class="users">
-              <b>{visible(text)}</b>
-            </p>
-          ))}
-          <ReplayCheck name="Which runs would break?" code={value.address} />
-          <button type="button" class="main" onClick={() => void ask(value.address, false)}>
-            Register
-          </button>
-        </div>
+        <Preview {...value} onConfirm={() => void ask(value.address, value.wish, false)} />
       )}
     </form>
+  );
+}
+
+function Preview(props: Found & { readonly onConfirm: () => void }) {
+  const { address, wish, reply, expiry, onConfirm } = props;
+  return (
+    <div class="notice">
+      <p class="users">
+        It has {counted(reply.services.length, "service")}:{" "}
+        {reply.services
+          .map(({ name, handlers }) => `${visible(name)} (${counted(handlers.length, "handler")})`)
+          .join(", ")}
+        . Nothing is changed yet.
+      </p>
+      {wish !== undefined && <ReleasePreview release={reply.release} />}
+      {expiry.map((text) => (
+        <p key={text} class="users">
+          <b>{visible(text)}</b>
+        </p>
+      ))}
+      <ReplayCheck name="Which runs would break?" code={address} />
+      <button type="button" class="main" onClick={onConfirm}>
+        Register
+      </button>
+    </div>
   );
 }
 
@@ -84,29 +98,32 @@ function Fields({
   readonly isBusy: boolean;
 }) {
   return (
-    <div class="buttons">
-      <label for="uri">New deployment</label>
-      <input
-        id="uri"
-        name="uri"
-        type="url"
-        required
-        placeholder="http://localhost:9081 or arn:aws:lambda:…"
-        onInput={({ currentTarget }) => {
-          isLambda.value = currentTarget.value.startsWith("arn:");
-        }}
-      />
-      {isLambda.value && (
+    <>
+      <div class="buttons">
+        <label for="uri">New deployment</label>
         <input
-          name="role"
+          id="uri"
+          name="uri"
           type="url"
-          aria-label="Role to assume"
-          placeholder="Role to assume, if any"
+          required
+          placeholder="http://localhost:9081 or arn:aws:lambda:…"
+          onInput={({ currentTarget }) => {
+            isLambda.value = currentTarget.value.startsWith("arn:");
+          }}
         />
-      )}
-      <button type="submit" disabled={isBusy}>
-        Look at it
-      </button>
-    </div>
+        {isLambda.value && (
+          <input
+            name="role"
+            type="url"
+            aria-label="Role to assume"
+            placeholder="Role to assume, if any"
+          />
+        )}
+        <button type="submit" disabled={isBusy}>
+          Look at it
+        </button>
+      </div>
+      <ReleaseFields />
+    </>
   );
 }

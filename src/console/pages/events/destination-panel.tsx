@@ -2,6 +2,7 @@ import type { EventRule } from "#core/api-types/events";
 import { resendDeadLetters, sendTestEvent } from "../../api/events.ts";
 import { startOperation } from "../../api/operations.ts";
 import { go, to } from "../../frame/place.ts";
+import { describeOccasions } from "../../model/event-rule.ts";
 import { counted, formatCount, visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { type Deliveries, placeOf } from "./deliveries.ts";
@@ -29,8 +30,7 @@ export function DestinationPanel(props: Deliveries & { readonly rules: readonly 
         <dd>
           {rules.map((rule) => (
             <p key={rule.name}>
-              the rule <b>{rule.name}</b>, when {rule.service}/{rule.handler} has{" "}
-              {rule.on.join(" or ").replace("completed", "succeeded")}
+              the rule <b>{rule.name}</b>, when {describeOccasions(rule)}
             </p>
           ))}
           handlers that call <code>{service}</code>

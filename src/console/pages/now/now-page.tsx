@@ -15,6 +15,7 @@ import { OperationLine } from "../invocations/operation-line.tsx";
 import { FirstStart } from "./first-start.tsx";
 import { HandlerPaces } from "./handler-paces.tsx";
 import { Indexing } from "./indexing.tsx";
+import { ReleaseNotices } from "./release-notices.tsx";
 import { River } from "./river.tsx";
 import { TroubleList } from "./trouble-list.tsx";
 import { TroublePanel } from "./trouble-panel.tsx";
@@ -40,6 +41,7 @@ export function NowPage() {
     <>
       <Problem problem={problem ?? state.value.problem} />
       <PauseNotice cluster={cluster} />
+      <ReleaseNotices releases={outlook?.releases ?? []} />
       <Indexing indexing={indexing} />
     </>
   );

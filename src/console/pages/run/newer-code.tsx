@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import type { InvocationView } from "#core/api-types/views";
 import { moveTo } from "../../api/calls.ts";
-import { getService, replayCalls } from "../../api/services.ts";
+import { getService, listDeployments, replayCalls } from "../../api/services.ts";
 import { to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { shortId } from "../../model/format.ts";
@@ -12,20 +12,35 @@ import { Breakage } from "../deployments/replay-check.tsx";
 
 const EVERY_MS = 15_000;
 
-/** For an unfinished run on an older deployment: would the latest one go on with it? */
-export function NewerCode({ run }: { readonly run: InvocationView }) {
-  const { state } = useResource(
-    run.service,
-    (signal) => getService(run.service, signal),
-    () => EVERY_MS,
-  );
-  const latest = state.value.value?.deployment_id;
-  if (latest === undefined || latest === run.deployment) return null;
-  // A check holds for the steps that it has seen.
-  return <Check key={`${latest} ${run.step_count}`} run={run} deployment={latest} />;
+/** The deployment that takes the new calls of a run's service, and the release of the run's own. */
+async function findLatest({ service, deployment }: InvocationView, signal: AbortSignal) {
+  const { deployment_id: latest } = await getService(service, signal);
+  const all = latest === deployment ? [] : await listDeployments(signal);
+  return { latest, release: all.find(({ id }) => id === deployment)?.release?.state };
 }
 
-function Check({ run, deployment }: { readonly run: InvocationView; readonly deployment: string }) {
+/** For an unfinished run on an older or rolled-back deployment: would the latest one go on with it? */
+export function NewerCode({ run }: { readonly run: InvocationView }) {
+  const { state } = useResource(
+    `${run.service} ${run.deployment}`,
+    (signal) => findLatest(run, signal),
+    () => EVERY_MS,
+  );
+  const { latest, release } = state.value.value ?? {};
+  // The new side of a running release is newer than the latest deployment.
+  if (latest === undefined || latest === run.deployment || release === "running") return null;
+  const facts = { run, deployment: latest, isRolledBack: release === "rolled-back" };
+  // A check holds for the steps that it has seen.
+  return <Check key={`${latest} ${run.step_count}`} {...facts} />;
+}
+
+interface CheckProps {
+  readonly run: InvocationView;
+  readonly deployment: string;
+  readonly isRolledBack: boolean;
+}
+
+function Check({ run, deployment, isRolledBack }: CheckProps) {
   const report = useSignal<ReplayReport | undefined>(undefined);
   const check = async (): Promise<void> => {
     report.value = await replayCalls({ deployment }, [run.id]);
@@ -38,10 +53,11 @@ function Check({ run, deployment }: { readonly run: InvocationView; readonly dep
     </a>
   );
   return (
-    <section class="sheet newer-code" aria-label="Newer code">
+    <section class="sheet newer-code" aria-label={isRolledBack ? "Rolled back" : "Newer code"}>
       <p role="status">
         {(isFit || problem !== undefined) && <Mark state={isFit ? "succeeded" : "failed"} />}{" "}
-        Deployment {link} {verdictOf(report.value)}{" "}
+        {isRolledBack && <b>The code of this run was rolled back. </b>}
+        Deployment {link} {verdictOf(report.value, isRolledBack)}{" "}
         <span class="small soft">A check replays the recorded steps; nothing is called.</span>
       </p>
       {isFit ? (
@@ -59,8 +75,9 @@ function Check({ run, deployment }: { readonly run: InvocationView; readonly dep
   );
 }
 
-function verdictOf(report: ReplayReport | undefined): string {
-  if (report === undefined) return "has newer code. Would it go on with this run?";
+function verdictOf(report: ReplayReport | undefined, isRolledBack: boolean): string {
+  const has = isRolledBack ? "takes the new calls" : "has newer code";
+  if (report === undefined) return `${has}. Would it go on with this run?`;
   if (report.failures > 0) return "would break this run.";
   if (report.calls > (report.unstarted ?? 0))
     return "would go on with this run from where it stands.";

@@ -181,7 +181,9 @@ function start(turn: Turn, candidate: Candidate, grant?: LimitGrant): void {
     token,
     isPausing: undefined,
   });
-  const effect = { kind: "invoke", invocationId: id, token, target: metadata.target } as const;
+  const { target } = metadata;
+  const pinnedId = resumed?.pin?.deploymentId;
+  const effect = { kind: "invoke", invocationId: id, token, target, pinnedId } as const;
   turn.effects.push(grant === undefined ? effect : { ...effect, grant });
 }
 

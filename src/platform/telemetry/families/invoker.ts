@@ -38,6 +38,17 @@ export function invokerFamilies(registry: Registry) {
       "stet_invoker_invocations",
       "Invocations that run, wait for a place to run, or for their next attempt.",
     ),
+    deploymentInvocations: registry.readGauge(
+      "stet_deployment_invocations",
+      "Work for each registered deployment: `ready`, `running`, `awaiting` or `backing-off`. " +
+        "Add it up over nodes to scale handlers.",
+      ["deployment", "address", "state"],
+    ),
+    releaseShare: registry.readGauge(
+      "stet_release_share_ratio",
+      "Share of new calls that a running release takes, from 0 to 1. All nodes report the same.",
+      ["deployment", "address"],
+    ),
     /** Labels: type, such as Http/bidi-stream; status code. */
     requests: registry.counter("invoker_client_requests_total", "Answers of deployments.", [
       "type",

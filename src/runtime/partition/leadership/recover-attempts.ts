@@ -70,5 +70,6 @@ async function recoverAttempt(recovery: AttemptRecovery, id: InvocationId): Prom
     hasClaims === true || (target.scope !== undefined && leader.isLimited(target.scope));
   const grant = recovery.unusedGrants.take(id, token);
   const limits = grant === undefined ? mustAsk && { mustAsk } : { grant };
-  services.invoker.invoke(leader, { invocationId: id, token, target, ...limits });
+  const pinnedId = status.pin?.deploymentId;
+  services.invoker.invoke(leader, { invocationId: id, token, target, pinnedId, ...limits });
 }

@@ -1,0 +1,31 @@
+/** Tells the console which buttons to offer. The routes behind them check for themselves. */
+import type { Subject } from "#base/operation";
+import type { DeploymentRights } from "#core/api-types/overview";
+import { mayUse } from "#security/permissions/roles";
+import { route } from "../route.ts";
+
+export const getDeploymentRights = route({
+  subject: "deployments",
+  tag: "deployment",
+  method: "GET",
+  path: "/stet/deployments/rights",
+  operationId: "get_deployment_rights",
+  access: "read",
+  keepsLimits: true,
+  summary: "See what this client may do with deployments and releases",
+  replies: { 200: "Whether it may read releases, change them, and move invocations back" },
+  records: "nothing",
+
+  handle({ identity: { roles, limits } }) {
+    const isUnlimited = limits === undefined;
+    const changes = (subject: Subject) =>
+      isUnlimited &&
+      mayUse(roles, { port: "admin", access: "change", subject, name: "", text: "" });
+    const json: DeploymentRights = {
+      may_read_releases: isUnlimited,
+      may_change: changes("deployments"),
+      may_move_back: changes("deployments") && changes("invocations"),
+    };
+    return { status: 200, json };
+  },
+});

@@ -1,0 +1,41 @@
+/** Gradual releases, as `/stet/releases` answers them. */
+import type { ExpiryForecast } from "#core/api-types/expiry";
+import type { DeploymentRights } from "#core/api-types/overview";
+import type {
+  MoveBackReply,
+  MoveBackRequest,
+  ReleaseList,
+  ReleaseReply,
+} from "#core/api-types/releases";
+import { request } from "./client.ts";
+import { foresee } from "./services.ts";
+
+const PATH = ["stet", "releases"] as const;
+
+export function getRights(signal: AbortSignal): Promise<DeploymentRights> {
+  return request(["stet", "deployments", "rights"], { signal });
+}
+
+/** The newest first. */
+export async function listReleases(signal: AbortSignal): Promise<readonly ReleaseReply[]> {
+  return (await request<ReleaseList>(PATH, { signal })).releases;
+}
+
+export function changeShare(id: string, percent: number): Promise<ReleaseReply> {
+  return request([...PATH, id], { method: "PATCH", json: { percent } });
+}
+
+export function endRelease(id: string, how: "promote" | "roll-back"): Promise<ReleaseReply> {
+  return request([...PATH, id, how], { method: "POST" });
+}
+
+/** The objects that a promotion would let expire sooner. */
+export async function foreseePromotion(id: string): Promise<readonly ExpiryForecast[]> {
+  const options = { method: "POST", query: { dry_run: "true" } } as const;
+  return foresee(await request<ReleaseReply>([...PATH, id, "promote"], options));
+}
+
+/** Handles one page of the runs on a deployment that was rolled back. */
+export function moveBack(id: string, json: MoveBackRequest): Promise<MoveBackReply> {
+  return request([...PATH, id, "move-back"], { method: "POST", json });
+}

@@ -1,0 +1,150 @@
+import type { DeploymentReply } from "#core/api-types/registry";
+import type { ReleaseReply } from "#core/api-types/releases";
+import { removeDeployment } from "../../api/services.ts";
+import { to } from "../../frame/place.ts";
+import { counted, shortId, visible } from "../../model/format.ts";
+import { Deed } from "../../parts/deed.tsx";
+import { StateCountList } from "../../parts/state-counts.tsx";
+import { Time } from "../../parts/time.tsx";
+import {
+  type Hold,
+  holdOf,
+  isNewest,
+  replacesOthers,
+  successorsOf,
+  type Used,
+} from "./deployment-use.ts";
+import { MoveBack } from "./move-back.tsx";
+import { MoveRuns } from "./move-runs.tsx";
+import { EndedRelease, RunningRelease } from "./release.tsx";
+import { ReplayCheck } from "./replay-check.tsx";
+
+interface CardProps {
+  readonly deployment: DeploymentReply;
+  /** Undefined if it has none, or if the token may not read it. */
+  readonly release: ReleaseReply | undefined;
+  readonly known: Used;
+  readonly onChange: () => void;
+}
+
+export function DeploymentCard(props: CardProps) {
+  const { deployment, release, known, onChange } = props;
+  const { id, uri, arn } = deployment;
+  const hold = holdOf(deployment, known);
+  return (
+    <section class="sheet detail" data-state={stateOf(hold)} aria-label={id}>
+      <h2 class="users">{visible(uri ?? arn ?? "")}</h2>
+      <p>
+        {hold.reason}
+        {hold.challengers.map(({ id: other, release: share }) => (
+          <span key={other}>
+            {" "}
+            <a href={to(["deployments", other])}>The release of {shortId(other)}</a> takes{" "}
+            {share?.percent} % of the calls that they share.
+          </span>
+        ))}
+      </p>
+      {release?.state === "running" && (
+        <RunningRelease release={release} mayChange={known.rights.may_change} onChange={onChange} />
+      )}
+      {release !== undefined && release.state !== "running" && <EndedRelease release={release} />}
+      <Facts {...props} hold={hold} />
+      <Actions {...props} hold={hold} />
+    </section>
+  );
+}
+
+function stateOf({ isReleasing, isRolledBack, isOld }: Hold): string {
+  if (isReleasing) return "running";
+  if (isRolledBack) return "failed";
+  return isOld ? "waiting" : "succeeded";
+}
+
+function Facts({ deployment, known, hold }: CardProps & { readonly hold: Hold }) {
+  const { id, arn, assume_role_arn: role, services, sdk_version, created_at } = deployment;
+  const { counts, isReleasing, isRolledBack } = hold;
+  const age = isReleasing ? "new" : isRolledBack ? "withdrawn" : "old";
+  return (
+    <dl class="pairs">
+      <dt>Services</dt>
+      <dd class="tags">
+        {services.map(({ name, revision }) => (
+          <a key={name} class="tag users" href={to(["services", name])}>
+            {visible(name)}
+            {!isNewest(name, id, known) && (
+              <span class="soft">
+                {" "}
+                {age} revision {revision}
+              </span>
+            )}
+          </a>
+        ))}
+      </dd>
+      <dt>Runs</dt>
+      <dd>
+        {counts !== undefined && <StateCountList counts={counts} words={`deployment:${id}`} />}
+        {counts === undefined && (known.uses === undefined ? "being counted" : "none under way")}
+      </dd>
+      <dt>Since</dt>
+      <dd>
+        <Time at={created_at} />
+        {typeof sdk_version === "string" && `, ${sdk_version}`}
+        {arn !== undefined && ", AWS Lambda"}
+        {role !== undefined && ` with the role ${role}`}
+      </dd>
+      <dt>Id</dt>
+      <dd>
+        <a class="mono" href={to(["deployments", id])}>
+          {id}
+        </a>
+      </dd>
+    </dl>
+  );
+}
+
+function Actions({
+  deployment,
+  release,
+  known,
+  hold,
+  onChange,
+}: CardProps & { readonly hold: Hold }) {
+  const { id } = deployment;
+  const { isFree, isOld, isReleasing, isRolledBack, runs } = hold;
+  const { may_change: mayChange, may_move_back: mayMoveBack } = known.rights;
+  const successors = successorsOf(deployment, known);
+  const isSide = isReleasing || hold.challengers.length > 0;
+  return (
+    <div class="buttons">
+      {isRolledBack && runs > 0 && (
+        <a href={to(["invocations"], { show: `unfinished deployment:${id}` })}>
+          {counted(runs, "run")} still on it
+        </a>
+      )}
+      {isRolledBack && mayMoveBack && release !== undefined && (
+        <MoveBack from={id} count={runs} onChange={onChange} />
+      )}
+      {isOld && !isRolledBack && runs > 0 && successors.size > 0 && (
+        <MoveRuns from={id} count={runs} successors={successors} />
+      )}
+      {replacesOthers(deployment, known) && (
+        <ReplayCheck name="Could older runs move here?" code={{ deployment: id }} />
+      )}
+      {mayChange && !isSide && (
+        <Deed
+          name="Remove"
+          isGrave={!isFree}
+          warning={
+            isFree
+              ? "Nothing needs it any more."
+              : "Its invocations can continue only while it answers. New calls do not use it."
+          }
+          run={async () => {
+            await removeDeployment(id, !isFree);
+            onChange();
+          }}
+        />
+      )}
+    </div>
+  );
+}

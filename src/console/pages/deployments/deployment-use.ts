@@ -1,0 +1,79 @@
+/** Which part a deployment plays: for new calls, in a release, and for the runs that are left. */
+import type { DeploymentUse } from "#core/api-types/lists";
+import type { DeploymentRights } from "#core/api-types/overview";
+import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
+import type { NeedsReport } from "#core/api-types/replay-check";
+import { counted } from "../../model/format.ts";
+
+export interface Loaded {
+  readonly deployments: readonly DeploymentReply[];
+  readonly services: readonly ServiceReply[];
+  readonly rights: DeploymentRights;
+}
+
+export interface Used extends Loaded {
+  /** Undefined if it is not known who uses which. */
+  readonly uses: readonly DeploymentUse[] | undefined;
+  /** Undefined until they are counted. */
+  readonly needs: NeedsReport | undefined;
+}
+
+export function successorsOf(
+  { services }: DeploymentReply,
+  known: Loaded,
+): ReadonlyMap<string, string[]> {
+  const newest = known.services.filter(({ name }) => services.some((own) => own.name === name));
+  const groups = [...Map.groupBy(newest, ({ deployment_id: id }) => id)];
+  return new Map(groups.map(([id, some]) => [id, some.map(({ name }) => name)]));
+}
+
+export function isNewest(name: string, id: string, { services }: Loaded): boolean {
+  return services.some((service) => service.name === name && service.deployment_id === id);
+}
+
+/** The other deployments that have a service whose new calls this one takes. */
+function rivalsOf({ id, services }: DeploymentReply, known: Loaded): readonly DeploymentReply[] {
+  const newest = services.map(({ name }) => name).filter((name) => isNewest(name, id, known));
+  return known.deployments.filter(
+    (other) => other.id !== id && other.services.some(({ name }) => newest.includes(name)),
+  );
+}
+
+/** Whether it has taken over a service from older code. */
+export function replacesOthers(deployment: DeploymentReply, known: Loaded): boolean {
+  return rivalsOf(deployment, known).some(
+    ({ release }) => release?.state !== "running" && release?.state !== "rolled-back",
+  );
+}
+
+/** What keeps a deployment in use. */
+export function holdOf(deployment: DeploymentReply, known: Used) {
+  const { id, services, release } = deployment;
+  const counts = known.uses?.find((use) => use.id === id)?.counts;
+  const runs = Object.values(counts ?? {}).reduce((sum, count) => sum + count, 0);
+  const newest = services.filter(({ name }) => isNewest(name, id, known)).length;
+  const use = known.needs?.deployments.find((each) => each.id === id);
+  const isReleasing = release?.state === "running";
+  const isRolledBack = release?.state === "rolled-back";
+  const isOld = newest === 0 && !isReleasing;
+  const isFree = isOld && use?.state === "Drained";
+  const needs = use?.needed_by ? ` Still needed by ${use.needed_by}.` : "";
+  const old = isFree ? "Can be removed: nothing needs it." : `Takes no new calls.${needs}`;
+  const active = isReleasing
+    ? `Is being released: takes ${release.percent} % of the new calls of ${counted(services.length, "service")}.`
+    : `Takes new calls of ${counted(newest, "service")}.`;
+  return {
+    isFree,
+    isOld,
+    isReleasing,
+    isRolledBack,
+    /** The running releases that take a share of its calls. */
+    challengers: rivalsOf(deployment, known).filter((each) => each.release?.state === "running"),
+    runs,
+    invocations: use?.invocations ?? runs,
+    reason: isOld ? `${isRolledBack ? "Was rolled back. " : ""}${old}` : active,
+    counts: runs > 0 ? counts : undefined,
+  };
+}
+
+export type Hold = ReturnType<typeof holdOf>;

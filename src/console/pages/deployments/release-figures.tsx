@@ -1,0 +1,79 @@
+import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
+import { formatCount, formatDuration, formatShare, visible } from "../../model/format.ts";
+
+/** More handlers than this are folded away. */
+const OPEN_MAX = 4;
+
+/** Both sides of a release next to each other: first all handlers together, then each one. */
+export function Figures({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
+  const [first, ...handlers] = figures;
+  if (first === undefined) return null;
+  if (first.new.calls + first.old.calls === 0)
+    return <p class="soft">No call at this share yet.</p>;
+  const isFolded = handlers.length > OPEN_MAX;
+  // The sum of one handler would only repeat it.
+  const open = isFolded ? [first] : handlers.length === 1 ? handlers : figures;
+  return (
+    <>
+      <h3 class="caption">
+        Calls that began at {first.percent} %{first.is_recent && ", in the last two minutes"}
+      </h3>
+      <Sides figures={open} />
+      {isFolded && (
+        <details>
+          <summary class="soft">Each of {handlers.length} handlers</summary>
+          <Sides figures={handlers} />
+        </details>
+      )}
+    </>
+  );
+}
+
+function Sides({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
+  return (
+    <table class="sides" aria-label="Both sides">
+      <thead>
+        <tr>
+          <th>Side</th>
+          <th>Calls</th>
+          <th>Failed attempt</th>
+          <th>Ended with error</th>
+          <th>Typical time</th>
+        </tr>
+      </thead>
+      {figures.map((each) => (
+        <tbody key={each.handler}>
+          <tr>
+            <th scope="rowgroup" colSpan={5} class="users">
+              {visible(each.handler ?? "All handlers")}
+            </th>
+          </tr>
+          <Side name="new" side={each.new} />
+          <Side name="old" side={each.old} />
+        </tbody>
+      ))}
+    </table>
+  );
+}
+
+function Side({ name, side }: { readonly name: string; readonly side: SideFigures }) {
+  const { calls, failed, terminal, typical_ms: ms } = side;
+  const part = (count: number) =>
+    count === 0 ? (
+      "0"
+    ) : (
+      <>
+        <b>{formatShare(count / Math.max(count, calls))}</b>{" "}
+        <span class="soft">({formatCount(count)})</span>
+      </>
+    );
+  return (
+    <tr>
+      <td>{name}</td>
+      <td>{formatCount(calls)}</td>
+      <td>{part(failed)}</td>
+      <td>{part(terminal)}</td>
+      <td>{ms === null ? "–" : formatDuration(ms)}</td>
+    </tr>
+  );
+}

@@ -1,0 +1,25 @@
+import type { ReleaseNews } from "#core/api-types/overview";
+import { to } from "../../frame/place.ts";
+import { oneLine } from "../../model/format.ts";
+import { Ago } from "../../parts/time.tsx";
+
+/** Releases that are running, and those that were just rolled back. */
+export function ReleaseNotices({ releases }: { readonly releases: readonly ReleaseNews[] }) {
+  return releases.map(({ deployment_id: id, subject, state, percent, at, reason }) => (
+    <p key={id} class="notice release-news users" data-state={STATES[state]}>
+      <a href={to(["deployments", id])}>
+        <b>The release of {oneLine(subject)}</b>
+      </a>{" "}
+      {state === "running" ? (
+        `takes ${percent} % of new calls.`
+      ) : (
+        <>
+          was rolled back <Ago at={at} />
+          {reason === undefined ? "." : `: ${oneLine(reason)}.`}
+        </>
+      )}
+    </p>
+  ));
+}
+
+const STATES = { running: "running", "rolled-back": "failed" } as const;

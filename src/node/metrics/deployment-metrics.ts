@@ -1,0 +1,33 @@
+/** Shows the work of each deployment, for autoscalers, and the shares of running releases. */
+import type { Metrics } from "#platform/telemetry/index";
+import { type NodeInvoker, WORK_STATES } from "#runtime/invoker/index";
+import { isRunning, lastChangeOf } from "#runtime/schema/release";
+import type { SchemaDocument, StoredDeployment } from "#runtime/schema/schema-document";
+
+/** Of a larger registry, the deployments with work come first, then the newest. */
+const DEPLOYMENTS_MAX = 500;
+
+export function observeDeployments(
+  { invoker: families }: Metrics,
+  document: () => Pick<SchemaDocument, "deployments" | "releases">,
+  invoker: Pick<NodeInvoker, "work">,
+): void {
+  families.deploymentInvocations.from(() => {
+    const work = invoker.work();
+    const rankOf = ({ id }: StoredDeployment) => Number(work.has(id));
+    return document()
+      .deployments.toSorted((a, b) => rankOf(b) - rankOf(a) || b.createdAtMs - a.createdAtMs)
+      .slice(0, DEPLOYMENTS_MAX)
+      .flatMap(({ id, uri }) =>
+        WORK_STATES.map((state) => {
+          const count = Math.round(100 * (work.get(id)?.[state] ?? 0)) / 100;
+          return [[id, uri.split("?", 1)[0] ?? uri, state], count] as const;
+        }),
+      );
+  });
+  families.releaseShare.from(() =>
+    (document().releases ?? [])
+      .filter(isRunning)
+      .map((each) => [[each.deploymentId, each.address], lastChangeOf(each).percent / 100]),
+  );
+}

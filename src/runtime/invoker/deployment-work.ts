@@ -1,0 +1,82 @@
+/** Counts the invocations that each deployment runs, or that wait for it. */
+import type { DeploymentId } from "#core/model/index";
+import type { SchemaView } from "#runtime/schema/index";
+import { lastChangeOf } from "#runtime/schema/release";
+import type { ActiveInvocation } from "./active-invocation.ts";
+import type { ParkedStays } from "./parked-stays.ts";
+
+/** `awaiting`: its request is open, but the handler has said that it waits. */
+export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as const;
+export type WorkState = (typeof WORK_STATES)[number];
+export type WorkCounts = Record<WorkState, number>;
+
+/** Visits the stays, but no parked rows. Deployments without work are missing. */
+export function countWork(
+  stays: readonly ActiveInvocation[],
+  parked: ParkedStays,
+  schema: SchemaView,
+): ReadonlyMap<DeploymentId, WorkCounts> {
+  const work = new Map<DeploymentId, WorkCounts>();
+  const unplanned = new Map<string, Map<string, WorkCounts>>();
+  for (const stay of stays) {
+    const state = stateOf(stay);
+    if (state === undefined) continue;
+    const id = stay.lastDeploymentId ?? stay.pinnedId;
+    if (id !== undefined) {
+      countsIn(work, id)[state]++;
+      continue;
+    }
+    const { service, handler } = stay.target;
+    const handlers = unplanned.get(service) ?? new Map<string, WorkCounts>();
+    if (handlers.size === 0) unplanned.set(service, handlers);
+    countsIn(handlers, handler)[state]++;
+  }
+  for (const [id, count] of parked.counts()) countsIn(work, id)["backing-off"] += count;
+  for (const [service, handlers] of unplanned) {
+    for (const [handler, counts] of handlers) {
+      for (const [id, part] of partsOf(schema, service, handler)) {
+        for (const state of WORK_STATES) countsIn(work, id)[state] += counts[state] * part;
+      }
+    }
+  }
+  return work;
+}
+
+/** Undefined while it waits for a limit or for an earlier attempt: more handlers would not help. */
+function stateOf({ phase, limits, stream }: ActiveInvocation): WorkState | undefined {
+  if (phase === "ready") return "ready";
+  if (phase === "starting" || phase === "running")
+    return stream?.isAwaiting === true ? "awaiting" : "running";
+  const backsOff = phase === "recording" || phase === "backing-off";
+  return backsOff && limits?.isAsking !== true ? "backing-off" : undefined;
+}
+
+/**
+ * Where the calls of a handler go that have had no attempt. A release gets its share of them:
+ * drawing the side of each would hold up the node for seconds when a million wait.
+ */
+function partsOf(
+  schema: SchemaView,
+  service: string,
+  handler: string,
+): readonly (readonly [DeploymentId, part: number])[] {
+  const split = schema.splitOf?.(service, handler);
+  if (split === undefined) {
+    const latest = (schema.forAcceptedCalls ?? schema).resolveHandler(service, handler);
+    return latest === undefined ? [] : [[latest.deploymentId, 1]];
+  }
+  const part = lastChangeOf(split.release).percent / 100;
+  return [
+    [split.release.deploymentId, part],
+    [split.oldId, 1 - part],
+  ];
+}
+
+function countsIn<Key>(all: Map<Key, WorkCounts>, key: Key): WorkCounts {
+  let counts = all.get(key);
+  if (counts === undefined) {
+    counts = { ready: 0, running: 0, awaiting: 0, "backing-off": 0 };
+    all.set(key, counts);
+  }
+  return counts;
+}

@@ -1,0 +1,81 @@
+// Method: an invoker with a hand-driven clock and transport, asked for its counts after each step.
+import { expect, test } from "vitest";
+import type { Release } from "#runtime/schema/release";
+import { DEPLOYMENT, FakeNode, OBJECT, OTHER_DEPLOYMENT, SERVICE } from "./fake-node.ts";
+import { awaiting, error } from "./messages.ts";
+import { answer, Outage } from "./outage.ts";
+
+const NONE = { ready: 0, running: 0, awaiting: 0, "backing-off": 0 };
+
+function workOf({ invoker }: FakeNode) {
+  return Object.fromEntries(invoker.work());
+}
+
+function withOneSlot(): FakeNode {
+  const node = new FakeNode({ limits: { concurrentAttemptsMax: 1 } });
+  node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
+  node.invoke();
+  return node;
+}
+
+test("an invocation counts in its state until it ends", () => {
+  const node = new FakeNode();
+  const id = node.invoke();
+  expect(workOf(node)).toEqual({ [DEPLOYMENT]: { ...NONE, running: 1 } });
+  node.stream.head();
+  node.stream.send(awaiting(17));
+  expect(workOf(node)).toEqual({ [DEPLOYMENT]: { ...NONE, awaiting: 1 } });
+  node.stream.send(error({ code: 500, message: "no" }));
+  node.stream.end();
+  node.invoker.attemptFailureRecorded(id, 1);
+  expect(workOf(node)).toEqual({ [DEPLOYMENT]: { ...NONE, "backing-off": 1 } });
+  node.pass(1_000);
+  answer(node.stream);
+  expect(workOf(node)).toEqual({});
+});
+
+test("one that waits for its first slot counts for its pin, or else for the latest deployment", () => {
+  const node = withOneSlot();
+  node.invoke();
+  node.invoke(OBJECT);
+  const pinned = node.invoke();
+  node.invoker.invoke(node, {
+    invocationId: pinned,
+    token: 2,
+    target: SERVICE,
+    pinnedId: DEPLOYMENT,
+  });
+  node.schema.latest = OTHER_DEPLOYMENT;
+
+  expect(workOf(node)).toEqual({
+    [DEPLOYMENT]: { ...NONE, running: 1, ready: 1 },
+    [OTHER_DEPLOYMENT]: { ...NONE, ready: 2 },
+  });
+});
+
+test("a running release gets its present share of those", () => {
+  const node = withOneSlot();
+  for (let count = 0; count < 8; count++) node.invoke();
+  const history = [{ percent: 5 }, { percent: 25 }];
+  const release = { deploymentId: OTHER_DEPLOYMENT, history } as unknown as Release;
+  Object.assign(node.schema, { splitOf: () => ({ release, oldId: DEPLOYMENT }) });
+
+  expect(workOf(node)).toEqual({
+    [DEPLOYMENT]: { ...NONE, running: 1, ready: 6 },
+    [OTHER_DEPLOYMENT]: { ...NONE, ready: 2 },
+  });
+});
+
+test("one that waits for a limit does not count", () => {
+  const node = withOneSlot();
+  const invocationId = node.invoke();
+  node.invoker.invoke(node, { invocationId, token: 2, target: SERVICE, mustAsk: true });
+
+  expect(workOf(node)).toEqual({ [DEPLOYMENT]: { ...NONE, running: 1 } });
+});
+
+test("parked invocations count as backing off", () => {
+  const { node } = new Outage(150, 10, { limits: { unparkedMax: 10 } });
+
+  expect(workOf(node)).toEqual({ [DEPLOYMENT]: { ...NONE, "backing-off": 150 } });
+});
