@@ -4,7 +4,7 @@ import { revealHeaders } from "#base/secret";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import { countedAs, hasSkippedAll } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
-import type { CallChoice } from "#runtime/replay-check/index";
+import type { CallChoice, ReplayRequest } from "#runtime/replay-check/index";
 import {
   type DeploymentConnection,
   type DiscoveredDeployment,
@@ -13,7 +13,7 @@ import {
 } from "#runtime/schema/index";
 import { seesPayloads } from "#security/permissions/roles";
 import { AdminError } from "./admin-error.ts";
-import type { AdminServices } from "./admin-services.ts";
+import type { AdminServices, QueryRunner } from "./admin-services.ts";
 import { askThrough } from "./ask-rows.ts";
 import { type Asker, findNeeds } from "./code-needs.ts";
 
@@ -21,6 +21,7 @@ import { type Asker, findNeeds } from "./code-needs.ts";
 export interface ReplayCheck extends DeploymentConnection, Partial<CallChoice> {
   readonly ids?: readonly InvocationId[] | undefined;
   readonly discovered: DiscoveredDeployment;
+  readonly onReplayed?: ReplayRequest["onReplayed"];
 }
 
 export const REPLAYED_CALLS = 1_000;
@@ -35,23 +36,30 @@ const PROBLEMS_SHOWN = 5;
 /** Checks that are running, by the clock of their node: a process may have several nodes. */
 const running = new WeakMap<object, number>();
 
+/** @throws AdminError if the client may not have calls replayed, or this node cannot do it */
+export function requireChecking(
+  { introspection }: AdminServices,
+  { roles }: Asker["identity"],
+): QueryRunner {
+  // The client chooses where journals go, and reads how they differ.
+  if (!seesPayloads(roles)) {
+    const text =
+      "The replay check sends recorded payloads to the deployment: " +
+      "it needs the role admin, or deployer together with operator";
+    throw new AdminError("ROLE_INSUFFICIENT", text);
+  }
+  if (introspection !== undefined) return introspection;
+  throw new AdminError("QUERY_UNAVAILABLE", "The replay check needs a node that answers SQL");
+}
+
 /** @throws AdminError if the client may not, or it cannot be known what the new code would do */
 export async function checkReplay(
   services: AdminServices,
   check: ReplayCheck,
   { identity, signal }: Asker,
 ): Promise<ReplayReport> {
-  const { introspection, post, clock, registry } = services;
-  // The client chooses where journals go, and reads how they differ.
-  if (!seesPayloads(identity.roles)) {
-    const text =
-      "The replay check sends recorded payloads to the deployment: " +
-      "it needs the role admin, or deployer together with operator";
-    throw new AdminError("ROLE_INSUFFICIENT", text);
-  }
-  if (introspection === undefined) {
-    throw new AdminError("QUERY_UNAVAILABLE", "The replay check needs a node that answers SQL");
-  }
+  const { post, clock, registry } = services;
+  const introspection = requireChecking(services, identity);
   const { ReplayTarget, ReplayUnanswered, replayCalls } = await import(
     "#runtime/replay-check/index"
   );

@@ -12,6 +12,7 @@ import { tailCommand } from "./invocations/tail-command.ts";
 import { kafkaClusterCommands } from "./kafka-clusters.ts";
 import { linksCommands } from "./links.ts";
 import { loginCommand, logoutCommand } from "./login.ts";
+import { releasesCommands } from "./releases/releases-commands.ts";
 import { replayCommand } from "./replay-command.ts";
 import { rulesCommands } from "./rules/rules-commands.ts";
 import { schedulesCommands } from "./schedules/schedules-commands.ts";
@@ -31,6 +32,7 @@ export function createAdminCommands(): Command[] {
   return [
     servicesCommands(),
     deploymentsCommands(),
+    releasesCommands(),
     callCommand(),
     resolveCommand(),
     rejectCommand(),

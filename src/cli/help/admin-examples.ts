@@ -68,12 +68,28 @@ stet services config patch Orders --journal-retention 7d
 stet services config patch Orders --public false
 stet deployments register http://localhost:9080
 stet deployments register http://new:9080 --require-replay --yes
+stet deployments register http://new:9080 --share 5%
+stet deployments register http://new:9080 --steps 5,25,50 --step-time 10m
 stet deployments list
 stet deployments list --extra
 stet deployments describe dp_1…
 stet deployments describe dp_1… --extra
 stet deployments remove dp_1…
 stet deployments remove dp_1… dp_2… --dry-run
+stet releases list
+stet releases list --watch
+stet releases describe
+stet releases describe dp_1… --json
+stet releases set --share 25%
+stet releases set dp_1… --steps 25,50 --step-time 1h
+stet releases promote
+stet releases promote dp_1… --dry-run
+stet releases roll-back
+stet releases roll-back dp_1… --yes
+stet releases wait
+stet releases wait dp_1… --timeout 2h
+stet releases move-back --dry-run
+stet releases move-back dp_1… --resume-paused
 stet state get Basket/7
 stet state get Basket/7 --scope acme --plain
 stet state before inv_1…
@@ -132,6 +148,7 @@ stet events destinations delete billing
 stet events destinations delete billing --yes
 stet events rules set paid Orders/pay --on succeeded --to billing
 stet events rules set alarms '*' --on failed --no-result --to ops
+stet events rules set watch Orders --on paused,rolled-back --to ops
 stet events rules list
 stet events rules list --json
 stet events rules delete paid

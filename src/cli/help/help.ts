@@ -18,8 +18,8 @@ const TOPICS: Readonly<Record<string, string>> = {
   "Calls and their state:": "",
   "Develop:": "new dev test-server connect replay",
   "Services and what drives them:":
-    "services deployments schedules subscriptions kafka-clusters events change-feed rules " +
-    "vqueues contracts",
+    "services deployments releases schedules subscriptions kafka-clusters events change-feed " +
+    "rules vqueues contracts",
   "Run a cluster:": "server cluster nodes partitions logs metadata backup snapshots config keys",
   "Access and tools:": "access login logout audit whoami openapi completions",
 };

@@ -29,8 +29,17 @@ export interface ReplayRequest extends Omit<CallChoice, "services" | "alsoDeploy
   readonly services?: readonly string[] | undefined;
   /** Told from time to time how many calls have been replayed. */
   readonly onProgress?: (callCount: number) => void;
+  /** Told of each call that has been replayed. */
+  readonly onReplayed?: ((call: ReplayedCall) => void) | undefined;
   /** Asked before each call; the others are skipped once it is true. */
   readonly isOver?: () => boolean;
+}
+
+export interface ReplayedCall {
+  readonly id: InvocationId;
+  readonly journalLength: number;
+  /** Undefined if the new code takes the same steps. */
+  readonly problem: string | undefined;
 }
 
 /** The new code gave no answer, so that it is not known what it would do with a call. */
@@ -55,7 +64,7 @@ const NOTE_EVERY = 100;
  * @throws ReplayUnanswered, and what `ask` throws
  */
 export async function replayCalls(request: ReplayRequest): Promise<ReplayReport> {
-  const { ask, target, journalBytesMax, onProgress, isOver = () => false } = request;
+  const { ask, journalBytesMax, onProgress, isOver = () => false } = request;
   const journalOf = (id: InvocationId) =>
     readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
   const choice = choiceOf(request);
@@ -73,7 +82,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
       const entries = isOver() ? undefined : (short?.get(call.id) ?? (await journalOf(call.id)));
       if (entries === undefined) draft.skipped++;
       // It may be gone by now.
-      else if (entries.length > 1) broken.push(...(await replayOne(target, call, entries, draft)));
+      else if (entries.length > 1) broken.push(...(await replayOne(request, call, entries, draft)));
       if (++done % NOTE_EVERY === 0) onProgress?.(done);
     }
     await noteBroken(request, broken, draft);
@@ -104,7 +113,7 @@ function skipIfTooLong(error: unknown): undefined {
 
 /** Notes a call that goes on, and returns one that does not. */
 async function replayOne(
-  target: ReplayTarget,
+  { target, onReplayed }: ReplayRequest,
   call: Broken["call"],
   entries: RecordedCall["entries"],
   draft: ReportDraft,
@@ -114,11 +123,14 @@ async function replayOne(
     const name = `${call.target.service}/${call.target.handler}`;
     throw new ReplayUnanswered(`${name} cannot repeat ${call.id}: ${cause.message}`, { cause });
   });
+  const facts = { id: call.id, journalLength: entries.length };
   if (verdict.kind === "same") {
+    onReplayed?.({ ...facts, problem: undefined });
     draft.note(call.target, { example: call.id, count: 1 });
     return [];
   }
   const finding = describeProblem(recorded, verdict);
+  onReplayed?.({ ...facts, problem: finding.details.problem });
   return [{ call, journalLength: entries.length, difference: verdict, finding }];
 }
 

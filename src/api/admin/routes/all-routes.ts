@@ -25,6 +25,7 @@ import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { viewLimitUsage } from "./limit-usage.ts";
 import { modifyState } from "./modify-state.ts";
+import { moveBackRoute } from "./move-back.ts";
 import { operationRoutes } from "./operations.ts";
 import { query } from "./query.ts";
 import { registerDeployment } from "./register-deployment.ts";
@@ -63,6 +64,7 @@ export const ALL_ROUTES: readonly Route[] = [
   putDeployment,
   deleteDeployment,
   ...releaseRoutes,
+  moveBackRoute,
   replay,
   listServices,
   getService,

@@ -10,6 +10,7 @@ import {
   readDeployments,
   readServices,
 } from "../registry.ts";
+import { summarize } from "../releases/release-words.ts";
 import { readStates } from "./deployment-states.ts";
 
 interface ExtraOption {
@@ -27,13 +28,15 @@ export function listDeploymentsCommand(): Command {
     const states = options.extra === true ? await readStates(run, all) : undefined;
     const deployments = all.map((each) => ({ ...each, ...states?.get(each.id) }));
     const extra = options.extra === true ? ["STATUS", "INVOCATIONS", "NEEDED BY"] : [];
+    const hasReleases = all.some(({ release }) => release !== undefined);
     run.report({ deployments }, () =>
       run.table(
-        ["ID", "ADDRESS", "CREATED", ...extra, "SERVICES"],
+        ["ID", "ADDRESS", "CREATED", ...(hasReleases ? ["RELEASE"] : []), ...extra, "SERVICES"],
         deployments.map((each) => [
           each.id,
           addressOf(each),
           times.at(each.created_at),
+          ...(hasReleases ? [each.release && summarize(each.release)] : []),
           ...(options.extra === true ? [each.state, each.invocations, each.needed_by] : []),
           each.services.map(({ name, revision }) => `${name} [${revision}]`).join(", "),
         ]),
@@ -73,6 +76,9 @@ function describeRevision(
   services: readonly ServiceReply[],
 ): string {
   const newest = services.find((each) => each.name === name)?.revision;
+  if (newest === undefined) return `revision ${revision}`;
+  // A release holds it back, or has rolled it back.
+  if (newest < revision) return `revision ${revision}, beside revision ${newest}`;
   return newest === revision
     ? `revision ${revision}, the newest`
     : `revision ${revision} of ${newest}`;
@@ -87,6 +93,7 @@ function fieldsOf(
     id: deployment.id,
     address: addressOf(deployment),
     status: deployment.state,
+    release: deployment.release && summarize(deployment.release),
     invocations: deployment.invocations,
     "needed by": deployment.needed_by || undefined,
     transport: deployment.arn === undefined ? deployment.http_version : "AWS Lambda",

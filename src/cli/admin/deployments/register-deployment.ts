@@ -1,14 +1,17 @@
 import { type Command, Option } from "commander";
-import type { RegisteredDeployment, ServiceReply } from "#core/api-types/registry";
+import type { DeploymentReply, RegisteredDeployment, ServiceReply } from "#core/api-types/registry";
+import type { ReleaseReply } from "#core/api-types/releases";
 import { countedAs } from "#core/api-types/replay-check";
 import { changingCommand, type Run, runs } from "../../command.ts";
-import { usageError } from "../../operator/operator-error.ts";
+import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { kindOf, readDeployments, readServices } from "../registry.ts";
+import { type ReleaseFlags, releaseBodyOf, withReleaseFlags } from "../releases/release-flags.ts";
+import { describeState } from "../releases/release-words.ts";
 import { describeReplay, hasPassed, replayOnNode } from "../replay-calls.ts";
 import { foresee, noteLasting } from "../services/service-expiry.ts";
 import { readNeeds } from "./deployment-states.ts";
 
-interface RegisterOptions {
+interface RegisterOptions extends ReleaseFlags {
   readonly breaking?: true;
   readonly force?: true;
   readonly requireReplay?: true;
@@ -41,8 +44,14 @@ export function registerDeploymentCommand(): Command {
       "<address>",
       "such as http://localhost:9080 or 9080, as the nodes reach it; or a Lambda ARN",
     )
-    .option("--breaking", "also if a service would change its type")
-    .option("--force", "also if the address is registered already; implies --breaking")
+    .option(
+      "--breaking",
+      "also if a service would change its type, or a release has breaking changes",
+    )
+    .option(
+      "--force",
+      "also if the address is registered already; implies --breaking, except with a share",
+    )
     .option("--require-replay", "only if the check of `stet replay` passes there")
     .option("--use-http1.1", "for programs that do not speak HTTP/2")
     .option("--assume-role-arn <arn>", "role that the nodes assume to call a Lambda function")
@@ -56,6 +65,7 @@ export function registerDeploymentCommand(): Command {
       "metadata to store with the deployment; repeatable",
       repeated,
     );
+  withReleaseFlags(command);
   for (const flag of [
     "--gcp-id-token",
     "--gcp-impersonate-service-account <email>",
@@ -77,21 +87,62 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   });
   const changes = plan.services.map((service) => compare(service, services));
   const isThere = known.some((each) => each.id === plan.id);
-  if (isThere && options.force !== true) {
-    run.report({ ...plan, changes: [] }, `${plan.id} is registered already: nothing changes`);
-    run.note("To read its handlers again during development, add --force");
-    return 0;
-  }
+  const isGradual = body["release"] !== undefined;
+  if (isThere && options.force !== true) return tellOfKnown(run, plan, isGradual);
+  if (isGradual && plan.release === undefined) throw notUpgraded("Nothing was registered");
   if (options.requireReplay === true && !(await understandsCalls(run, body))) return 1;
   const list = () => printChanges(changes, run);
   await tellOfNeeds(run, changes);
   for (const service of plan.services) noteLasting(run, service);
+  for (const note of plan.release?.notes ?? []) run.note(note);
+  const superseded = isGradual ? [] : known.filter((each) => isSupersededBy(plan, each));
+  for (const { id } of superseded)
+    run.note(`Without a share, this ends the running release of ${id}, and takes all new calls`);
   const { expiry, warning } = await foresee(run, plan.expiry);
-  const question = `${warning}Register ${run.parameters[0]}?`;
+  const share =
+    plan.release?.state === "running" ? ` for ${plan.release.percent}% of new calls` : "";
+  const question = `${warning && share && "At the promotion, "}${warning}Register ${run.parameters[0]}${share}?`;
   if (!(await run.agreeTo({ ...plan, expiry, changes }, list, question))) return 0;
   const done = await client.call<RegisteredDeployment>("/deployments", { method: "POST", body });
-  run.report({ ...done, expiry, changes }, `${done.id} is registered: new calls go there`);
+  // Behind a load balancer, another node may have answered the dry run.
+  if (isGradual && done.release === undefined)
+    throw notUpgraded(`${done.id} is registered without a share, and takes all new calls`);
+  const state = done.release === undefined ? "new calls go there" : describeStart(done.release);
+  run.report({ ...done, expiry, changes }, `${done.id} is registered: ${state}`);
+  if (done.release?.state === "running") run.note(`To follow it: stet releases wait ${done.id}`);
   return 0;
+}
+
+function describeStart(release: ReleaseReply): string {
+  if (release.state !== "promoted") return describeState(release);
+  return "no other deployment has its services, so all new calls go there";
+}
+
+function tellOfKnown(run: Run, known: RegisteredDeployment, isGradual: boolean): 0 {
+  const { id, release } = known;
+  if (isGradual && release === undefined) {
+    const text = `${id} is registered already, without a share: nothing changes`;
+    const advice = "A release needs an address of its own, so that the old code stays where it is";
+    throw new OperatorError("RELEASE_INCOMPATIBLE", text, { advice });
+  }
+  run.report({ ...known, changes: [] }, `${id} is registered already: nothing changes`);
+  if (release?.state === "running") {
+    run.note(`Its release is running: ${describeState(release)}`);
+    run.note(`To change that: stet releases set ${id}`);
+  } else if (isGradual) run.note("Its release has ended with a promotion");
+  else run.note("To read its handlers again during development, add --force");
+  return 0;
+}
+
+/** Nodes of earlier releases ignore the field `release`. */
+function notUpgraded(outcome: string): OperatorError {
+  const text = `${outcome}: this node cannot send a share of calls to a deployment`;
+  return new OperatorError("NOT_SUPPORTED", text, { exitCode: 2, advice: "Upgrade all nodes" });
+}
+
+function isSupersededBy(plan: RegisteredDeployment, { release, services }: DeploymentReply) {
+  const names = plan.services.map(({ name }) => name);
+  return release?.state === "running" && services.some(({ name }) => names.includes(name));
 }
 
 /** Whether recorded calls could go on there, as the node reaches it; shows those that could not. */
@@ -145,12 +196,17 @@ function bodyOf({ options, parameters }: Run<RegisterOptions>): Record<string, u
     ? { arn: address, assume_role_arn: options.assumeRoleArn }
     : { uri: urlOf(address), use_http_11: options["useHttp1.1"] === true };
   const metadata = readPairs("--metadata", options.metadata);
+  const release = releaseBodyOf(options);
+  if (release !== undefined && (options.share ?? options.steps) === undefined) {
+    throw usageError("These options are for a gradual release: add --share or --steps");
+  }
   return {
     ...place,
     additional_headers: readPairs("--extra-header", options.extraHeader) ?? null,
     breaking: options.breaking === true,
     force: options.force === true,
     ...(metadata === undefined ? {} : { metadata }),
+    release,
   };
 }
 

@@ -17,6 +17,11 @@ export function removeDeploymentsCommand(): Command {
   return runs<{ readonly force?: true }>(command, async (run) => {
     const { client, options } = run;
     const found = await Promise.all(run.parameters.map((id) => readDeployment(client, id)));
+    const released = found.find(({ release }) => release?.state === "running");
+    if (released !== undefined) {
+      const text = `Nothing was removed: the release of ${released.id} is running`;
+      throw new OperatorError("RELEASE_RUNNING", text);
+    }
     const states = await readStates(run, found);
     const deployments = found.map((each) => ({
       id: each.id,

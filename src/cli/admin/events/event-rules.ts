@@ -1,4 +1,4 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { EventRule, EventRuleList } from "#core/api-types/events";
 import {
@@ -9,14 +9,15 @@ import {
   runs,
   watchedCommand,
 } from "../../command.ts";
-import { notFound } from "../../operator/operator-error.ts";
+import { notFound, usageError } from "../../operator/operator-error.ts";
+import { splitList } from "../../operator/operator-values.ts";
 import { DESTINATION } from "./destinations.ts";
 
 const PATH = "/stet/events/rules";
 const RULE = "name of the rule";
 
 export function eventRulesCommands(): Command {
-  return commandGroup("rules", "send events when invocations succeed or fail", [
+  return commandGroup("rules", "send events when invocations end or pause, and when releases end", [
     listCommand(),
     setCommand(),
     deleteCommand(),
@@ -43,11 +44,12 @@ function listCommand(): Command {
 }
 
 /** The API calls the first one `completed`, as the type of its events does. */
-const OUTCOMES = ["succeeded", "failed", "completed"];
+const OUTCOMES = ["succeeded", "failed", "paused", "promoted", "rolled-back"];
+const OF_RELEASES = ["promoted", "rolled-back"];
 
 interface SetOptions {
   readonly to: string;
-  readonly on?: string;
+  readonly on?: readonly string[];
   readonly result: boolean;
   readonly force?: true;
 }
@@ -57,7 +59,11 @@ function setCommand(): Command {
     .argument("<name>", RULE)
     .argument("<handler>", "Service/handler, Service for all its handlers, or * for all services")
     .requiredOption("--to <destination>", DESTINATION)
-    .addOption(new Option("--on <outcome>", "only this outcome").choices(OUTCOMES))
+    .option(
+      "--on <outcomes>",
+      `any of ${OUTCOMES.join(", ")}, with commas; the first two if left out`,
+      (text, before: readonly string[] = []) => [...before, text],
+    )
     .option("--no-result", "leave out results and the texts of errors")
     .option("--force", "accept a handler that is not registered yet");
   return runs<SetOptions>(command, async (run) => {
@@ -67,13 +73,21 @@ function setCommand(): Command {
       destination,
       service,
       handler,
-      on: on && [on.replace("succeeded", "completed")],
+      on: on && outcomesOf(on),
       include_result: result,
       force,
     };
     const rule = await run.client.call<EventRule>(pathOf(run), { method: "PUT", body });
     run.report(rule, sentenceOf(rule));
   });
+}
+
+function outcomesOf(texts: readonly string[]): readonly string[] {
+  const outcomes = splitList(texts);
+  const unknown = outcomes.find((each) => each !== "completed" && !OUTCOMES.includes(each));
+  if (unknown !== undefined || outcomes.length === 0)
+    throw usageError(`"${unknown ?? ""}" is no outcome: --on takes ${OUTCOMES.join(", ")}`);
+  return outcomes.map((each) => each.replace("succeeded", "completed"));
 }
 
 function deleteCommand(): Command {
@@ -99,6 +113,16 @@ function pathOf({ parameters: [name = ""] }: Run): string {
 }
 
 function sentenceOf({ name, service, handler, on, destination }: EventRule): string {
-  const outcomes = on.join(" or ").replace("completed", "succeeded");
-  return `${name} sends to ${destination} when ${service}/${handler} has ${outcomes}`;
+  const words = (isOfRelease: boolean) =>
+    on
+      .filter((each) => OF_RELEASES.includes(each) === isOfRelease)
+      .join(" or ")
+      .replace("completed", "succeeded")
+      .replace("-", " ");
+  const [ofCalls, ofReleases] = [words(false), words(true)];
+  const occasions = [
+    ofCalls && `${service}/${handler} has ${ofCalls}`,
+    ofReleases && `a release of ${service === "*" ? "any service" : service} is ${ofReleases}`,
+  ];
+  return `${name} sends to ${destination} when ${occasions.filter(Boolean).join(", or ")}`;
 }

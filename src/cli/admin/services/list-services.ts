@@ -9,6 +9,7 @@ import {
   readService,
   readServices,
 } from "../registry.ts";
+import { summarize } from "../releases/release-words.ts";
 
 interface ListOptions {
   readonly publicOnly?: true;
@@ -60,11 +61,15 @@ export function describeServiceCommand(): Command {
       readDeployment(run.client, service.deployment_id),
       readDeployments(run.client),
     ]);
-    const older = all.flatMap((each) => {
+    const others = all.flatMap((each) => {
       const own = each.services.find(({ name }) => name === service.name);
       return own === undefined || each.id === deployment.id ? [] : [{ ...each, own }];
     });
-    run.report({ ...service, deployment, older_deployments: older }, () => {
+    // Only a release that has not been promoted has a higher revision than the service.
+    const older = others.filter(({ own }) => own.revision <= service.revision);
+    const newer = others.filter(({ own }) => own.revision > service.revision);
+    const lists = { older_deployments: older, newer_deployments: newer };
+    run.report({ ...service, deployment, ...lists }, () => {
       const fields = [
         ["type", kindOf(service)],
         ["revision", service.revision],
@@ -73,6 +78,13 @@ export function describeServiceCommand(): Command {
         ["SDK", deployment.sdk_version],
         ["registered", run.times.at(deployment.created_at)],
         ["documentation", service.documentation],
+        ...newer.map(
+          (each) =>
+            [
+              `revision ${each.own.revision}`,
+              `${each.id}, ${addressOf(each)}${each.release ? `: ${summarize(each.release)}` : ""}`,
+            ] as const,
+        ),
       ] as const;
       const known = fields.filter(([, value]) => value !== undefined && value !== null);
       const rows = older.map((each) => [each.own.revision, each.id, addressOf(each)]);

@@ -1,0 +1,69 @@
+/** The invocations that a rollback has left on a deployment. */
+import type { InvocationId } from "#core/model/index";
+import type { AskRows } from "#runtime/replay-check/index";
+import { listOf } from "#runtime/replay-check/recorded-calls";
+import { lastChangeOf, type Release } from "#runtime/schema/release";
+
+export interface LeftInvocation {
+  readonly id: InvocationId;
+  readonly target: string;
+  readonly service: string;
+  readonly handler: string;
+  readonly status: string;
+  readonly journalLength: number;
+  readonly isPinned: boolean;
+}
+
+const COLUMNS =
+  "id, target, target_service_name AS service, target_handler_name AS handler, status, " +
+  'journal_size AS "journalLength", pinned_deployment_id IS NOT NULL AS "isPinned"';
+
+/**
+ * An invocation without steps is not pinned, and its next attempt goes to the old deployment. So
+ * it counts only while its attempt runs on the new one, or if it was paused during the release:
+ * nothing records on which side that was.
+ */
+export async function findLeft(
+  ask: AskRows,
+  release: Release,
+  { after = "", limit }: { readonly after?: string | undefined; readonly limit: number },
+): Promise<{ readonly page: readonly LeftInvocation[]; readonly remaining: number }> {
+  const id = listOf([release.deploymentId]);
+  const [start, end] = [release.history[0], lastChangeOf(release)].map(({ atMs }) =>
+    listOf([new Date(atMs).toISOString()]),
+  );
+  const unpinned =
+    `(status = 'running' AND last_attempt_deployment_id = ${id}) OR (status = 'paused' AND ` +
+    `target_service_name IN (${listOf(release.services)}) AND modified_at >= ${start} AND ` +
+    `running_at <= ${end})`;
+  const rows = await ask<LeftInvocation & { readonly total: number }>(
+    `SELECT ${COLUMNS}, count(*) OVER () AS total FROM sys_invocation ` +
+      `WHERE status <> 'completed' AND id > ${listOf([after])} AND (pinned_deployment_id = ${id} ` +
+      `OR (pinned_deployment_id IS NULL AND (${unpinned}))) ORDER BY id LIMIT ${limit}`,
+  );
+  return { page: rows, remaining: Number(rows[0]?.total ?? 0) - rows.length };
+}
+
+/** The same invocations as they are now, without those that have completed. */
+export function readAgain(
+  ask: AskRows,
+  ids: readonly InvocationId[],
+): Promise<readonly LeftInvocation[]> {
+  return ask(
+    `SELECT ${COLUMNS} FROM sys_invocation WHERE id IN (${listOf(ids)}) AND status <> 'completed'`,
+  );
+}
+
+/** Those whose last pause was caused by a failure, and not by an operator alone. */
+export async function findPausedByFailure(
+  ask: AskRows,
+  ids: readonly InvocationId[],
+): Promise<ReadonlySet<InvocationId>> {
+  if (ids.length === 0) return new Set();
+  const rows = await ask<{ readonly id: InvocationId }>(
+    "SELECT id FROM (SELECT id, event_json, row_number() OVER (PARTITION BY id ORDER BY " +
+      `appended_at DESC) AS place FROM sys_journal_events WHERE id IN (${listOf(ids)}) ` +
+      "AND event_type = 'Paused') AS pauses WHERE place = 1 AND event_json LIKE '%\"error_code\"%'",
+  );
+  return new Set(rows.map(({ id }) => id));
+}

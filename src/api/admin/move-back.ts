@@ -1,0 +1,191 @@
+/**
+ * Moves invocations to the deployments that take the calls of their services now.
+ *
+ * All are checked first, so that those which fail are never touched. The others are paused, which
+ * ends their steps, checked again if their journals have grown, and resumed.
+ */
+import { errorMessage } from "#base/error-message";
+import type { InvocationMove, MoveOutcome } from "#core/api-types/releases";
+import type { InvocationId } from "#core/model/index";
+import type { DeploymentChoice } from "#runtime/partition/index";
+import type { AskRows, ReplayedCall } from "#runtime/replay-check/index";
+import type { DiscoveredDeployment, StoredDeployment } from "#runtime/schema/index";
+import type { AdminServices } from "./admin-services.ts";
+import { runOne } from "./bulk/verbs.ts";
+import { discoverDeployment } from "./discovery.ts";
+import { findPausedByFailure, type LeftInvocation, readAgain } from "./left-invocations.ts";
+import { checkReplay } from "./replay-check.ts";
+import type { RouteRequest } from "./route.ts";
+
+/** How long the step of a running invocation may take to end. */
+const PAUSE_MS_MAX = 5_000;
+const LOOK_MS = 100;
+
+interface Wish {
+  readonly isDryRun: boolean;
+  readonly resumesPaused: boolean;
+}
+
+type Client = Pick<RouteRequest<unknown, unknown>, "identity" | "signal" | "userAgent">;
+type Result = Pick<InvocationMove, "outcome" | "reason">;
+
+/** One request. */
+export class MoveBack {
+  readonly #services: AdminServices;
+  readonly #client: Client;
+  readonly #ask: AskRows;
+  readonly #schema: ReturnType<AdminServices["registry"]["view"]>;
+  readonly #discovered = new Map<string, DiscoveredDeployment>();
+  readonly #results = new Map<InvocationId, Result>();
+  /** Entries that the journals had when they passed. */
+  readonly #checkedLengths = new Map<InvocationId, number>();
+  /** What this request has paused, and has to resume whatever happens. */
+  readonly #paused = new Set<InvocationId>();
+
+  constructor(services: AdminServices, client: Client, ask: AskRows) {
+    this.#services = services;
+    this.#client = client;
+    this.#ask = ask;
+    this.#schema = services.registry.view();
+  }
+
+  /** @throws AdminError only before anything has changed */
+  async run(page: readonly LeftInvocation[], wish: Wish): Promise<readonly InvocationMove[]> {
+    const passed = await this.#check(page);
+    const pausedIds = passed.filter(isPaused).map(({ id }) => id);
+    const failed = await findPausedByFailure(this.#ask, pausedIds);
+    for (const each of passed) {
+      if (isPaused(each) && !wish.resumesPaused && !failed.has(each.id))
+        this.#note(each, "kept-paused", "An operator has paused it");
+      else if (wish.isDryRun) this.#note(each, "movable");
+    }
+    await this.#moveAll(passed.filter(({ id }) => !this.#results.has(id)));
+    return page.map((each) => ({
+      ...{ id: each.id, target: each.target, status: each.status },
+      to: this.#destinationOf(each)?.id ?? null,
+      ...(this.#results.get(each.id) as Result),
+    }));
+  }
+
+  #destinationOf({ service }: LeftInvocation): StoredDeployment | undefined {
+    return this.#schema.latestRevision(service)?.deployment;
+  }
+
+  #note({ id }: Pick<LeftInvocation, "id">, outcome: MoveOutcome, reason?: string): void {
+    this.#results.set(id, { outcome, reason });
+  }
+
+  /** Returns those that pass, and notes why the others do not. */
+  async #check(invocations: readonly LeftInvocation[]): Promise<readonly LeftInvocation[]> {
+    const replayed = await this.#replay(invocations.filter((each) => each.journalLength > 1));
+    return invocations.filter((each) => {
+      const { id, service, handler } = each;
+      const { handlers = [] } = this.#schema.latestRevision(service)?.service ?? {};
+      const { journalLength = 1, problem } = replayed.get(id) ?? {};
+      if (!handlers.some(({ name }) => name === handler))
+        this.#note(each, "incompatible", `The old code has no handler ${service}/${handler}`);
+      else if (problem !== undefined) this.#note(each, "incompatible", problem);
+      else if (journalLength < each.journalLength)
+        this.#note(each, "skipped", "It was not checked: its journal is too long, or time ran out");
+      else this.#checkedLengths.set(id, journalLength);
+      return !this.#results.has(id);
+    });
+  }
+
+  async #replay(invocations: readonly LeftInvocation[]) {
+    const replayed = new Map<InvocationId, ReplayedCall>();
+    for (const [to, calls] of Map.groupBy(invocations, (each) => this.#destinationOf(each))) {
+      if (to === undefined) continue;
+      const { uri, secretUri, httpVersion, lambda, additionalHeaders } = to;
+      const connection = { uri, secretUri, httpVersion, lambda, additionalHeaders };
+      const discovered =
+        this.#discovered.get(to.id) ??
+        (await discoverDeployment(this.#services, connection, this.#client));
+      this.#discovered.set(to.id, discovered);
+      const check = {
+        ...{ ...connection, discovered, ids: calls.map(({ id }) => id) },
+        services: [...new Set(calls.map(({ service }) => service))],
+        onReplayed: (call: ReplayedCall) => replayed.set(call.id, call),
+      };
+      await checkReplay(this.#services, check, this.#client);
+    }
+    return replayed;
+  }
+
+  /** Never throws, and goes on to its end when the client has left. */
+  async #moveAll(invocations: readonly LeftInvocation[]): Promise<void> {
+    if (this.#client.signal.aborted) return;
+    const { clock, pause } = this.#services;
+    const open = () => invocations.filter(({ id }) => !this.#results.has(id));
+    let reason = `Its step did not end within ${PAUSE_MS_MAX / 1_000} s`;
+    try {
+      await Promise.all(invocations.map((each) => isPaused(each) || this.#pause(each)));
+      const endMs = clock.monotonicMs() + PAUSE_MS_MAX;
+      while (open().length > 0) {
+        const isLastLook = clock.monotonicMs() > endMs;
+        await this.#moveStopped(open());
+        if (isLastLook || open().length === 0) break;
+        await pause(LOOK_MS);
+      }
+    } catch (error) {
+      reason = errorMessage(error);
+    }
+    for (const each of open()) this.#note(each, "skipped", reason);
+    await Promise.all([...this.#paused].map((id) => this.#resumeInPlace(id)));
+  }
+
+  async #pause(invocation: LeftInvocation): Promise<void> {
+    const { id } = invocation;
+    const outcome = await runOne({ kind: "pause-invocation", invocationId: id }, this.#services);
+    if (outcome.kind === "accepted") this.#paused.add(id);
+    else if (outcome.kind !== "failed")
+      this.#note(invocation, "skipped", "It was paused during the check");
+    else {
+      // Without an answer from the partition, the pause may be in its log.
+      if (!outcome.code.startsWith("INVOCATION_")) this.#paused.add(id);
+      this.#note(invocation, "skipped", outcome.reason.batch);
+    }
+  }
+
+  /** Moves those that are paused by now. */
+  async #moveStopped(invocations: readonly LeftInvocation[]): Promise<void> {
+    const ids = invocations.map(({ id }) => id);
+    const present = await readAgain(this.#ask, ids);
+    for (const id of ids) if (!present.some((each) => each.id === id)) this.#note({ id }, "ended");
+    const stopped = present.filter(isPaused);
+    await this.#check(
+      stopped.filter(({ id, journalLength }) => journalLength !== this.#checkedLengths.get(id)),
+    );
+    const passed = stopped.filter(({ id }) => !this.#results.has(id));
+    await Promise.all(passed.map((each) => this.#move(each)));
+  }
+
+  async #move(invocation: LeftInvocation): Promise<void> {
+    const { id } = this.#destinationOf(invocation) as StoredDeployment;
+    const to: DeploymentChoice = invocation.isPinned ? { kind: "id", id } : { kind: "latest" };
+    const outcome = await this.#resume(invocation.id, to);
+    if (outcome.kind === "failed") return this.#note(invocation, "skipped", outcome.reason.batch);
+    this.#paused.delete(invocation.id);
+    this.#note(invocation, "moved");
+  }
+
+  async #resumeInPlace(id: InvocationId): Promise<void> {
+    const outcome = await this.#resume(id, { kind: "keep" });
+    if (outcome.kind !== "failed" || outcome.code.startsWith("INVOCATION_")) return;
+    const reason = outcome.reason.batch;
+    this.#note({ id }, "left-paused", reason);
+    // The client may have left.
+    this.#services.logger.warn("An invocation that was to move back may still be paused", {
+      invocationId: id,
+      reason,
+    });
+  }
+
+  #resume(invocationId: InvocationId, deployment: DeploymentChoice) {
+    return runOne({ kind: "resume-invocation", invocationId, deployment }, this.#services);
+  }
+}
+
+function isPaused({ status }: LeftInvocation): boolean {
+  return status === "paused";
+}

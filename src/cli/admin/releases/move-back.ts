@@ -1,0 +1,120 @@
+import type { Command } from "commander";
+import type {
+  InvocationMove,
+  MoveBackReply,
+  MoveBackRequest,
+  MoveOutcome,
+} from "#core/api-types/releases";
+import { changingCommand, type Run, runs, withRequestTimeout } from "../../command.ts";
+import { describeFailure, isTemporary, OperatorError } from "../../operator/operator-error.ts";
+import { countOf } from "../invocations/verb.ts";
+import { chooseRelease, DEPLOYMENT, pathOf } from "./read-releases.ts";
+
+/** A table shows no more; JSON has all. */
+const ROWS_MAX = 200;
+
+/** What became of invocations, and what an operator can do about it. */
+const OUTCOMES: Readonly<Record<MoveOutcome, string>> = {
+  movable: "can move",
+  moved: "moved",
+  ended: "ended meanwhile",
+  incompatible: "cannot move: let them finish there, or kill them and restart them as new",
+  "kept-paused": "paused by an operator: --resume-paused moves and resumes them",
+  skipped: "skipped: repeat the command",
+  "left-paused": "left paused: repeat the command with --resume-paused",
+};
+
+export function moveBackCommand(): Command {
+  const command = changingCommand(
+    "move-back",
+    "after a rollback, move invocations that pass the replay check to the old deployment",
+  )
+    .argument(...DEPLOYMENT)
+    .option("--resume-paused", "also move and resume those that an operator has paused")
+    .addHelpText("after", "\nExits with 1 if invocations stay on the deployment.");
+  return runs<{ readonly resumePaused?: true }>(withRequestTimeout(command, "3m"), async (run) => {
+    const { deployment_id: id } = await chooseRelease(run, ["rolled-back", "superseded"]);
+    const wish = { resume_paused: run.options.resumePaused };
+    const checked = await goThrough(run, id, { ...wish, dry_run: true });
+    const count = checked.filter(({ outcome }) => outcome === "movable").length;
+    if (count === 0 && run.options.dryRun !== true) return finish(run, id, checked);
+    const plan = { deployment_id: id, invocations: checked };
+    const question = `Move ${countOf(count)} back?`;
+    if (!(await run.agreeTo(plan, () => printMoves(run, id, checked, checked), question))) return 0;
+    return finish(run, id, await goThrough(run, id, wish));
+  });
+}
+
+function finish(run: Run, id: string, invocations: readonly InvocationMove[]): 0 | 1 {
+  const left = invocations.filter(({ outcome }) => outcome !== "moved" && outcome !== "ended");
+  run.report({ deployment_id: id, invocations }, () => printMoves(run, id, invocations, left));
+  return left.length === 0 ? 0 : 1;
+}
+
+/** Ctrl-C lets the page end, so that the outcome of each paused invocation is known. */
+async function goThrough(run: Run, id: string, wish: MoveBackRequest) {
+  const { client, terminal, environment } = run;
+  const interruption = wish.dry_run ? undefined : environment.awaitInterrupt();
+  let isInterrupted = false;
+  void interruption?.happened.then(() => {
+    isInterrupted = true;
+    terminal.note("Stopping as soon as the invocations that are paused now have been resumed");
+  });
+  const all: InvocationMove[] = [];
+  try {
+    for (let after: string | undefined; ; ) {
+      const request = { method: "POST", body: { ...wish, after } } as const;
+      const page = await client.call<MoveBackReply>(`${pathOf(id)}/move-back`, request);
+      all.push(...page.invocations);
+      if (page.next === null) return all;
+      if (isInterrupted)
+        throw new OperatorError("CANCELLED", "Stopped", { exitCode: 7, advice: "" });
+      after = page.next;
+      const total = all.length + page.remaining;
+      terminal.status(`${wish.dry_run ? "Checking" : "Moving"}: ${all.length} of ${total}`);
+    }
+  } catch (error) {
+    throw wish.dry_run ? error : unfinished(error, id, all);
+  } finally {
+    terminal.status("");
+    interruption?.forget();
+  }
+}
+
+function unfinished(error: unknown, id: string, done: readonly InvocationMove[]): OperatorError {
+  const { code, message, exitCode } = describeFailure(error);
+  const paused =
+    ". If the node has stopped, some invocations may be left paused: " +
+    `\`stet releases move-back ${id} --dry-run\` lists them, and --resume-paused moves them`;
+  const text = [message, ...countOutcomes(done)].join("\n");
+  const advice = `Repeat the command to go on${isTemporary(error) ? paused : ""}`;
+  return new OperatorError(code as OperatorError["code"], text, { exitCode, advice });
+}
+
+function countOutcomes(moves: readonly InvocationMove[]): readonly string[] {
+  return Object.entries(OUTCOMES).flatMap(([name, text]) => {
+    const count = moves.filter(({ outcome }) => outcome === name).length;
+    return count === 0 ? [] : `${countOf(count)} ${text}`;
+  });
+}
+
+function printMoves(
+  run: Run,
+  id: string,
+  all: readonly InvocationMove[],
+  listed: readonly InvocationMove[],
+): string {
+  if (all.length === 0) return `No invocation is left on ${id}`;
+  // Those with a reason need attention.
+  const rows = listed
+    .toSorted((left, right) => Number(!left.reason) - Number(!right.reason))
+    .slice(0, ROWS_MAX)
+    .map((each) => [each.id, each.target, each.status, each.outcome, each.reason]);
+  const table = run.table(["ID", "TARGET", "STATUS", "OUTCOME", "REASON"], rows);
+  const moreCount = listed.length - rows.length;
+  return [
+    ...(rows.length === 0 ? [] : [table]),
+    ...(moreCount === 0 ? [] : [`and ${moreCount} more; --json has all`]),
+    ...countOutcomes(all),
+  ].join("\n");
+}

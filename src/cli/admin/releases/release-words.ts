@@ -1,0 +1,39 @@
+/** What commands say about releases. */
+import type { ReleaseChangeReply, ReleaseReply, ReleaseSummary } from "#core/api-types/releases";
+import type { Run } from "../../command.ts";
+import { formatNodes } from "../../operator/operator-values.ts";
+
+/** For a table: `running at 5%`, `rolled back`. */
+export function summarize({ state, percent }: ReleaseSummary): string {
+  return state === "running" ? `running at ${percent}%` : state.replace("-", " ");
+}
+
+/** Where new calls go, and what happens next. */
+export function describeState(release: ReleaseReply): string {
+  const { state, percent, steps } = release;
+  if (state === "promoted") return "all new calls go there";
+  if (state !== "running") return "no new calls go there";
+  const later = steps.filter((each) => each > percent).map((each) => `${each}%`);
+  const raise = later.length === 0 ? "" : `raises that to ${later.join(", ")}, and then `;
+  const plan = steps.length === 0 ? "until you change that" : `and Stet ${raise}promotes it`;
+  const guard = release.auto_rollback
+    ? "Stet rolls it back if it is clearly worse"
+    : "Automatic rollback is off";
+  return `${percent}% of new calls go there, ${plan}. ${guard}`;
+}
+
+/** Such as `rolled back by Stet: 30 of 30 calls had a failed attempt …`. */
+export function describeChange(change: ReleaseChangeReply): string {
+  const { state, percent, by, reason } = change;
+  const what = state === "running" ? `set to ${percent}%` : summarize(change);
+  return `${what} by ${by === "stet" ? "Stet" : "an operator"}${reason ? `: ${reason}` : ""}`;
+}
+
+/** Also with `--quiet`: a change that some nodes do not follow is not complete. */
+export function warnOfSilence({ terminal }: Run, { silent_nodes: nodes }: ReleaseReply): void {
+  if (nodes === undefined) return;
+  terminal.note(
+    `Warning: ${formatNodes(nodes)} did not answer. A node that is cut off may follow an ` +
+      "earlier state of the release, and its calls are not counted",
+  );
+}

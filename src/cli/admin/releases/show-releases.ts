@@ -1,0 +1,81 @@
+import type { Command } from "commander";
+import type { ReleaseFigures, ReleaseReply } from "#core/api-types/releases";
+import { type Run, runs, watchedCommand } from "../../command.ts";
+import { chooseAnyRelease, DEPLOYMENT, readReleases } from "./read-releases.ts";
+import { describeChange, summarize, warnOfSilence } from "./release-words.ts";
+
+export function listReleasesCommand(): Command {
+  const command = watchedCommand("list", "list the running releases, and the last that have ended");
+  return runs(command.alias("ls"), async (run) => {
+    const releases = await readReleases(run);
+    run.report({ releases }, () =>
+      run.table(
+        ["DEPLOYMENT", "ADDRESS", "STATE", "SINCE", "SERVICES", "WAITS FOR"],
+        releases.map((each) => [
+          each.deployment_id,
+          each.address,
+          summarize(each),
+          run.times.at(each.history.at(-1)?.at),
+          each.services.join(", "),
+          each.waits_for,
+        ]),
+      ),
+    );
+    const unheard = releases.find((each) => each.silent_nodes !== undefined);
+    if (unheard !== undefined) warnOfSilence(run, unheard);
+    if (releases.length === 0)
+      run.note("There are none: `stet deployments register <address> --steps` starts one");
+  });
+}
+
+export function describeReleaseCommand(): Command {
+  const command = watchedCommand("describe", "show a release, and how its two sides compare")
+    .alias("get")
+    .argument(...DEPLOYMENT);
+  return runs(command, async (run) => {
+    const release = await chooseAnyRelease(run);
+    run.report(release, () => printRelease(run, release));
+    warnOfSilence(run, release);
+  });
+}
+
+export function printRelease(run: Run, release: ReleaseReply): string {
+  const { steps, history, notes } = release;
+  const each = `each for ${release.step_time} and ${release.min_calls} successful calls`;
+  const fields = Object.entries({
+    deployment: `${release.deployment_id}, ${release.address}`,
+    state: summarize(release),
+    "waits for": release.waits_for,
+    services: release.services.join(", "),
+    "old deployments": release.old_deployment_ids.join(", "),
+    steps: steps.length === 0 ? "none: an operator decides" : `${steps.join("%, ")}%; ${each}`,
+    "automatic rollback": release.auto_rollback,
+    "max slowdown": `${release.max_slowdown} times`,
+  }).filter(([, value]) => value !== undefined);
+  const changes = history.map((change) => [run.times.at(change.at), describeChange(change)]);
+  return [
+    run.table(["FIELD", "VALUE"], fields),
+    printFigures(run, release),
+    run.table(["WHEN", "CHANGE"], changes),
+    notes.join("\n"),
+  ]
+    .filter((part) => part !== "")
+    .join("\n\n");
+}
+
+/** Those of the present share; of an ended release, those on which Stet has decided. */
+export function printFigures(run: Run, { figures, history }: ReleaseReply): string {
+  const all: readonly ReleaseFigures[] = figures ?? [history.at(-1)?.figures ?? []].flat();
+  if (all.length === 0) return "";
+  const rows = all.flatMap((each) =>
+    (["new", "old"] as const).map((side) => {
+      const { calls, failed, terminal, typical_ms: typicalMs } = each[side];
+      const withRate = (count: number) =>
+        count === 0 ? "0" : `${count} (${((100 * count) / calls).toFixed(1)}%)`;
+      const name = each.handler ?? "all";
+      return [name, side, calls, withRate(failed), withRate(terminal), typicalMs ?? undefined];
+    }),
+  );
+  const headers = ["HANDLER", "SIDE", "CALLS", "FAILED AN ATTEMPT", "ENDED WITH ERROR"];
+  return run.table([...headers, "TYPICAL MS"], rows);
+}

@@ -1,0 +1,100 @@
+import type { Command } from "commander";
+import { formatDuration } from "#base/duration";
+import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
+import { adminCommand, type Run, runs } from "../../command.ts";
+import { isTemporary, OperatorError, usageError } from "../../operator/operator-error.ts";
+import { parseTimeoutMs } from "../../operator/operator-values.ts";
+import { adviceAfterRollback } from "./change-release.ts";
+import { chooseAnyRelease, DEPLOYMENT, pathOf, readReleases } from "./read-releases.ts";
+import { describeChange, summarize, warnOfSilence } from "./release-words.ts";
+import { printFigures } from "./show-releases.ts";
+
+const LOOK_MS = 1_000;
+/** The log of a pipeline gets a line this often, which also keeps it from ending a silent job. */
+const LINE_MS = 30_000;
+/** A line that wraps cannot be replaced. */
+const STATUS_WIDTH = 80;
+/** Neither a promotion nor a rollback: the release goes on. */
+const EXIT_STILL_RUNNING = 7;
+
+export function waitForReleaseCommand(): Command {
+  const command = adminCommand("wait", "wait until a release has ended, for pipelines")
+    .argument(...DEPLOYMENT)
+    .option("--timeout <duration>", "how long to wait; the release goes on afterwards", "1h")
+    .addHelpText(
+      "after",
+      "\nExits with 0 after a promotion, with 1 if the release was rolled back or superseded, " +
+        "with 7\nif it is still running at the timeout, and with 5 or 8 if the node is away then.",
+    );
+  return runs<{ readonly timeout: string }>(command, async (run) => {
+    const { timeout } = run.options;
+    if (/^\d+$/.test(timeout)) throw usageError(`--timeout needs a unit, such as ${timeout}s`);
+    const release = await follow(run, parseTimeoutMs(timeout)).finally(() =>
+      run.terminal.status(""),
+    );
+    const { deployment_id: id, history, state } = release;
+    run.report(release, () => {
+      const last = describeChange(history.at(-1) as ReleaseChangeReply);
+      return `${id} was ${last}\n${printFigures(run, release)}`.trimEnd();
+    });
+    if (state === "promoted") return 0;
+    run.note(adviceAfterRollback(id));
+    return 1;
+  });
+}
+
+async function follow(run: Run, timeoutMs: number): Promise<ReleaseReply> {
+  const { client, environment } = run;
+  const endMs = environment.monotonicMs() + timeoutMs;
+  const tell = progressOf(run);
+  let release: ReleaseReply | undefined;
+  for (;;) {
+    const isLastLook = environment.monotonicMs() >= endMs;
+    try {
+      const before = release;
+      release = await (before === undefined
+        ? chooseAnyRelease(run)
+        : client.call<ReleaseReply>(pathOf(before.deployment_id)));
+      if (before !== undefined && before.history[0]?.at !== release.history[0]?.at)
+        return await findEnded(run, before);
+      if (release.state !== "running") return release;
+      if (`${release.silent_nodes}` !== `${before?.silent_nodes}`) warnOfSilence(run, release);
+      const state = `${release.deployment_id} is ${summarize(release)}`;
+      tell(state, `. Waits for: ${release.waits_for}`);
+      if (isLastLook) throw stillRunning(`${state} after ${formatDuration(timeoutMs)}`);
+    } catch (error) {
+      if (isLastLook || !isTemporary(error)) throw error;
+      tell("The node does not answer, trying again", `: ${(error as Error).message}`);
+    }
+    await environment.pause(Math.min(LOOK_MS, Math.max(endMs - environment.monotonicMs(), 0)));
+  }
+}
+
+/** The deployment was registered again between two looks, so the release has ended. */
+async function findEnded(run: Run, { deployment_id: id, history }: ReleaseReply) {
+  const ended = (await readReleases(run)).find(
+    (each) => each.deployment_id === id && each.history[0]?.at === history[0]?.at,
+  );
+  if (ended !== undefined) return ended;
+  throw new OperatorError("RELEASE_ENDED", `Another release of ${id} has begun`);
+}
+
+/** Writes a line when the state changes. In between, a terminal shows the details in place. */
+function progressOf({ terminal, environment, note, options }: Run) {
+  let last = { state: "", atMs: 0 };
+  return (state: string, details: string): void => {
+    const atMs = environment.monotonicMs();
+    if (state === last.state && (terminal.isInteractive || atMs - last.atMs < LINE_MS)) {
+      if (options.quiet === undefined) terminal.status(details.slice(2, STATUS_WIDTH));
+      return;
+    }
+    last = { state, atMs };
+    terminal.status("");
+    note(`${state}${details}`);
+  };
+}
+
+function stillRunning(text: string): OperatorError {
+  const advice = "The release goes on. Wait again, or end it: stet releases promote, or roll-back";
+  return new OperatorError("RELEASE_RUNNING", text, { exitCode: EXIT_STILL_RUNNING, advice });
+}
