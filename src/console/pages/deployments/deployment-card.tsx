@@ -63,7 +63,7 @@ function stateOf({ isReleasing, isRolledBack, isOld }: Hold): string {
 function Facts({ deployment, known, hold }: CardProps & { readonly hold: Hold }) {
   const { id, arn, assume_role_arn: role, services, sdk_version, created_at } = deployment;
   const { counts, isReleasing, isRolledBack } = hold;
-  const age = isReleasing ? "new" : isRolledBack ? "withdrawn" : "old";
+  const age = isReleasing ? "new" : isRolledBack ? "rolled-back" : "old";
   return (
     <dl class="pairs">
       <dt>Services</dt>

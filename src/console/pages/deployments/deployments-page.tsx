@@ -127,7 +127,7 @@ function describe(known: Used) {
   ];
   const isHeld = holds.some(({ isReleasing, isRolledBack }) => isReleasing || isRolledBack);
   const calls = isHeld
-    ? "A release takes its share of new calls, and none after a rollback."
+    ? "New calls use the newest deployment, unless a release limits its share or was rolled back."
     : "New calls use the newest deployment.";
   return {
     strong: holds.length === 0 ? "No deployment yet" : counted(holds.length, "deployment"),

@@ -31,7 +31,7 @@ export function Figures({ figures }: { readonly figures: readonly ReleaseFigures
 
 function Sides({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
   return (
-    <table class="sides" aria-label="Both sides">
+    <table class="release-sides" aria-label="Both sides">
       <thead>
         <tr>
           <th>Side</th>
