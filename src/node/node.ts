@@ -106,11 +106,6 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ restoreReport: openRestoreReport })
     .open({ events: openEvents }).opened;
   parts.host.start();
-  observeDeployments(
-    parts.metrics,
-    () => parts.registry.view().document,
-    parts.deployments.invoker,
-  );
   return await new Features(first, onOpen)
     .open({ snapshots: openSnapshots })
     .open({ backups: openBackups })
@@ -201,6 +196,12 @@ class StetNode {
     const parts = await this.#partsIn(cluster);
     const { host, registry } = parts;
     registry.onChange((view) => this.#deployments.retain(view));
+    const document = () => registry.view().document;
+    this.#status.beforeScrape = observeDeployments(
+      parts.metrics,
+      document,
+      parts.deployments.invoker,
+    );
     registerMetrics(cluster, () => this.#status.renderOwn());
     const node = await openFeatures(parts, (feature) => this.#connect(feature, host));
     this.#audit = node.audit;

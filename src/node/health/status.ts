@@ -25,6 +25,8 @@ export interface NodeProgress {
 /** What a node tells probes and scrapes about itself, from its first moment on. */
 export class NodeStatus implements NodeEndpointOptions {
   readonly contentType: string = EXPOSITION_TYPE;
+  /** Reads what the metrics of deployments show. It is set once the registry is open. */
+  beforeScrape: (() => Promise<void>) | undefined;
   readonly #options: NodeOptions;
   readonly #progress: () => NodeProgress;
   readonly #startedAtMs: number;
@@ -53,6 +55,7 @@ export class NodeStatus implements NodeEndpointOptions {
       this.#refresh ??= observeNode(metrics, { cluster, host, invoker, dataDirectory });
     }
     await this.#refresh?.();
+    if (configuration.telemetry.metricsEnabled) await this.beforeScrape?.();
     return configuration.telemetry.metricsEnabled ? metrics.render() : metrics.renderEngine();
   }
 

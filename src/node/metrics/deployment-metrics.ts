@@ -7,13 +7,14 @@ import type { SchemaDocument, StoredDeployment } from "#runtime/schema/schema-do
 /** Of a larger registry, the deployments with work come first, then the newest. */
 const DEPLOYMENTS_MAX = 500;
 
+/** @returns counts the work; to be called before the metrics are printed */
 export function observeDeployments(
   { invoker: families }: Metrics,
   document: () => Pick<SchemaDocument, "deployments" | "releases">,
   invoker: Pick<NodeInvoker, "work">,
-): void {
+): () => Promise<void> {
+  let work: Awaited<ReturnType<NodeInvoker["work"]>> = new Map();
   families.deploymentInvocations.from(() => {
-    const work = invoker.work();
     const rankOf = ({ id }: StoredDeployment) => Number(work.has(id));
     return document()
       .deployments.toSorted((a, b) => rankOf(b) - rankOf(a) || b.createdAtMs - a.createdAtMs)
@@ -30,4 +31,7 @@ export function observeDeployments(
       .filter(isRunning)
       .map((each) => [[each.deploymentId, each.address], lastChangeOf(each).percent / 100]),
   );
+  return async () => {
+    work = await invoker.work();
+  };
 }

@@ -1,8 +1,10 @@
 /** Counts the invocations that each deployment runs, or that wait for it. */
+import { sleep } from "#async/sleep";
 import type { DeploymentId } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { lastChangeOf } from "#runtime/schema/release";
 import type { ActiveInvocation } from "./active-invocation.ts";
+import type { InvokerOptions } from "./invoker-options.ts";
 import type { ParkedStays } from "./parked-stays.ts";
 
 /** `awaiting`: its request is open, but the handler has said that it waits. */
@@ -10,15 +12,20 @@ export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as co
 export type WorkState = (typeof WORK_STATES)[number];
 export type WorkCounts = Record<WorkState, number>;
 
+/** Stays that are counted before the event loop serves others. */
+const AT_ONCE_MAX = 10_000;
+
 /** Visits the stays, but no parked rows. Deployments without work are missing. */
-export function countWork(
+export async function countWork(
   stays: readonly ActiveInvocation[],
-  parked: ParkedStays,
-  schema: SchemaView,
-): ReadonlyMap<DeploymentId, WorkCounts> {
+  parked: Pick<ParkedStays, "counts">,
+  options: Pick<InvokerOptions, "schema" | "scheduler">,
+): Promise<ReadonlyMap<DeploymentId, WorkCounts>> {
   const work = new Map<DeploymentId, WorkCounts>();
   const unplanned = new Map<string, Map<string, WorkCounts>>();
+  let visited = 0;
   for (const stay of stays) {
+    if (++visited % AT_ONCE_MAX === 0) await sleep(options.scheduler, 0);
     const state = stateOf(stay);
     if (state === undefined) continue;
     const id = stay.lastDeploymentId ?? stay.pinnedId;
@@ -34,7 +41,7 @@ export function countWork(
   for (const [id, count] of parked.counts()) countsIn(work, id)["backing-off"] += count;
   for (const [service, handlers] of unplanned) {
     for (const [handler, counts] of handlers) {
-      for (const [id, part] of partsOf(schema, service, handler)) {
+      for (const [id, part] of partsOf(options.schema(), service, handler)) {
         for (const state of WORK_STATES) countsIn(work, id)[state] += counts[state] * part;
       }
     }

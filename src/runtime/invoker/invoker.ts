@@ -374,7 +374,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   work() {
-    return countWork(this.#stays.values(), this.#outages.parked, this.#options.schema());
+    return countWork(this.#stays.values(), this.#outages.parked, this.#options);
   }
 
   /** Called by a stay whose retry is due. */

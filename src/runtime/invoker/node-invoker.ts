@@ -42,7 +42,7 @@ export interface NodeInvoker extends Invoker {
   /** What runs and what waits, now. */
   statistics(): InvokerStatistics;
   /** The same by deployment. It visits all stays that are not parked, so it is for scrapes. */
-  work(): ReadonlyMap<DeploymentId, WorkCounts>;
+  work(): Promise<ReadonlyMap<DeploymentId, WorkCounts>>;
   /** Ends all stays and timers. */
   close(): void;
 }

@@ -1,4 +1,4 @@
-// What an autoscaler reads of a real node with one slot, while two versions of a service take calls.
+// What an autoscaler reads of a real node with one slot, while two versions take calls.
 import { once } from "node:events";
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -71,7 +71,8 @@ afterAll(async () => {
 
 test("an idle deployment reports zeros, under its address without the query", async () => {
   const uri = await serve();
-  ids.old = `${(await ask("POST", `${node.admin}/deployments`, { uri: `${uri}?key=secret` }))["id"]}`;
+  const { id = "" } = await ask("POST", `${node.admin}/deployments`, { uri: `${uri}?key=secret` });
+  ids.old = id;
 
   expect(await workOf(ids.old)).toEqual(NONE);
   for (const [key] of await seriesOf(WORK, ids.old)) expect(key).toContain(`address="${uri}"`);

@@ -1,4 +1,4 @@
-/** A gradual release from its registration to its rollback and its repetition, on a node of its own. */
+/** Gradual releases, from registration to rollback and promotion, on a node of their own. */
 import * as restate from "@restatedev/restate-sdk";
 import type { Page } from "playwright-core";
 import type { DeploymentList } from "#core/api-types/registry";

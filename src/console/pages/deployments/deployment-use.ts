@@ -59,8 +59,9 @@ export function holdOf(deployment: DeploymentReply, known: Used) {
   const isFree = isOld && use?.state === "Drained";
   const needs = use?.needed_by ? ` Still needed by ${use.needed_by}.` : "";
   const old = isFree ? "Can be removed: nothing needs it." : `Takes no new calls.${needs}`;
+  const own = counted(services.length, "service");
   const active = isReleasing
-    ? `Is being released: takes ${release.percent} % of the new calls of ${counted(services.length, "service")}.`
+    ? `Is being released: takes ${release.percent} % of the new calls of ${own}.`
     : `Takes new calls of ${counted(newest, "service")}.`;
   return {
     isFree,

@@ -146,7 +146,7 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
       <Deed
         name="Roll back"
         isGrave
-        warning="All new calls go to the old code. Runs with recorded steps stay here until you move them."
+        warning="New calls go to the old code. Runs with recorded steps stay until you move them."
         run={then(() => endRelease(id, "roll-back"))}
       />
     </div>

@@ -19,7 +19,7 @@ async function findLatest({ service, deployment }: InvocationView, signal: Abort
   return { latest, release: all.find(({ id }) => id === deployment)?.release?.state };
 }
 
-/** For an unfinished run on an older or rolled-back deployment: would the latest one go on with it? */
+/** For an unfinished run on older or rolled-back code: would the latest go on with it? */
 export function NewerCode({ run }: { readonly run: InvocationView }) {
   const { state } = useResource(
     `${run.service} ${run.deployment}`,
