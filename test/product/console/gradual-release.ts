@@ -149,6 +149,7 @@ const BY_HAND: Deed<Releases> = {
     await says(page, "An operator rolled it back");
     const again = { uri: uris.good, force: true, release: { percent: 20 } };
     await post(`${admin}/deployments`, again);
+    await page.reload();
     await says(page, "takes 20 % of the new calls");
     await confirm(page, "Promote");
     await says(page, "old revision 1");

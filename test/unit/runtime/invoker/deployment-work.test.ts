@@ -36,7 +36,7 @@ test("an invocation counts in its state until it ends", async () => {
   expect(await workOf(node)).toEqual({});
 });
 
-test("one that waits for its first slot counts for its pin, or else for the latest deployment", async () => {
+test("before its first attempt, one counts for its pin or the latest deployment", async () => {
   const node = withOneSlot();
   node.invoke();
   node.invoke(OBJECT);
