@@ -219,6 +219,19 @@ export class MarkedCluster {
     };
     await this.ask("POST", "/stet/schedules", { name: "hook", ...schedule });
     Object.assign(this.names, { deployment: deployment.id, subscription: subscription.id });
+    const withdrawn = await this.#startRelease("withdrawn");
+    await this.ask("POST", `/stet/releases/${withdrawn}/roll-back`);
+    Object.assign(this.names, { withdrawn, candidate: await this.#startRelease("candidate") });
+  }
+
+  /** The same code under another path, which takes no calls yet. */
+  async #startRelease(path: string): Promise<string> {
+    const body = {
+      uri: this.names["uri"]?.replace("?", `${path}?`),
+      additional_headers: { "x-key": OF_DEPLOYMENT.header },
+      release: { percent: 0 },
+    };
+    return (await this.ask("POST", "/deployments", body)).id;
   }
 
   /** Calls with each kind of credential, none of which may reach the handler. */

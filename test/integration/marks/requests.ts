@@ -60,10 +60,11 @@ function valuesFor({ names, tokens }: MarkedCluster, owner: Tenant, id: string):
 
 /** What a route needs instead, or in more than one way. */
 function casesOf(
-  { documents }: MarkedCluster,
+  { documents, names }: MarkedCluster,
   owner: Tenant,
 ): Readonly<Record<string, readonly Values[]>> {
   const { service, scope, key, payload } = owner;
+  const { candidate, withdrawn } = names;
   return {
     list_invocations: ["", `contains:${payload.slice(0, 7)}`, "waiting"].map((show) => ({
       show,
@@ -101,6 +102,11 @@ function casesOf(
       { action: "result", key: undefined, scope: undefined },
       { action: "result", invocation: undefined, workflow: "ShopFlow" },
     ],
+    get_release: [{ deployment: candidate }, { deployment: withdrawn }],
+    change_release: [{ deployment: candidate, percent: 1 }],
+    promote_release: [{ deployment: candidate }],
+    roll_back_release: [{ deployment: withdrawn }],
+    move_back_invocations: [{ deployment: withdrawn }],
     revoke_token: [{ name: "spare" }],
   };
 }
