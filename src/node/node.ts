@@ -41,6 +41,7 @@ import { watchNode } from "./health/conditions.ts";
 import { registerMetrics } from "./health/neighbours.ts";
 import { NodeStatus } from "./health/status.ts";
 import { joinCluster } from "./join-cluster.ts";
+import { observeDeployments } from "./metrics/deployment-metrics.ts";
 import { measuredMetadata } from "./metrics/metrics.ts";
 import type { CachingOptions, NodeOptions } from "./options.ts";
 import { NodePartitions } from "./partitions.ts";
@@ -195,6 +196,12 @@ class StetNode {
     const parts = await this.#partsIn(cluster);
     const { host, registry } = parts;
     registry.onChange((view) => this.#deployments.retain(view));
+    const document = () => registry.view().document;
+    this.#status.beforeScrape = observeDeployments(
+      parts.metrics,
+      document,
+      parts.deployments.invoker,
+    );
     registerMetrics(cluster, () => this.#status.renderOwn());
     const node = await openFeatures(parts, (feature) => this.#connect(feature, host));
     this.#audit = node.audit;

@@ -11,6 +11,7 @@ import { clusterRoutes } from "./cluster.ts";
 import { consoleRoutes } from "./console-routes.ts";
 import { contractRoutes } from "./contracts.ts";
 import { deadLetterRoutes } from "./dead-letters.ts";
+import { getDeploymentRights } from "./deployment-rights.ts";
 import {
   bulkDeleteDeployments,
   deleteDeployment,
@@ -25,6 +26,7 @@ import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { viewLimitUsage } from "./limit-usage.ts";
 import { modifyState } from "./modify-state.ts";
+import { moveBackRoute } from "./move-back.ts";
 import { operationRoutes } from "./operations.ts";
 import { query } from "./query.ts";
 import { registerDeployment } from "./register-deployment.ts";
@@ -54,6 +56,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...clusterRoutes,
   openApi,
   listDeployments,
+  getDeploymentRights,
   listNeeds,
   registerDeployment,
   // Before the routes that take its name for an id.
@@ -63,6 +66,7 @@ export const ALL_ROUTES: readonly Route[] = [
   putDeployment,
   deleteDeployment,
   ...releaseRoutes,
+  moveBackRoute,
   replay,
   listServices,
   getService,
