@@ -284,8 +284,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a registration forgets the deployments before",
     file: "src/runtime/schema/deployment-changes.ts",
-    from: "    ...withRegistered(document, deployment),\n    outcome",
-    to: "    ...withRegistered({ ...document, deployments: [] }, deployment),\n    outcome",
+    from: "withRegistered(supersede(document, deployment), deployment)",
+    to: "withRegistered({ ...document, deployments: [] }, deployment)",
   },
   {
     name: "a node says for ever that its disk is full",

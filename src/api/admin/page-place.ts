@@ -1,4 +1,4 @@
-/** A `next_page` of a list that goes through the partitions in turn: a partition and a name in it. */
+/** The `next_page` of a list that reads the partitions in turn: a partition and a name in it. */
 import { invalidField } from "./admin-error.ts";
 
 export function printPlace(partitionId: number | undefined, name: string | null): string {

@@ -1,4 +1,4 @@
-/** The ids of events, and rules that send an event in the record that ends or pauses an invocation. */
+/** The ids of events, and rules that send an event when an invocation ends or is paused. */
 import { assertPresent } from "#base/assert";
 import {
   CANCELED,

@@ -87,7 +87,7 @@ function goOn(release: Release, figures: ReleaseFigures, nowMs: number): Omit<Ve
   const leftSeconds = Math.ceil((atMs + stepMs - nowMs) / 1_000);
   if (leftSeconds > 0)
     return { waitsFor: `The end of the step, in ${formatDuration(leftSeconds * 1_000)}` };
-  const reason = `${succeeded} calls at ${percent}% succeeded, and the new deployment was not worse`;
+  const reason = `${succeeded} calls at ${percent}% succeeded, and the new code was not worse`;
   const to = steps.find((each) => each > percent) ?? "promoted";
   return { decision: { to, by: "stet", reason, figures } };
 }
@@ -146,8 +146,8 @@ function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Fi
   const [ms, oldMs] = [own.typical_ms ?? 0, old.typical_ms ?? Number.POSITIVE_INFINITY];
   const isSlower = ms >= slowdownMax * oldMs && ms >= oldMs + SLOWER_MS_MIN;
   if (!isSlower || totalOf(tally, true, "timed") < TIMED_CALLS_MIN) return findings;
-  const text = `Typical ${calls} took ${ms} ms on the new deployment, and ${oldMs} ms on the old one`;
-  return [...findings, found("logMs", "timed", text)];
+  const times = `${ms} ms on the new deployment, and ${oldMs} ms on the old one`;
+  return [...findings, found("logMs", "timed", `Typical ${calls} took ${times}`)];
 }
 
 /** Where the old side fails half of its calls, no rate is twice as high: what is left counts. */

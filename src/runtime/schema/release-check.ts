@@ -30,7 +30,8 @@ export function checkSides(
   const refuse = (severity: Difference["severity"], advice: string): void => {
     const found = differences.filter((each) => each.severity === severity).map(({ text }) => text);
     if (found.length === 0) return;
-    const text = `The deployment cannot take a share of calls: ${named(found).join("; ")}. ${advice}`;
+    const list = named(found).join("; ");
+    const text = `The deployment cannot take a share of calls: ${list}. ${advice}`;
     throw new ServerError("RELEASE_INCOMPATIBLE", text);
   };
   refuse("impossible", "Register it without a share, or use a new name");
