@@ -179,7 +179,7 @@ export default defineConfig({
         },
       },
       // Need servers that their targets install.
-      ...["stores", "keycloak"].map((name) => ({
+      ...["stores", "keycloak", "import"].map((name) => ({
         extends: true as const,
         test: {
           ...timeouts,

@@ -441,7 +441,8 @@ export const CONDITION_KINDS = {
   CLUSTER_PAUSED: {
     component: "cluster",
     severity: "critical",
-    meaning: "The cluster is paused since it was restored, and runs only released services",
+    meaning:
+      "The cluster is paused since it was restored or imported, and runs only released services",
     action:
       'Check which invocations would continue, then let the cluster work with "stet cluster ' +
       'release", or some services with "stet cluster release SERVICE..."',

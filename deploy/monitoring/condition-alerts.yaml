@@ -287,7 +287,7 @@ groups:
         for: 1h
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.node_name }}: The cluster is paused since it was restored, and runs only released services"
+          summary: "{{ $labels.node_name }}: The cluster is paused since it was restored or imported, and runs only released services"
           description: 'Check which invocations would continue, then let the cluster work with "stet cluster release", or some services with "stet cluster release SERVICE..."'
       - alert: StetChangeFeedStalled
         expr: max by (cluster_name, node_name) (stet_condition{code="CHANGE_FEED_STALLED"}) > 0

@@ -24,6 +24,7 @@ import { createCertificateService, openCertificates } from "./features/certifica
 import { openChangeFeed } from "./features/change-feed.ts";
 import { openContracts } from "./features/contracts.ts";
 import { openEvents } from "./features/events.ts";
+import { openImport } from "./features/import.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
 import { openLimits } from "./features/limits.ts";
@@ -99,7 +100,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
   const first = await new Features(parts, onOpen)
     .open({ encryption: openKeys })
     .open({ authority: openCertificates })
-    .open({ pause: openPause })
+    .open({ pause: openPause, imports: openImport })
     .open({ rules: openRules, limits: openLimits, streams: openStreams, objects: openObjects })
     .open({ kafka: openKafka, contracts: openContracts, access: openAccess, links: openLinks })
     .open({ subscriptions: openSubscriptions })

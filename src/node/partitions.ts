@@ -200,7 +200,7 @@ export class NodePartitions {
   #watchPause({ metadata }: StartedParts): ClusterPause {
     return new ClusterPause(metadata, (pause) => {
       this.#node.conditions.replace("CLUSTER_PAUSED", pause.findings());
-      this.#host?.release();
+      this.#host?.followPause();
     });
   }
 

@@ -12,7 +12,7 @@ const WINGS: Readonly<Record<string, string>> = {
   runtime:
     "schema calls invoker partition-store partition streams objects releases submit replay-check",
   connectors: "subscriptions kafka postgres-outbox events change-feed tracing",
-  backup: "snapshots backups resize restore",
+  backup: "snapshots backups resize restore import",
   api: "contracts ingress introspection admin",
   node: "",
   libraries: "page client endpoint testing",

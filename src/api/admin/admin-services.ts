@@ -28,6 +28,7 @@ import type { ChangeFeedServices } from "./routes/change-feed.ts";
 import type { ContractServices } from "./routes/contracts.ts";
 import type { EventServices } from "./routes/events.ts";
 import type { ObjectListServices } from "./routes/find-objects.ts";
+import type { ImportServices } from "./routes/import.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
 import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { ReleaseServices } from "./routes/releases.ts";
@@ -116,6 +117,7 @@ export type AllServices = AdminServices &
   ChangeFeedServices &
   ContractServices &
   EventServices &
+  ImportServices &
   KafkaServices &
   LimitUsageServices &
   ObjectListServices &

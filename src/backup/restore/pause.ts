@@ -1,6 +1,7 @@
 import type { ConditionFinding } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
+import type { ImportProgress } from "#core/api-types/import";
 import type { PauseView, ReleaseReply } from "#core/api-types/server";
 import { listNames } from "#core/cluster-status/index";
 import { ServerError } from "#core/errors/index";
@@ -18,16 +19,18 @@ const NAME_LENGTH_MAX = 100;
 /** A release retries if another one changes the document at the same time. */
 const TRIES_MAX = 5;
 
-/** Why a cluster is paused: the operator asked for it, or its source cluster still runs. */
-export type PauseReason = "restored" | "original-works";
+/** Why a cluster is paused: the operator asked for it, its source still runs, or it imports. */
+export type PauseReason = "restored" | "original-works" | "import";
 
 /** What the document says. */
-interface PauseRecord {
+export interface PauseRecord {
   readonly version: 1;
   readonly reason: PauseReason;
   readonly sinceMs: number;
   /** Services that run despite the pause. Earlier builds ignore this, and hold them too. */
   readonly released?: readonly string[];
+  /** The first release removes it. */
+  readonly import?: ImportProgress | undefined;
 }
 
 /** Makes the document that lets a restored cluster begin paused. */
@@ -67,9 +70,10 @@ export class ClusterPause {
   /** For the condition `CLUSTER_PAUSED`: none if the cluster is not paused. */
   findings(): readonly ConditionFinding[] {
     if (this.#record === undefined) return [];
-    const { reason, released = [] } = this.#record;
+    const { reason, released = [], import: progress } = this.#record;
     const details = [
       ...(reason === "original-works" ? ["the original still works"] : []),
+      ...(progress === undefined ? [] : [`the import is ${progress.stage}`]),
       ...(released.length === 0 ? [] : [`released so far: ${listNames(released)}`]),
     ];
     return [details.length === 0 ? {} : { detail: details.join("; ") }];
@@ -83,12 +87,13 @@ export class ClusterPause {
 /** The document pauses the cluster even if its contents cannot be read. */
 function recordOf(contents: Uint8Array): PauseRecord {
   try {
-    const { reason, sinceMs, released } = decodeJson<PauseRecord>(contents);
+    const { reason, sinceMs, released, import: progress } = decodeJson<PauseRecord>(contents);
     return {
       version: 1,
-      reason: reason === "original-works" ? reason : "restored",
+      reason: reason === "original-works" || reason === "import" ? reason : "restored",
       sinceMs,
       released: isNames(released) ? released : [],
+      import: progress,
     };
   } catch {
     return { version: 1, reason: "restored", sinceMs: 0 };
@@ -111,34 +116,51 @@ export function registerRelease(
       const text = `This releases the whole cluster. Send "services" to ${RELEASE_SOME_SERVICE}`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const { wasPaused } = await changePause(metadata, () => undefined);
+    const { wasPaused } = await release(metadata, () => undefined);
     return encodeJson({ wasPaused } satisfies ReleaseReply);
   });
   // A service of its own: earlier builds would ignore the names, and release everything.
   calls.register(RELEASE_SOME_SERVICE, async (payload) => {
     const schema = await registry.latest();
     const names = checkNames(decodeJson<{ services?: unknown } | null>(payload)?.services, schema);
-    const { wasPaused, record } = await changePause(metadata, (present) => {
+    const { wasPaused, record } = await release(metadata, (present) => {
       const released = new Set([...(present.released ?? []), ...names]);
-      return { ...present, released: [...released].sort() };
+      return { ...present, released: [...released].sort(), import: undefined };
     });
     return encodeJson({ wasPaused, pause: viewOf(record, schema) } satisfies ReleaseReply);
   });
 }
 
-/** Rewrites the document if there is one; a change to undefined removes it. */
-async function changePause(
+/** @throws ServerError `IMPORT_UNFINISHED` */
+function release(metadata: Metadata, change: (present: PauseRecord) => PauseRecord | undefined) {
+  return changePause(metadata, (present) => {
+    const stage = present?.import?.stage ?? "complete";
+    if (stage === "complete") return present && change(present);
+    const why = stage === "copying" ? "is not complete" : "was undone, and Restate runs its calls";
+    throw new ServerError("IMPORT_UNFINISHED", `Nothing was released: the import ${why}`);
+  });
+}
+
+/** Asks the leader of the metadata; undefined if the cluster is not paused. */
+export async function readPause(metadata: Metadata): Promise<PauseRecord | undefined> {
+  const document = await metadata.getLatest(PAUSE_DOCUMENT);
+  return document && recordOf(document.contents);
+}
+
+/** Writes the document, or removes it if the change returns undefined. */
+export async function changePause(
   metadata: Metadata,
-  change: (present: PauseRecord) => PauseRecord | undefined,
+  change: (present: PauseRecord | undefined) => PauseRecord | undefined,
 ): Promise<{ readonly wasPaused: boolean; readonly record?: PauseRecord | undefined }> {
   for (let tries = 1; ; tries++) {
     const document = await metadata.getLatest(PAUSE_DOCUMENT);
-    if (document === undefined) return { wasPaused: false };
-    const record = change(recordOf(document.contents));
+    const record = change(document && recordOf(document.contents));
+    const [wasPaused, version] = [document !== undefined, document?.version ?? 0];
+    if (!wasPaused && record === undefined) return { wasPaused };
     const { isWritten } = await (record === undefined
-      ? metadata.delete(PAUSE_DOCUMENT, document.version)
-      : metadata.put(PAUSE_DOCUMENT, encodeJson(record), document.version));
-    if (isWritten) return { wasPaused: true, record };
+      ? metadata.delete(PAUSE_DOCUMENT, version)
+      : metadata.put(PAUSE_DOCUMENT, encodeJson(record), version));
+    if (isWritten) return { wasPaused, record };
     if (tries >= TRIES_MAX) {
       throw new ServerError("REGISTRY_BUSY", "Others are releasing services too: try again");
     }

@@ -31,8 +31,24 @@ export const NODE_ERRORS = defineErrors({
   },
   CLUSTER_PAUSED: {
     status: 503,
-    meaning: "The cluster was restored paused, and this service is not released yet",
-    advice: 'Check the restored data, then run "stet cluster release", or name the service there',
+    meaning:
+      "The cluster is paused after a restore or import, and this service is not released yet",
+    advice: 'Check the data, then run "stet cluster release", or name the service there',
+  },
+  IMPORT_REFUSED: {
+    status: 409,
+    meaning: "The import cannot begin or continue",
+    advice: 'Change what the message names. "stet import --dry-run" lists all obstacles',
+  },
+  IMPORT_UNFINISHED: {
+    status: 409,
+    meaning: "The cluster cannot be released, because its import is not complete or was undone",
+    advice: 'Repeat "stet import" until it succeeds. After "--undo", start with an empty cluster',
+  },
+  IMPORT_SOURCE_CHANGED: {
+    status: 409,
+    meaning: "The Restate server has changed during the import, and the cluster differs from it",
+    advice: 'Stop its clients and operators, and repeat "stet import" with an empty cluster',
   },
   SHUTTING_DOWN: {
     status: 503,

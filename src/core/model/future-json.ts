@@ -18,3 +18,23 @@ export function futureJson(future: Future): unknown {
   ];
   return { [COMBINATOR_NAMES[future.combinator]]: children };
 }
+
+interface Leaf {
+  readonly CompletionId?: number;
+  readonly SignalIndex?: number;
+  readonly SignalName?: string;
+}
+
+/** The inverse of `futureJson`. Restate also prints a single leaf without a combinator. */
+export function futureFromJson(json: object): Future {
+  const [name, children] = "Single" in json ? ["Unknown", [json]] : (Object.entries(json)[0] ?? []);
+  const nodes: readonly { readonly Single?: Leaf }[] = children ?? [];
+  const combinators = Object.keys(COMBINATOR_NAMES) as Combinator[];
+  return {
+    combinator: combinators.find((each) => COMBINATOR_NAMES[each] === name) ?? "unknown",
+    completions: nodes.flatMap(({ Single }) => Single?.CompletionId ?? []),
+    signals: nodes.flatMap(({ Single }) => Single?.SignalIndex ?? []),
+    namedSignals: nodes.flatMap(({ Single }) => Single?.SignalName ?? []),
+    nested: nodes.filter(({ Single }) => Single === undefined).map(futureFromJson),
+  };
+}

@@ -33,6 +33,7 @@ import { tendStepCodec } from "./catalogue-codec.ts";
 import { configureChangesFields, moveChangeSinkFields } from "./change-codec.ts";
 import { payloadBytesOf } from "./command-kinds.ts";
 import { allows, NEWEST_FORMAT } from "./formats.ts";
+import { importBatchFields } from "./import-codec.ts";
 import { journalCommandCodec } from "./journal-command.ts";
 import { LEAN_BYTES_MIN, type LeanEvent, leanCommand, wholeEvent } from "./lean-command.ts";
 import {
@@ -264,6 +265,7 @@ const commandCodec: Codec<Command> = union<Command>({
   "append-audit": variant(23, { ...auditBatchFields, requestId: optional(15, requestIdCodec) }),
   ingest: variant(24, { ...ingestBatchFields, requestId: optional(15, requestIdCodec) }),
   "write-streams": variant(31, { ...streamBatchFields, requestId: optional(15, requestIdCodec) }),
+  "import-rows": variant(33, { ...importBatchFields, requestId: optional(15, requestIdCodec) }),
   "list-producers": variant(25, { ...producerListFields, requestId: optional(15, requestIdCodec) }),
 });
 

@@ -8,6 +8,7 @@ import {
   type NotificationResult,
   streamBytesOf,
 } from "#core/model/index";
+import type { ImportedRow } from "#core/state-machine/imported-rows";
 import {
   type Command,
   type CommandOf,
@@ -78,6 +79,12 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
     bytes: ({ writes }) => sum(writes, ({ write }) => streamBytesOf(write)),
     rows: "none",
   },
+  "import-rows": {
+    bytes: ({ rows }) => sum(rows, importedBytesOf),
+    rows: ({ rows }, visit) => {
+      for (const row of rows) if ("id" in row) visit(row.id);
+    },
+  },
   "attach-invocation": ABOUT_INVOCATION,
   "cancel-invocation": ABOUT_INVOCATION,
   "kill-invocation": ABOUT_INVOCATION,
@@ -116,6 +123,16 @@ export function messageBytesOf(message: OutboxMessage): number {
   if (message.kind === "join-group") return message.member.call?.payload.length ?? 0;
   if (message.kind === "call-stream") return streamBytesOf(message.request.action);
   return "result" in message ? resultBytes(message.result) : 0;
+}
+
+/** Bytes of the values and keys of an imported row. */
+export function importedBytesOf(row: ImportedRow): number {
+  if ("instance" in row) {
+    const valueBytes = row.kind === "state" ? row.value.length : resultBytes(row.result);
+    return row.instance.length + row.name.length + valueBytes;
+  }
+  const result = "stage" in row && row.stage.kind === "completed" ? row.stage.result : undefined;
+  return resultBytes(result) + ("entries" in row ? sum(row.entries, ({ body }) => body.length) : 0);
 }
 
 function eventBytes(event: AttemptEvent): number {

@@ -90,6 +90,8 @@ const FIRST_FORMATS = {
   "object-catalogue": 5,
   /** A deployment may take a share of calls, and event rules may name pauses and releases. */
   releases: 5,
+  /** A new cluster can be paused, and filled with the rows of a Restate server. */
+  import: 5,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -67,7 +67,7 @@ import {
 import { STREAM_MESSAGES, streamTieCodec } from "./stream-codec.ts";
 import { ticketMessageVariants } from "./ticket-codec.ts";
 
-const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
+export const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
   high: field(1, uint),
   low: field(2, uint),
 });

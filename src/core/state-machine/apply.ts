@@ -11,6 +11,7 @@ import { applyChangeLogCommand } from "./commands/configure-changes.ts";
 import { applyDeliver, applyMessage } from "./commands/deliver.ts";
 import { applyFireSchedules } from "./commands/fire-schedules.ts";
 import { applyFireTimers } from "./commands/fire-timers.ts";
+import { applyImportRows } from "./commands/import-rows.ts";
 import { applyIngest } from "./commands/ingest.ts";
 import { applyInvoke } from "./commands/invoke.ts";
 import { applyKillInvocation } from "./commands/kill-invocation.ts";
@@ -124,6 +125,9 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
     case "configure-changes":
     case "move-change-sink":
       applyChangeLogCommand(turn, command);
+      return;
+    case "import-rows":
+      applyImportRows(turn, command);
       return;
     case "update-rules":
       applyUpdateRules(turn, command);

@@ -22,6 +22,7 @@ import type { AppendAudit } from "./audit.ts";
 import type { ChangeLogCommand } from "./change-log.ts";
 import type { EventRule } from "./event-rules.ts";
 import type { Permit } from "./flow-control/tickets.ts";
+import type { ImportBatch } from "./imported-rows.ts";
 import type { LineageRule } from "./lineage.ts";
 import type { ObjectRule, TendStep } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
@@ -141,6 +142,7 @@ export type Command =
     }
   | (IngestBatch & { readonly kind: "ingest"; readonly requestId: RequestId | undefined })
   | (StreamBatch & { readonly kind: "write-streams"; readonly requestId: RequestId | undefined })
+  | (ImportBatch & { readonly kind: "import-rows"; readonly requestId: RequestId | undefined })
   | (ProducerList & { readonly kind: "list-producers"; readonly requestId: RequestId | undefined })
   | { readonly kind: "fire-timers"; readonly timers: readonly Timer[] }
   | {

@@ -122,10 +122,11 @@ function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
   else forget(turn, ending);
 }
 
-function retain(turn: Turn, ending: Ending): void {
+/** Keeps the result and the journal for their retention, counted from the time of the turn. */
+export function retain(turn: Turn, ending: Ending): void {
   const { id, status, journal, pin, result, wasCancelled } = ending;
   const { metadata } = status;
-  const keepsJournal = metadata.retention.journalMs > 0;
+  const keepsJournal = metadata.retention.journalMs > 0 && journal.length > 0;
   if (!keepsJournal) deleteJournal(turn, id, journal);
   turn.state.invocations.put(id, {
     kind: "completed",

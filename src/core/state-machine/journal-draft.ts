@@ -6,6 +6,7 @@ import {
   encodeSignal,
   errorFingerprint,
   type InvocationId,
+  isNotificationType,
   type JournalEntry,
   type JournalPosition,
   NOTIFICATION_TYPES,
@@ -151,4 +152,18 @@ export class JournalDraft {
       completionId,
     });
   }
+}
+
+/** The position of a journal after these entries; without `before`, they are its first. */
+export function positionAfter(
+  entries: readonly JournalEntry[],
+  before?: JournalPosition,
+): JournalPosition {
+  let { length = 0, commandCount = 0, outputIndex, eventCount = 0 } = before ?? {};
+  for (const { type } of entries) {
+    if (!isNotificationType(type)) commandCount++;
+    if (type === COMMAND_TYPES.output) outputIndex = length;
+    length++;
+  }
+  return { length, commandCount, outputIndex, eventCount, lastEvent: undefined };
 }

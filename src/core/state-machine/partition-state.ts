@@ -142,6 +142,8 @@ export interface JournalTables {
  * `instanceOf` of the model computes.
  */
 export interface ObjectTables {
+  /** Announces that the record will use these, so that the store loads them with one read. */
+  expect(instances: readonly string[]): void;
   /** The invocation that holds the key. */
   lock(instance: string): InvocationId | undefined;
   setLock(instance: string, owner: InvocationId | undefined): void;

@@ -81,9 +81,9 @@ function digestOf(all: readonly PartitionRule[]): string {
       ...rule,
       flow: flow && { ...flow, budgets: flow.budgets.map((one) => ({ ...one, offsets: [] })) },
     }));
-  const objects = all.filter((rule) => rule.kind === "objects");
+  const others = all.filter(({ kind }) => kind === "objects" || kind === "pause");
   const digest = createHash("sha256")
-    .update(encode(rulesCodec, { rules: [...rules, ...objects] }))
+    .update(encode(rulesCodec, { rules: [...rules, ...others] }))
     .digest("base64");
   digests.set(all, digest);
   return digest;

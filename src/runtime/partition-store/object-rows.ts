@@ -41,6 +41,10 @@ export class ObjectRows implements ObjectTables {
     tables.add(this.scopes);
   }
 
+  expect(instances: readonly string[]): void {
+    this.#instances.require(instances);
+  }
+
   lock(instance: string): InvocationId | undefined {
     return this.#instances.get(instance)?.owner;
   }

@@ -10,6 +10,7 @@ import type {
   SignalId,
   StreamBatch,
 } from "#core/model/index";
+import type { ImportBatch } from "#core/state-machine/imported-rows";
 import type {
   AuditBatch,
   ChangeLogRequest,
@@ -45,6 +46,7 @@ export type PartitionRequest =
   | (ProducerList & { readonly kind: "list-producers" })
   /** Answered with `streams-written`. */
   | (StreamBatch & { readonly kind: "write-streams" })
+  | (ImportBatch & { readonly kind: "import-rows" })
   | { readonly kind: "attach-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "get-invocation-output"; readonly invocationId: InvocationId }
   | {

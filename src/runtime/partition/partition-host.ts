@@ -90,7 +90,7 @@ export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "b
   format?(): number;
   /** How contents of users are encrypted and opened; undefined if they are stored as they are. */
   encryption?(): Encryption | undefined;
-  /** While the cluster is paused, the only services that run; `release` follows each change. */
+  /** While the cluster is paused, the only services that run; see `followPause`. */
   released?(): ReadonlySet<string> | undefined;
   /** Replicas of a partition that this node leads were compared. */
   onDigestReport?(report: DigestReport): void;
@@ -390,8 +390,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   }
 
   /** The partitions that this node leads start the work of the services that were released. */
-  release(): void {
-    for (const processor of this.#processors.values()) processor.leader?.release();
+  followPause(): void {
+    for (const processor of this.#processors.values()) processor.leader?.followPause();
   }
 
   nowMs(): number {

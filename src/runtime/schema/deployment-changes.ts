@@ -200,6 +200,30 @@ export function updateDeployment(
   return withRegistered(document, deployment);
 }
 
+/** A deployment of another server, with the revisions that its services have there. */
+export interface ImportedDeployment
+  extends DeploymentConnection,
+    Pick<StoredDeployment, "id" | "metadata" | "createdAtMs"> {
+  readonly discovered: DiscoveredDeployment;
+  readonly revisions: ReadonlyMap<string, number>;
+}
+
+/**
+ * Adds a deployment under its id, unless that is known. Leaves out services without a revision.
+ *
+ * @throws ServerError about the manifest
+ */
+export function importDeployment(document: SchemaDocument, imported: ImportedDeployment) {
+  const { id, metadata, createdAtMs, discovered, revisions } = imported;
+  if (document.deployments.some((known) => known.id === id)) return document;
+  const services = checkServices(
+    discovered.services.filter(({ name }) => revisions.has(name)),
+    (name) => revisions.get(name) as number,
+  );
+  const connection = storedConnection(imported, discovered);
+  return withDeployment(document, { ...connection, id, metadata, createdAtMs, services });
+}
+
 function withRegistered(before: SchemaDocument, deployment: StoredDeployment) {
   const document = carrySettings(before, withDeployment(before, deployment));
   return { document, deployment: requireDeployment(document, deployment.id) };

@@ -21,6 +21,8 @@ import {
   type DeploymentUpdate,
   deleteDeployments,
   forgetRemoved,
+  type ImportedDeployment,
+  importDeployment,
   registerDeployment,
   updateDeployment,
 } from "./deployment-changes.ts";
@@ -191,6 +193,14 @@ export class SchemaRegistry {
       const content = isDryRun ? document : changed.document;
       return { content, result: { deployment: changed.deployment, snapshot } };
     });
+  }
+
+  /** @throws ServerError about the manifest */
+  importDeployment(imported: ImportedDeployment): Promise<void> {
+    return this.#document.change((document) => ({
+      content: importDeployment(document, imported),
+      result: undefined,
+    }));
   }
 
   /**

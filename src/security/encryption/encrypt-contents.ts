@@ -14,6 +14,7 @@ import {
   type InvocationRequest,
   isEventService,
   type JournalCommand,
+  type JournalEntry,
   type NotificationResult,
   packParts,
   type ScheduleDefinition,
@@ -80,6 +81,10 @@ export class ContentEncryptor {
       encodeInput(headers, payload),
       ENCRYPTED_KINDS.input,
     );
+  }
+
+  entry(entry: JournalEntry): JournalEntry {
+    return { ...entry, body: changeContents(entry.type, entry.body, this).body };
   }
 
   schedule(definition: ScheduleDefinition): ScheduleDefinition {

@@ -31,6 +31,15 @@ import { CertificateService } from "#security/ca/certificate-service";
 import type { Oidc } from "#security/oidc/oidc";
 import { SigningKeys } from "#security/signing/signing-keys";
 
+const refuseImport = () => Promise.reject(new ServerError("IMPORT_REFUSED", "Not in this test"));
+const NO_IMPORTS = {
+  status: async () => ({}),
+  advance: refuseImport,
+  requireCopying: refuseImport,
+  store: refuseImport,
+  digests: refuseImport,
+};
+
 type PostRequest = Parameters<Post>[0];
 
 /** Only who adds such a document knows its name. */
@@ -269,6 +278,7 @@ export async function startAdmin(
     format: () => 4,
     events: () => Promise.reject(new Error("No events are sent here")),
     releases: { inspect: async () => ({ silentNodes: [] }) },
+    imports: NO_IMPORTS,
     partitions,
     payloadRules: { checkSize: () => undefined, checkInput: () => undefined },
     sendCall: async () => Promise.reject(new Error("Nothing is called here")),

@@ -233,7 +233,8 @@ describe("after a rollback", () => {
   beforeAll(async () => {
     oldId = (await json(`deployments register ${await serve(ordersOf("old"))}`)).id;
     newId = (await json(`deployments register ${await serve(ordersOf("new"))} --share 100%`)).id;
-    for (const key of [...Object.keys(STATUSES), "stuck"]) await json(`call Orders/${key}/run --send`);
+    for (const key of [...Object.keys(STATUSES), "stuck"])
+      await json(`call Orders/${key}/run --send`);
     await whenStatuses(STATUSES);
     await json(`invocations pause ${(await rowsOf()).find(({ key }) => key === "held")?.id}`);
     await whenStatuses({ held: "paused" });

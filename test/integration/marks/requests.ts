@@ -53,7 +53,7 @@ function valuesFor({ names, tokens }: MarkedCluster, owner: Tenant, id: string):
     ...{ call: `${service}/${key}/put`, cron: "0 0 1 1 *", json: OF_SCHEDULE, set: "hook" },
     ...{ schedules: [], new_state: {}, verb: "pause", options: {}, to: "earliest", serde: "json" },
     ...{ properties: kafkaOf(brokers), roles: ["reader"], link: "invocations", pattern: "none" },
-    ...{ fingerprint: "hook", vqueue_id: "hook", provider: "company" },
+    ...{ fingerprint: "hook", vqueue_id: "hook", provider: "company", import: "hook" },
     ...{ token: tokens.get("spare"), address: "http://127.0.0.1", device_code: "none" },
   };
 }
@@ -107,6 +107,9 @@ function casesOf(
     promote_release: [{ deployment: candidate }],
     roll_back_release: [{ deployment: withdrawn }],
     move_back_invocations: [{ deployment: withdrawn }],
+    advance_import: [{ stage: "copying" }],
+    import_deployment: [{ created_at_ms: 0, services: [] }],
+    compare_imported_rows: [{ rows: [] }],
     revoke_token: [{ name: "spare" }],
   };
 }

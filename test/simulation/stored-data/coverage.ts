@@ -55,6 +55,7 @@ const COMMANDS: Every<Command["kind"]> = {
   "move-change-sink": true,
   "write-streams": true,
   "tend-objects": true,
+  "import-rows": true,
 };
 const EVENTS: Every<AttemptEvent["kind"]> = {
   pin: true,

@@ -8,6 +8,7 @@ import fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#core/model/index";
 import { LINEAGE_RULE, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import { EVERY_ROW, importRows } from "#fixtures/imported-rows";
 import { effectsOf, PARTITION_ID, type TestPartition } from "#fixtures/partition";
 import {
   anyOf,
@@ -102,6 +103,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     atRandom,
     catalogue,
     tenants,
+    imports,
     whatStaysOpen,
   ];
   for (const chapter of chapters) {
@@ -542,6 +544,10 @@ async function attachMany(partition: TestPartition, invocationId: InvocationId):
     const asker = requestId(i, partition.epoch);
     await partition.apply({ kind: "attach-invocation", invocationId, requestId: asker });
   }
+}
+
+async function imports(partition: TestPartition): Promise<void> {
+  await partition.apply(importRows(...EVERY_ROW));
 }
 
 /** What nobody thought of. */

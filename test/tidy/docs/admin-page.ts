@@ -34,6 +34,7 @@ const GROUPS: readonly (readonly [title: string, ...tags: string[]])[] = [
   ["The cluster", "cluster"],
   ["Kafka", "kafka_cluster"],
   ["Subscriptions", "subscription"],
+  ["Import from Restate", "import"],
 ];
 
 /** Others are for the console of Restate, and have better ones beside them. */

@@ -22,6 +22,7 @@ import {
 import { eventRoutes } from "./events.ts";
 import { viewExpiry } from "./expiry.ts";
 import { findObjects } from "./find-objects.ts";
+import { importRoutes } from "./import.ts";
 import { invocationLists } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { viewLimitUsage } from "./limit-usage.ts";
@@ -66,6 +67,7 @@ export const ALL_ROUTES: readonly Route[] = [
   putDeployment,
   deleteDeployment,
   ...releaseRoutes,
+  ...importRoutes,
   moveBackRoute,
   replay,
   listServices,

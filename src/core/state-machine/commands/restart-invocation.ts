@@ -1,6 +1,5 @@
 import { assertNever } from "#base/assert";
 import {
-  COMMAND_TYPES,
   type CompletedStatus,
   completionIdsOfCommand,
   type InvocationId,
@@ -10,7 +9,6 @@ import {
   isExclusive,
   isNotificationType,
   type JournalEntry,
-  type JournalPosition,
   NOTIFICATION_TYPES,
   randomSeedOf,
   type Uint64Halves,
@@ -19,6 +17,7 @@ import type { CommandOf } from "../command.ts";
 import { withClaims } from "../flow-control/claims.ts";
 import { withInput, withResult } from "../given-results.ts";
 import { enter, forRestart } from "../groups/member.ts";
+import { positionAfter } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -81,7 +80,7 @@ function restartCompleted(
   for (const [index, { type, body }] of prefix.entries()) {
     turn.state.journals.append(id, index, { type, body, appendedAtMs: turn.nowMs });
   }
-  const journal = positionOf(prefix);
+  const journal = positionAfter(prefix);
   // The leader compares: here, values may be encrypted.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
@@ -155,16 +154,4 @@ function removeKey(missing: Set<number>, { type, body }: JournalEntry): boolean 
   if (!isNotificationType(type) || type === NOTIFICATION_TYPES.signal) return false;
   const { key } = readNotificationHead(body);
   return typeof key === "number" && missing.delete(key);
-}
-
-function positionOf(entries: readonly JournalEntry[]): JournalPosition {
-  let commandCount = 0;
-  let outputIndex: number | undefined;
-  for (const [index, { type }] of entries.entries()) {
-    if (isNotificationType(type)) continue;
-    commandCount++;
-    if (type === COMMAND_TYPES.output) outputIndex = index;
-  }
-  const length = entries.length;
-  return { length, commandCount, outputIndex, eventCount: 0, lastEvent: undefined };
 }

@@ -17,20 +17,25 @@ export function applyGetPromise(
   { id, status, draft }: Issuer,
   { key, completionId }: JournalCommandOf<"get-promise">,
 ): void {
-  const instance = instanceOf(status.metadata.target);
+  const { target, incarnation } = status.metadata;
+  const listener = { invocationId: id, completionId, incarnation };
+  const result = listenTo(turn, instanceOf(target), key, listener);
+  if (result === undefined) return;
+  draft.appendCompletion(NOTIFICATION_TYPES.getPromise, completionId, result);
+}
+
+/** Returns the result of a promise. If it has none yet, the listener gets it later. */
+export function listenTo(
+  turn: Turn,
+  instance: string,
+  key: string,
+  listener: PromiseListener,
+): InvocationResult | undefined {
   const promise = turn.state.objects.promise(instance, key);
-  if (promise?.result !== undefined) {
-    draft.appendCompletion(NOTIFICATION_TYPES.getPromise, completionId, promise.result);
-    return;
-  }
-  turn.state.objects.setPromise(instance, key, {
-    result: undefined,
-    ...addListener(turn, promise, {
-      invocationId: id,
-      completionId,
-      incarnation: status.metadata.incarnation,
-    }),
-  });
+  if (promise?.result !== undefined) return promise.result;
+  const waiting = addListener(turn, promise, listener);
+  turn.state.objects.setPromise(instance, key, { result: undefined, ...waiting });
+  return undefined;
 }
 
 /** Adds a waiter; a full list of them goes to a page. */

@@ -46,7 +46,7 @@ import { PausedServices, UnusedGrants } from "./paused-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { LARGE_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
 import { recoverAttempts } from "./recover-attempts.ts";
-import { aborted, refusalOf } from "./refusals.ts";
+import { aborted, notPaused, refusalOf } from "./refusals.ts";
 import { selectState } from "./select-state.ts";
 import { cleanerTask } from "./tasks/cleaner-task.ts";
 import { digestTask } from "./tasks/digest-task.ts";
@@ -179,12 +179,16 @@ export class PartitionLeader implements InvokerHost {
     this.#recover().catch((error: unknown) => this.#fail(error));
   }
 
-  /** Begins what a pause had held back of the services that are released now, from the tables. */
-  release(): void {
+  /**
+   * Begins what a pause had held back of the services that are released now, from the tables. A
+   * pause can also begin under a leader, but only in an empty cluster, where nothing has to stop.
+   */
+  followPause(): void {
+    if (this.#isClosed) return;
     const before = this.#hold;
-    if (before === undefined || this.#isClosed) return;
     this.#hold = holdOf(this.#options);
     for (const task of this.#tasks) task.onRelease?.();
+    if (before === undefined) return;
     this.#startAttempts(before.released).catch((error: unknown) => this.#fail(error));
   }
 
@@ -255,6 +259,8 @@ export class PartitionLeader implements InvokerHost {
     deduplicationId: string | undefined,
     caller: Caller | undefined,
   ): Promise<PartitionReply> {
+    if (request.kind === "import-rows" && this.#hold?.released.size !== 0)
+      return Promise.reject(notPaused(this.partitionId));
     if (this.#hold === undefined) return this.#answer(request, deduplicationId, caller);
     return this.#hold.admit(request).then(() => this.#answer(request, deduplicationId, caller));
   }

@@ -30,9 +30,15 @@ export function pausedRefusal(partitionId: number, service: string | undefined):
         'or the whole cluster with "stet cluster release"';
   return new ServerError(
     "CLUSTER_PAUSED",
-    `[CLUSTER_PAUSED] The cluster is paused since it was restored, ${advice}`,
+    `[CLUSTER_PAUSED] The cluster is paused since it was restored or imported, ${advice}`,
     { details: { partitionId } },
   );
+}
+
+/** Imported invocations would start at once. The leader may not have heard of the pause yet. */
+export function notPaused(partitionId: number): ServerError {
+  const text = `Partition ${partitionId} is not paused for the import`;
+  return new ServerError("PARTITION_OVERLOADED", text, { details: { partitionId } });
 }
 
 /** The caller does not wait for the answer any more. */

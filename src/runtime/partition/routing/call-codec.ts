@@ -21,6 +21,7 @@ import { hasCode, ServerError } from "#core/errors/index";
 import { auditBatchFields } from "#core/records/audit-codec";
 import { configureChangesFields, moveChangeSinkFields } from "#core/records/change-codec";
 import { deliverCodec, givenResultCodec } from "#core/records/command-codec";
+import { importBatchFields } from "#core/records/import-codec";
 import {
   deploymentIdCodec,
   invocationIdCodec,
@@ -164,6 +165,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   "move-change-sink": variant(29, moveChangeSinkFields),
   "append-audit": variant(17, auditBatchFields),
   "write-streams": variant(31, streamBatchFields),
+  "import-rows": variant(33, importBatchFields),
   ingest: variant(24, ingestBatchFields),
   "list-producers": variant(25, producerListFields),
 });

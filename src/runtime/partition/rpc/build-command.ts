@@ -95,6 +95,7 @@ export function buildCommand(
     case "ingest":
     case "list-producers":
     case "write-streams":
+    case "import-rows":
     case "configure-changes":
     case "move-change-sink":
     case "append-audit":

@@ -8,6 +8,7 @@ import type { Encryption } from "#security/encryption/index";
 import type { Belongings } from "#security/permissions/limits";
 import type { PartitionRequest } from "../client.ts";
 import type { LoggedRequest } from "./build-command.ts";
+import { encryptImport } from "./encrypt-import.ts";
 import {
   encryptCall,
   encryptGiven,
@@ -95,6 +96,13 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
       contents: encryptStreamWrites,
       format: needs("streams", "Streams can be used"),
       ids: ({ writes }) => writes.map(({ id }) => id),
+      isRepeatable: yes,
+    },
+    "import-rows": {
+      ...OF_CLUSTER,
+      contents: encryptImport,
+      format: needs("import", "An import can begin"),
+      ids: ({ rows }) => rows.flatMap((row) => ("id" in row ? row.id : [])),
       isRepeatable: yes,
     },
     "attach-invocation": { ...PLAIN_CHANGE, isHeld: true, isRepeatable: yes },

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RowSplitter } from "#cli/admin/scopes/row-splitter";
+import { RowSplitter } from "#cli/admin/row-splitter";
 
 const ROWS = [{ a: 'x"}{\\', b: { c: [{}] } }, {}, { "ü}": "\\\\" }];
 const ANSWER = Buffer.from(JSON.stringify({ rows: ROWS }));

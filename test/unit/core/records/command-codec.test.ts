@@ -38,6 +38,7 @@ import type {
   Timer,
 } from "#core/state-machine/index";
 import type { TendStep } from "#core/state-machine/objects/catalogue";
+import { EVERY_ROW } from "#fixtures/imported-rows";
 import {
   type Cases,
   invocationId,
@@ -482,6 +483,7 @@ const commands: Cases<Command> = {
   },
   "tend-objects": { step: tendStep },
   "check-digest": {},
+  "import-rows": { rows: fc.subarray([...EVERY_ROW]), requestId: optional(requestId) },
   "write-streams": { ...streamBatch, requestId: optional(requestId) },
   "mark-cut": { cut: uint },
   "fire-schedules": { turns: list(scheduleTurn) },

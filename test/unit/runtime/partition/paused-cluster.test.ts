@@ -1,6 +1,7 @@
 // A paused cluster applies records and acts on nobody; what it held back begins with the release.
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
+import { imported, importRows } from "#fixtures/imported-rows";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
@@ -32,7 +33,7 @@ async function pause(): Promise<void> {
 
 function release(): void {
   cluster.released = undefined;
-  for (const nodeId of [1, 2]) cluster.node(nodeId).host.release();
+  for (const nodeId of [1, 2]) cluster.node(nodeId).host.followPause();
 }
 
 const held = idIn(0, "held");
@@ -67,6 +68,25 @@ test("what was to start meanwhile starts with the release", async () => {
   release();
 
   await until(() => cluster.ledger.includes(later));
+});
+
+test("a leader takes imported calls only once it holds them, and starts them with the release", async () => {
+  const echo = { target: target({ handler: "echo" }), executionTimeMs: 1 };
+  const later = idIn(0, "later");
+  const rows = importRows(
+    imported(held, { kind: "queued" }, echo),
+    imported(later, { kind: "delayed" }, echo),
+  );
+  await expect(ask(2, held, rows)).rejects.toThrow("not paused for the import");
+  cluster.released = new Set();
+  for (const nodeId of [1, 2]) cluster.node(nodeId).host.followPause();
+  await ask(2, held, rows);
+  await cluster.node(1).host.flush();
+  expect(cluster.ledger).toEqual([]);
+
+  release();
+
+  await until(() => cluster.ledger.includes(held) && cluster.ledger.includes(later));
 });
 
 describe("from outside", () => {

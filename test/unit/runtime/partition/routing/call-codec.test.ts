@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { decode, encode } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
+import { EVERY_ROW } from "#fixtures/imported-rows";
 import { bytes, DEPLOYMENT, local, request, schedule } from "#fixtures/partition-commands";
 import { appendOf, batchOf } from "#fixtures/stream-commands";
 import type { InvokerStatus } from "#runtime/invoker/index";
@@ -62,6 +63,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     keepFromMs: 5,
     bytesMax: 6,
   },
+  "import-rows": { kind: "import-rows", rows: EVERY_ROW },
   "write-streams": { kind: "write-streams", ...batchOf([appendOf(["a"], { order: "1" })], 7) },
   "attach-invocation": { kind: "attach-invocation", invocationId },
   "get-invocation-output": { kind: "get-invocation-output", invocationId },

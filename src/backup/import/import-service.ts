@@ -1,0 +1,133 @@
+import { changePause, type PauseRecord, readPause } from "#backup/restore/pause";
+import type { Clock } from "#base/clock";
+import { decodeJson } from "#base/json-bytes";
+import type { Cluster } from "#cluster";
+import type { DigestsReply, ImportProgress, ImportStatus, RowName } from "#core/api-types/import";
+import { ServerError } from "#core/errors/index";
+import type { InvocationId } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import type { Inspector, PartitionHost, PartitionScanner } from "#runtime/partition/index";
+import type { SchemaRegistry } from "#runtime/schema/index";
+import { placeOf, readRows } from "./check-rows.ts";
+import { digestOf, readRow } from "./row-digest.ts";
+
+const DIGESTS_INSPECTOR = "import.digests";
+/** A record is applied again for each row that it has to load, so it must not have many. */
+const RECORD_ROWS_MAX = 128;
+
+interface ImportParts {
+  readonly cluster: Pick<Cluster, "metadata" | "format">;
+  readonly host: Pick<PartitionHost, "partitionOfKey" | "requestByPartitionKey" | "inspect">;
+  readonly scanner: Pick<PartitionScanner, "invocations" | "state">;
+  readonly registry: Pick<SchemaRegistry, "latest">;
+  readonly clock: Clock;
+}
+
+export const IMPORT_INSPECTORS: Readonly<Record<string, Inspector>> = {
+  [DIGESTS_INSPECTOR]: ({ read }, names) =>
+    Promise.all(
+      (names as readonly RowName<InvocationId>[]).map(async (name) => {
+        const row = await read((state) => readRow(state, name));
+        return row === undefined ? null : digestOf(row);
+      }),
+    ),
+};
+
+/** Pauses a new cluster for an import, stores its rows, and reads them back. */
+export class ImportService {
+  readonly #parts: ImportParts;
+
+  constructor(parts: ImportParts) {
+    this.#parts = parts;
+  }
+
+  async status(): Promise<ImportStatus> {
+    const pause = await readPause(this.#parts.cluster.metadata);
+    if (pause === undefined) return { obstacle: await this.#findObstacle() };
+    return pause.import ? { import: pause.import } : { obstacle: "it is in use, and paused" };
+  }
+
+  /** Begins an import, or notes how far it is. @throws ServerError `IMPORT_REFUSED` */
+  async advance(next: ImportProgress): Promise<void> {
+    const { cluster, clock } = this.#parts;
+    const { import: present, obstacle } = await this.status();
+    if (obstacle !== undefined) throw refusal(`An import needs a new cluster, but ${obstacle}`);
+    await changePause(cluster.metadata, (pause) => {
+      if (pause === undefined && present === undefined && next.stage === "copying")
+        return { version: 1, reason: "import", sinceMs: clock.nowMs(), import: next };
+      const { standstill = next.standstill } = requireImport(pause, next);
+      if (standstill !== (next.standstill ?? standstill)) {
+        const text = `The source had ${standstill}, and now has ${next.standstill}`;
+        throw new ServerError("IMPORT_SOURCE_CHANGED", text);
+      }
+      return { ...(pause as PauseRecord), import: { ...next, standstill } };
+    });
+  }
+
+  /** @throws ServerError `IMPORT_REFUSED` */
+  async requireCopying(id: string): Promise<void> {
+    const pause = await readPause(this.#parts.cluster.metadata);
+    if (requireImport(pause, { id, stage: "copying" }).stage === "complete")
+      throw refusal("The import is complete");
+  }
+
+  /** Resolves with the number of rows when they are durable. Each partition keeps their order. */
+  async store(id: string, body: Uint8Array): Promise<number> {
+    await this.requireCopying(id);
+    const all = readRows(body);
+    await this.#byPartition(all, async (rows, key) => {
+      for (let from = 0; from < rows.length; from += RECORD_ROWS_MAX) {
+        const some = rows.slice(from, from + RECORD_ROWS_MAX);
+        await this.#parts.host.requestByPartitionKey(key, { kind: "import-rows", rows: some });
+      }
+    });
+    return all.length;
+  }
+
+  async digests(id: string, all: readonly RowName<InvocationId>[]): Promise<DigestsReply> {
+    await this.requireCopying(id);
+    const { host } = this.#parts;
+    const found = new Map<RowName, string | null | undefined>();
+    await this.#byPartition(all, async (names, key) => {
+      const partitionId = host.partitionOfKey(key);
+      const answer = await host.inspect({ partitionId, name: DIGESTS_INSPECTOR, request: names });
+      const digests = answer && decodeJson<DigestsReply["digests"]>(answer);
+      for (const [at, name] of names.entries()) found.set(name, digests?.[at]);
+    });
+    return { digests: all.map((name) => found.get(name) ?? null) };
+  }
+
+  /** Waits for all partitions even if one fails, so that a repeat does not overlap with it. */
+  async #byPartition<Row extends Parameters<typeof placeOf>[0]>(
+    all: readonly Row[],
+    ask: (rows: readonly Row[], partitionKey: bigint) => Promise<void>,
+  ): Promise<void> {
+    const groups = Map.groupBy(all, (row) => this.#parts.host.partitionOfKey(placeOf(row)));
+    const asked = [...groups.values()].map((rows) => ask(rows, placeOf(rows[0] as Row)));
+    await Promise.allSettled(asked);
+    await Promise.all(asked);
+  }
+
+  async #findObstacle(): Promise<string | undefined> {
+    const { cluster, registry, scanner } = this.#parts;
+    if (!allows(cluster.format, "import")) return 'it waits for "stet cluster finish-upgrade"';
+    const { document } = await registry.latest();
+    if (document.deployments.length > 0) return "it has deployments";
+    for await (const rows of scanner.invocations({})) if (rows.length) return "it has invocations";
+    for await (const rows of scanner.state({})) if (rows.length) return "it has state";
+    return undefined;
+  }
+}
+
+function requireImport(pause: PauseRecord | undefined, next: ImportProgress): ImportProgress {
+  const present = pause?.import;
+  if (present === undefined) throw refusal("The cluster is not paused for an import");
+  if (present.id !== next.id) throw refusal("The cluster holds the data of another import");
+  if (present.stage === "abandoned" && next.stage !== "abandoned")
+    throw refusal("The import into this cluster was undone");
+  return present;
+}
+
+function refusal(text: string): ServerError {
+  return new ServerError("IMPORT_REFUSED", text);
+}

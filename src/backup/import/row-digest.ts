@@ -1,0 +1,54 @@
+/** The command computes a digest of each row that it reads, and a leader of what it has stored. */
+import { hash } from "node:crypto";
+import { encodeShared } from "#base/wire-codec";
+import type { RowName } from "#core/api-types/import";
+import type { InvocationId, InvocationStatus } from "#core/model/index";
+import { importedRowCodec } from "#core/records/import-codec";
+import type { CopiedRow, ImportedStage } from "#core/state-machine/imported-rows";
+import type { PartitionState } from "#core/state-machine/index";
+
+const QUEUED = { kind: "queued" } as const;
+
+/** Leaves out what changes in a paused cluster when an invocation becomes ready to run. */
+export function digestOf(row: CopiedRow): string {
+  const lasting =
+    row.kind === "invocation"
+      ? { ...row, runningAtMs: 0, stage: row.stage.kind === "suspended" ? QUEUED : row.stage }
+      : row;
+  return hash("sha256", encodeShared(importedRowCodec, lasting), "hex").slice(0, 16);
+}
+
+export function nameOf(row: CopiedRow): RowName {
+  if ("instance" in row) return { kind: row.kind, instance: row.instance, name: row.name };
+  const from = row.kind === "entries" ? row.from : 0;
+  return { kind: row.kind, id: row.id, from, count: row.entries.length };
+}
+
+/** Builds a row from the tables of its partition; undefined if it is not there. */
+export function readRow(state: PartitionState, row: RowName<InvocationId>): CopiedRow | undefined {
+  if ("instance" in row) {
+    const { kind, instance, name } = row;
+    if (kind === "state") {
+      const value = state.objects.stateValue(instance, name);
+      return value && { kind, instance, name, value };
+    }
+    const result = state.objects.promise(instance, name)?.result;
+    return result && { kind, instance, name, result };
+  }
+  const { kind, id, from, count } = row;
+  const status = state.invocations.get(id);
+  if (status === undefined) return undefined;
+  const { metadata } = status;
+  const entries = count === 0 ? [] : state.journals.view(id).entries.slice(from, from + count);
+  if (kind === "entries") return { kind, id, scope: metadata.target.scope, from, entries };
+  const started = status.kind === "inboxed" ? status.resumed : status;
+  const pin = started !== undefined && "pin" in started ? started.pin : undefined;
+  return { kind, id, metadata, pin, runningAtMs: 0, entries, stage: stageOf(status) };
+}
+
+function stageOf(status: InvocationStatus): ImportedStage {
+  if (status.kind === "completed")
+    return { kind: "completed", atMs: status.completedAtMs, result: status.result };
+  if (status.kind === "scheduled") return { kind: "delayed" };
+  return status.kind === "paused" ? { kind: "paused" } : QUEUED;
+}

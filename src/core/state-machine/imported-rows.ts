@@ -1,0 +1,83 @@
+/** What `stet import` reads from another server. Storing a row twice changes nothing. */
+import type {
+  Future,
+  InvocationId,
+  InvocationMetadata,
+  InvocationResult,
+  JournalEntry,
+  Pin,
+} from "#core/model/index";
+
+export type ImportedRow = CopiedRow | WakingRow;
+
+/** The rows that can be read back and compared. */
+export type CopiedRow =
+  | (OfObject & { readonly kind: "state"; readonly value: Uint8Array })
+  | (OfObject & { readonly kind: "promise"; readonly result: InvocationResult })
+  | ImportedInvocation
+  /** Continues the journal of an unfinished invocation at the index `from`. */
+  | {
+      readonly kind: "entries";
+      readonly id: InvocationId;
+      readonly scope: string | undefined;
+      readonly from: number;
+      readonly entries: readonly JournalEntry[];
+    };
+
+/** These come last, when all invocations exist: the open commands of journals, and then `wake`. */
+export type WakingRow =
+  | (OpenCommand & { readonly kind: "sleep"; readonly timeMs: number })
+  | (OpenCommand & { readonly kind: "await-promise"; readonly name: string })
+  | (OpenCommand & {
+      readonly kind: "await-result";
+      readonly targetId: InvocationId;
+      readonly notificationType: number;
+    })
+  /** Resumes a suspended invocation if it was ready to run, or has what it waits for. */
+  | { readonly kind: "wake"; readonly id: InvocationId; readonly isReady: boolean };
+
+interface OfObject {
+  /** As `instanceOf` computes it. */
+  readonly instance: string;
+  readonly name: string;
+}
+
+interface OpenCommand {
+  readonly id: InvocationId;
+  readonly completionId: number;
+}
+
+export type ImportedMetadata = Pick<
+  InvocationMetadata,
+  | "target"
+  | "idempotencyKey"
+  | "limitKey"
+  | "retention"
+  | "invokedBy"
+  | "createdAtMs"
+  | "executionTimeMs"
+  | "randomSeed"
+>;
+
+export interface ImportedInvocation {
+  readonly kind: "invocation";
+  readonly id: InvocationId;
+  readonly metadata: ImportedMetadata;
+  readonly pin: Pin | undefined;
+  readonly runningAtMs: number;
+  /** The start of its journal. A completed invocation has its whole journal here, or none. */
+  readonly entries: readonly JournalEntry[];
+  readonly stage: ImportedStage;
+}
+
+export type ImportedStage =
+  | { readonly kind: "delayed" }
+  /** It joins its queue, so the invocation that holds its key must come first. */
+  | { readonly kind: "queued" }
+  | { readonly kind: "suspended"; readonly awaiting: Future }
+  | { readonly kind: "paused" }
+  | { readonly kind: "completed"; readonly atMs: number; readonly result: InvocationResult };
+
+export interface ImportBatch {
+  readonly rows: readonly ImportedRow[];
+}
