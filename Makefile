@@ -167,10 +167,15 @@ stream-clients: setup test/compat/streams/run.ts ## clients of others and the ch
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 
-# Their network has loopback alone, so nothing can reach a cloud or its metadata service.
+# Runs a command in a network that has loopback alone, so that it cannot reach any other host.
+on-loopback = unshare --net $$([ $$(id -u) = 0 ] || echo --map-root-user) \
+  sh -c 'ip link set lo up && exec $(1)'
+
 stores: setup $(EMULATORS)/.bin/fake-gcs-server ## backups in Azurite and fake-gcs-server; needs Linux and Go
-	@unshare --net $$([ $$(id -u) = 0 ] || echo --map-root-user) \
-	  sh -c 'ip link set lo up && exec $(VITEST) --project stores $(ARGS)'
+	@$(call on-loopback,$(VITEST) --project stores $(ARGS))
+
+import: setup $(ORACLE) ## a shop moves from the original to Stet, and back: make import OBJECTS=100000 ORDERS=1000; needs Linux
+	@$(call on-loopback,$(VITEST) --project import --bail 1 $(ARGS))
 
 keycloak: setup ## people and programs sign in at a real Keycloak; needs Java with Maven
 	@$(VITEST) --project keycloak

@@ -37,6 +37,7 @@ export interface AdminClientOptions {
 export interface AdminRequest {
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
+  /** Sent as JSON, unless it is bytes. */
   readonly body?: unknown;
   readonly accept?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -47,7 +48,7 @@ export interface AdminRequest {
   /** Told each piece of the answer as it comes; the time that it may take begins anew then. */
   readonly onPiece?: (piece: Buffer) => void;
   /** Takes the pieces of a successful answer, which is then not kept and may have any size. */
-  readonly sink?: ((piece: Buffer) => void) | undefined;
+  readonly sink?: ((piece: Buffer) => void | Promise<void>) | undefined;
   /** Asked from time to time; if it resolves, the node is at work, and has more time to answer. */
   readonly isAtWork?: () => Promise<void>;
   /** Ends the request, which then fails. */
@@ -164,13 +165,14 @@ export class AdminClient {
       if (value !== undefined) search.set(name, String(value));
     }
     const target = search.size === 0 ? path : `${path}?${search}`;
+    const type = body instanceof Uint8Array ? "application/octet-stream" : JSON_TYPE;
     const startedAt = performance.now();
     const request = await this.#open(target, {
       method,
       signal: given.signal,
       headers: {
         accept,
-        ...(body === undefined ? {} : { "content-type": JSON_TYPE }),
+        ...(body === undefined ? {} : { "content-type": type }),
         ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
         ...given.headers,
       },
@@ -226,7 +228,7 @@ export class AdminClient {
     });
     request.once("response", resolve);
     request.on("error", reject);
-    request.end(body === undefined ? undefined : printJson(body));
+    request.end(body === undefined || body instanceof Uint8Array ? body : printJson(body));
     try {
       const answer = await promise;
       const onChunk = (chunk: Buffer): void => {
@@ -237,7 +239,7 @@ export class AdminClient {
       if (sink !== undefined && answer.statusCode === 200) {
         for await (const chunk of answer) {
           onChunk(chunk as Buffer);
-          sink(chunk as Buffer);
+          await sink(chunk as Buffer);
         }
         return { answer, bytes: Buffer.alloc(0) };
       }

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { importCommand } from "../import/import-command.ts";
 import { accessCommands } from "./access.ts";
 import { auditCommands } from "./audit/audit-commands.ts";
 import { callCommand } from "./calls/call-command.ts";
@@ -58,6 +59,7 @@ export function createAdminCommands(): Command[] {
     logoutCommand(),
     auditCommands(),
     replayCommand(),
+    importCommand(),
     whoamiCommand(),
     openapiCommand(),
   ];

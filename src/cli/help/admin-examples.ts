@@ -76,6 +76,9 @@ stet deployments describe dp_1…
 stet deployments describe dp_1… --extra
 stet deployments remove dp_1…
 stet deployments remove dp_1… dp_2… --dry-run
+stet import --from http://restate:9070 --dry-run
+stet import --from http://restate:9070
+stet import --from http://restate:9070 --undo
 stet releases list
 stet releases list --watch
 stet releases describe

@@ -20,7 +20,8 @@ const TOPICS: Readonly<Record<string, string>> = {
   "Services and what drives them:":
     "services deployments releases schedules subscriptions kafka-clusters events change-feed " +
     "rules vqueues contracts",
-  "Run a cluster:": "server cluster nodes partitions logs metadata backup snapshots config keys",
+  "Run a cluster:":
+    "server cluster nodes partitions logs metadata backup snapshots import config keys",
   "Access and tools:": "access login logout audit whoami openapi completions",
 };
 

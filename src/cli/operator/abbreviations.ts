@@ -75,6 +75,7 @@ const KEPT: ReadonlyMap<string, string> = new Map([
   ["access r", "revoke"],
   ["stet st", "state"],
   ["stet sc", "schedules"],
+  ["stet i", "invocations"],
   ["stet r", "rules"],
   ["stet v", "vqueues"],
   ["stet k", "kafka-clusters"],

@@ -5,10 +5,10 @@ import type { PayloadPage } from "#core/api-types/views";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError } from "../../operator/operator-error.ts";
 import { payloadFields } from "../calls/payloads.ts";
+import { RowSplitter } from "../row-splitter.ts";
 import { checkScope } from "../scope-option.ts";
 import { isOneOf, literal } from "../sql-text.ts";
 import { ExportFile } from "./export-file.ts";
-import { RowSplitter } from "./row-splitter.ts";
 import { fromScope, hasLimitedToken, hasStreams, printCounts, schedulesOf } from "./scope-data.ts";
 
 /** As many as the admin API gives payloads for. */

@@ -33,7 +33,7 @@ export function releaseCommand(): Command {
   const command = withConfirmation(
     operatorCommand(
       "release",
-      "start a cluster that was restored paused: its invocations, timers and messages continue",
+      "start a cluster that is paused after a restore or import: its invocations continue",
     ),
   )
     .argument("[services...]", "release only these services")

@@ -1,0 +1,147 @@
+/** Copies the rows of Restate, compares both sides, and wakes the invocations. */
+import { Semaphore } from "#async/semaphore";
+import { digestOf, nameOf } from "#backup/import/row-digest";
+import { encode } from "#base/wire-codec";
+import { type DigestsReply, IMPORT_PATH, IMPORT_ROWS_MAX } from "#core/api-types/import";
+import { importedBytesOf } from "#core/records/command-kinds";
+import { importBatchCodec } from "#core/records/import-codec";
+import type { CopiedRow, ImportedRow, WakingRow } from "#core/state-machine/imported-rows";
+import { OperatorError } from "../operator/operator-error.ts";
+import { Progress } from "./progress.ts";
+import { readCompleted, readPromises, readState } from "./read-retained.ts";
+import { type Emit, readDelayed, readQueued, readStarted, readWaits } from "./read-unfinished.ts";
+import { persist, type Source } from "./source.ts";
+import type { Move } from "./stop-source.ts";
+
+type Copy = Move & { readonly ingress: Source };
+
+/**
+ * Holders of keys come before the calls that queue behind them. Workflows come before their state:
+ * if retention removes one from Restate in between, no state is left without its run.
+ */
+const PARTS = {
+  "started invocations": readStarted,
+  "queued calls": readQueued,
+  "delayed calls": readDelayed,
+  "retained results": readCompleted,
+  "state values": readState,
+  promises: readPromises,
+};
+
+export type Part = keyof typeof PARTS;
+export type Counts = Readonly<Record<Part, number>>;
+
+const PART_NAMES = Object.keys(PARTS) as Part[];
+const BATCH_BYTES_MAX = 2 * 1024 * 1024;
+/** Keeps the entries of a batch below `IMPORT_ENTRIES_MAX`. */
+const ENTRY_WEIGHT = 128;
+
+/** The number of rows, and the sum of their digests, which does not depend on their order. */
+class Tally {
+  count = 0;
+  #sum = 0n;
+
+  add(row: CopiedRow, digest: string): void {
+    if (row.kind !== "entries") this.count++;
+    this.#sum = BigInt.asUintN(64, this.#sum + BigInt(`0x${digest}`));
+  }
+
+  get result() {
+    return { count: this.count, digest: this.#sum.toString(16).padStart(16, "0") };
+  }
+}
+
+export type Comparison = Readonly<Record<Part, Record<"restate" | "stet", Tally["result"]>>>;
+
+export async function copyRows(move: Copy, totals: Counts): Promise<void> {
+  const progress = new Progress(move.run, "Copying");
+  for (const part of PART_NAMES) {
+    let count = 0;
+    const send = async (rows: readonly CopiedRow[]): Promise<void> => {
+      await store(move, rows);
+      count += rows.filter(({ kind }) => kind !== "entries").length;
+      progress.show(`${part}: ${count} of ${totals[part]}`);
+    };
+    await inBatches((emit) => PARTS[part](move, emit, false), send);
+  }
+}
+
+/** @throws OperatorError `IMPORT_SOURCE_CHANGED` at the first row that differs */
+export async function compareRows(move: Copy, totals: Counts): Promise<Comparison> {
+  const progress = new Progress(move.run, "Comparing");
+  const parts = [];
+  for (const part of PART_NAMES) {
+    const [restate, stet] = [new Tally(), new Tally()];
+    const compare = async (rows: readonly CopiedRow[]): Promise<void> => {
+      const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(nameOf) });
+      for (const [at, row] of rows.entries()) {
+        const [own, stored] = [digestOf(row), digests[at]];
+        if (stored !== own) throw differs(row, stored === null);
+        restate.add(row, own);
+        stet.add(row, stored);
+      }
+      progress.show(`${part}: ${stet.count} of ${totals[part]}`);
+    };
+    await inBatches((emit) => PARTS[part](move, emit, true), compare);
+    parts.push([part, { restate: restate.result, stet: stet.result }]);
+  }
+  return Object.fromEntries(parts);
+}
+
+function differs(row: CopiedRow, isMissing: boolean): OperatorError {
+  const name = "id" in row ? row.id : `The ${row.kind} ${row.name} of ${row.instance}`;
+  const text = `${name} ${isMissing ? "is missing in the cluster" : "is different on Restate"}`;
+  const advice =
+    "Stop all that uses Restate, such as callbacks to awakeables, and repeat the command. If the " +
+    "difference stays, repeat it with an empty cluster";
+  return new OperatorError("IMPORT_SOURCE_CHANGED", text, { advice });
+}
+
+export async function wakeInvocations(move: Move, totals: Counts): Promise<void> {
+  const progress = new Progress(move.run, "Setting timers, and connecting callers");
+  let count = 0;
+  const send = async (rows: readonly WakingRow[]): Promise<void> => {
+    await store(move, rows);
+    count += rows.filter(({ kind }) => kind === "wake").length;
+    progress.show(`${count} of ${totals["started invocations"]}`);
+  };
+  await inBatches((emit) => readWaits(move, emit), send);
+}
+
+/** Sends one batch after the other, and reads the next one meanwhile. */
+async function inBatches<Row extends ImportedRow>(
+  read: (emit: Emit<Row>) => Promise<void>,
+  send: (rows: readonly Row[]) => Promise<void>,
+): Promise<void> {
+  const turns = new Semaphore();
+  let [rows, bytes, sending] = [[] as Row[], 0, Promise.resolve()];
+  const flush = (): Promise<void> => {
+    const batch = rows;
+    [rows, bytes] = [[], 0];
+    return turns.run(async () => {
+      await sending;
+      if (batch.length > 0) sending = send(batch);
+      // The next batch, or the end, reports a failure.
+      sending.catch(() => undefined);
+    });
+  };
+  await read((row) => {
+    const size = importedBytesOf(row) + ("entries" in row ? row.entries.length * ENTRY_WEIGHT : 0);
+    const isFull = rows.length === IMPORT_ROWS_MAX || bytes + size > BATCH_BYTES_MAX;
+    const flushed = isFull ? flush() : undefined;
+    rows.push(row);
+    bytes += size;
+    return flushed;
+  });
+  await flush();
+  await sending;
+}
+
+function store(move: Move, rows: readonly ImportedRow[]): Promise<void> {
+  return post(move, "rows", encode(importBatchCodec, { rows }));
+}
+
+function post<T>({ run, file }: Move, route: string, body: unknown): Promise<T> {
+  const path = `${IMPORT_PATH}/${file.id}/${route}`;
+  return persist(run, () => run.client.call<T>(path, { method: "POST", body }));
+}

@@ -1,0 +1,119 @@
+/** What Restate was like before the import changed it, for a repeat and for `--undo`. */
+import { randomUUID } from "node:crypto";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { decodeText } from "#base/decode-text";
+import { errorMessage } from "#base/error-message";
+import { urlPath } from "#base/url-path";
+import type {
+  DeploymentList,
+  DeploymentReply,
+  ServiceList,
+  ServiceReply,
+} from "#core/api-types/registry";
+import { usageError } from "../operator/operator-error.ts";
+import type { Source } from "./source.ts";
+
+export interface SourceDeployment extends DeploymentReply<ServiceReply> {
+  readonly auth?: unknown;
+  /** It takes new calls, or unfinished invocations are pinned to it. */
+  readonly isNeeded: boolean;
+}
+
+export interface SourceSubscription {
+  readonly id: string;
+  readonly source: string;
+  readonly sink: string;
+  readonly options: Readonly<Record<string, string>>;
+}
+
+export interface SourceQueue {
+  readonly id: string;
+  readonly service_name: string;
+  readonly lock_name?: string;
+  readonly scope?: string;
+  readonly limit_key?: string;
+}
+
+export interface ImportFile {
+  readonly stetImport: 1;
+  readonly id: string;
+  /** Without their headers, which may be secret, and which stay on the source. */
+  readonly deployments: readonly SourceDeployment[];
+  readonly services: readonly ServiceReply[];
+  readonly subscriptions: readonly SourceSubscription[];
+  readonly pausedQueues: readonly SourceQueue[];
+  readonly pausedInvocations: readonly string[];
+  /** Set before the first change of the source. Until then, a repeat reads all this again. */
+  readonly hasChangedSource?: true;
+  /** By the source's clock. Delayed calls that were due by then count as queued. */
+  readonly stoppedAt?: string;
+}
+
+export async function describeSource(
+  source: Source,
+  id: string = randomUUID(),
+): Promise<ImportFile> {
+  const { services } = await source.call<ServiceList>("/services");
+  const pins = await source.rows<{ id?: string }>(
+    "SELECT DISTINCT pinned_deployment_id AS id FROM sys_invocation_status " +
+      "WHERE status <> 'completed'",
+  );
+  const needed = new Set([...pins.map(({ id }) => id), ...services.map((s) => s.deployment_id)]);
+  const deployments: SourceDeployment[] = [];
+  for (const { id } of await listDeployments(source)) {
+    const whole = await source.call<DeploymentReply<ServiceReply>>(urlPath`/deployments/${id}`);
+    deployments.push({ ...whole, additional_headers: undefined, isNeeded: needed.has(id) });
+  }
+  const paused = await source.rows<{ id: string }>(
+    "SELECT id FROM sys_invocation_status WHERE status = 'paused'",
+  );
+  return {
+    stetImport: 1,
+    id,
+    deployments: deployments.sort((a, b) => a.created_at.localeCompare(b.created_at)),
+    services,
+    subscriptions: await listSubscriptions(source),
+    pausedQueues: await source.rows<SourceQueue>(
+      "SELECT id, service_name, lock_name, scope, limit_key FROM sys_vqueue_meta " +
+        "WHERE queue_is_paused",
+    ),
+    pausedInvocations: paused.map(({ id }) => id),
+  };
+}
+
+type Server = Pick<Source, "call">;
+
+export async function listDeployments(server: Server): Promise<readonly DeploymentReply[]> {
+  return (await server.call<DeploymentList>("/deployments")).deployments;
+}
+
+export async function listSubscriptions(server: Server): Promise<readonly SourceSubscription[]> {
+  return (await server.call<Pick<ImportFile, "subscriptions">>("/subscriptions")).subscriptions;
+}
+
+/** The fields of a request that say where a deployment is. */
+export function addressOf({ uri, arn, assume_role_arn, http_version }: SourceDeployment) {
+  if (arn !== undefined) return { arn, assume_role_arn };
+  return { uri, use_http_11: http_version === "HTTP/1.1" };
+}
+
+export function readImportFile(path: string): ImportFile | undefined {
+  if (!existsSync(path)) return undefined;
+  try {
+    const file = JSON.parse(decodeText(readFileSync(path))) as ImportFile;
+    if (file.stetImport !== 1) throw new Error("stet import did not write it");
+    return file;
+  } catch (error) {
+    throw usageError(`${path} cannot be read: ${errorMessage(error)}. --file names another one`);
+  }
+}
+
+export function writeImportFile(path: string, file: ImportFile): ImportFile {
+  try {
+    writeFileSync(`${path}.partial`, JSON.stringify(file, null, 2), { mode: 0o600, flush: true });
+    renameSync(`${path}.partial`, path);
+    return file;
+  } catch (error) {
+    throw usageError(`${path} cannot be written: ${errorMessage(error)}. --file names another one`);
+  }
+}

@@ -1,0 +1,129 @@
+/** Reads journals from Restate, whose column `raw` has each entry as handlers get it. */
+import {
+  COMMAND_TYPES,
+  decodeNotification,
+  entryTypeName,
+  type InvocationId,
+  isNotificationType,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+  type NotificationResult,
+  TIME_MS_MAX,
+} from "#core/model/index";
+import { decodeCommand } from "#core/service-protocol/index";
+import type { WakingRow } from "#core/state-machine/imported-rows";
+import { invocationIdOf } from "#runtime/calls/call-subject";
+import { isOneOf } from "../admin/sql-text.ts";
+import { OperatorError } from "../operator/operator-error.ts";
+import type { Source } from "./source.ts";
+import { type StatusRow, timeOf } from "./status-row.ts";
+
+/** Of the journals that are in memory together. A single one may be larger. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+const ENTRY_OVERHEAD_BYTES = 200;
+const TOO_MUCH = new Error("The journals do not fit into memory together");
+
+const TYPES: ReadonlyMap<string, number> = new Map(
+  [COMMAND_TYPES, NOTIFICATION_TYPES]
+    .flatMap(Object.values)
+    .map((type) => [entryTypeName(type), type]),
+);
+
+interface EntryRow {
+  readonly id: string;
+  readonly index: number;
+  readonly entry_type: string;
+  readonly raw?: string;
+  readonly appended_at?: string;
+}
+
+export type WithJournal<Row> = readonly [row: Row, journal: readonly JournalEntry[]];
+
+/** Hands over the rows in their order, as many at a time as fit into memory with their journals. */
+export async function withJournals<Row extends StatusRow>(
+  source: Source,
+  rows: readonly Row[],
+  take: (some: readonly WithJournal<Row>[]) => Promise<void>,
+): Promise<void> {
+  for (let [from, count] = [0, rows.length]; from < rows.length; ) {
+    const some = rows.slice(from, from + count);
+    const journals = await readJournals(source, some).catch((error) =>
+      error === TOO_MUCH ? undefined : Promise.reject(error),
+    );
+    if (journals === undefined) count = Math.ceil(some.length / 4);
+    else {
+      await take(some.map((row) => [row, journals.get(row.id) ?? []]));
+      from += some.length;
+    }
+  }
+}
+
+async function readJournals(source: Source, rows: readonly StatusRow[]) {
+  const journals = new Map<string, JournalEntry[]>();
+  const ids = rows.filter((row) => row.journal_size !== 0).map(({ id }) => id);
+  if (ids.length === 0) return journals;
+  let bytes = 0;
+  const columns = "id, index, entry_type, raw, appended_at";
+  const query = `SELECT ${columns} FROM sys_journal WHERE version = 2 AND ${isOneOf("id", ids)}`;
+  await source.eachPage<EntryRow>(query, (page) => {
+    for (const { id, index, entry_type: name, raw = "", appended_at: time } of page) {
+      const type = TYPES.get(name);
+      if (type === undefined) throw unreadable(id, `has an entry of the unknown type ${name}`);
+      const journal = journals.get(id) ?? [];
+      journal[index] = {
+        type,
+        body: Buffer.from(raw, "hex"),
+        appendedAtMs: time ? timeOf(time) : 0,
+      };
+      journals.set(id, journal);
+      bytes += raw.length / 2 + ENTRY_OVERHEAD_BYTES;
+    }
+    if (bytes > HELD_BYTES_MAX && ids.length > 1) throw TOO_MUCH;
+  });
+  for (const [id, journal] of journals)
+    if (journal.includes(undefined as never)) throw unreadable(id, "has a gap");
+  return journals;
+}
+
+export function unreadable(id: string, problem: string): OperatorError {
+  const advice = "Repeat the command. If it fails again, go back with --undo";
+  return new OperatorError("IMPORT_REFUSED", `The journal of ${id} ${problem}`, { advice });
+}
+
+/** Restate shows neither timers nor who waits for whom. Both follow from the open commands. */
+export function* openCommands(
+  id: InvocationId,
+  journal: readonly JournalEntry[],
+): Iterable<WakingRow> {
+  const results = new Map<number, NotificationResult>();
+  for (const { body } of journal.filter(({ type }) => isNotificationType(type))) {
+    const { id: named, result } = decodeNotification(body);
+    if (named.kind === "completion") results.set(named.completionId, result);
+  }
+  for (const { type, body } of journal) {
+    const command = decodeCommand(type, body);
+    if (!(command && "completionId" in command) || results.has(command.completionId)) continue;
+    const open = { id, completionId: command.completionId };
+    const awaiting = {
+      kind: "await-result",
+      ...open,
+      notificationType: 0x8000 | (type & 0xff),
+    } as const;
+    if (command.kind === "sleep") {
+      yield { kind: "sleep", ...open, timeMs: Math.min(command.wakeUpTimeMs, TIME_MS_MAX) };
+    } else if (command.kind === "get-promise") {
+      yield { kind: "await-promise", ...open, name: command.key };
+    } else if ("target" in command) {
+      const { target } = command;
+      const targetId = target.kind === "invocation" ? target.invocationId : invocationIdOf(target);
+      yield { ...awaiting, targetId: targetId as InvocationId };
+    } else {
+      // Restate answers all other commands, and names a callee, as it records them.
+      const callee =
+        command.kind === "call" ? results.get(command.invocationIdCompletionId) : undefined;
+      if (callee?.kind !== "invocation-id")
+        throw unreadable(id, `lacks the answer to a ${entryTypeName(type)}`);
+      yield { ...awaiting, targetId: callee.invocationId as InvocationId };
+    }
+  }
+}

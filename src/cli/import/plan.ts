@@ -1,0 +1,179 @@
+/** Finds out what an import would move, and what it cannot. Changes nothing on either side. */
+import { errorMessage } from "#base/error-message";
+import { urlPath } from "#base/url-path";
+import { IMPORT_PATH, type ImportStatus } from "#core/api-types/import";
+import type { Counts } from "./copy-rows.ts";
+import { listDeployments, listSubscriptions } from "./import-file.ts";
+import { counted } from "./progress.ts";
+import { ENDED_JOURNAL, fetchResult } from "./read-retained.ts";
+import { planRegistry } from "./registry.ts";
+import type { Source } from "./source.ts";
+import { STAND_IN_PATH, type StandIn } from "./stand-in.ts";
+import type { StatusRow } from "./status-row.ts";
+import type { Move } from "./stop-source.ts";
+
+export interface Findings {
+  /** These prevent the import. */
+  readonly obstacles: string[];
+  /** These need `--accept-losses`. */
+  readonly losses: string[];
+  readonly notes: string[];
+}
+
+/** A request to the admin API has at most 32 MiB. */
+const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024;
+const EXAMPLES_MAX = 10;
+
+const STATUS = "SELECT id FROM sys_invocation_status WHERE";
+const OBJECT = "SELECT service_name || '/' || service_key || ' ' || key AS id";
+
+/** Each query names the rows that its sentence is about. */
+const CHECKS: readonly (readonly [kind: keyof Findings, text: string, query: string])[] = [
+  [
+    "obstacles",
+    "Unfinished invocations with a protocol before version 5. Let them end, or kill them",
+    `${STATUS} status <> 'completed' AND pinned_service_protocol_version < 5`,
+  ],
+  [
+    "obstacles",
+    "Started invocations without a deployment. Resume them on another one, or kill them",
+    `${STATUS} status <> 'completed' AND pinned_deployment_id IS NOT NULL
+      AND pinned_deployment_id NOT IN (SELECT id FROM sys_deployment)
+    UNION ALL ${STATUS} status IN ('invoked', 'suspended', 'paused')
+      AND pinned_deployment_id IS NULL
+      AND target_service_name NOT IN (SELECT name FROM sys_service)`,
+  ],
+  [
+    "obstacles",
+    "Waiting calls that already have steps or signals. Let them start, or cancel them",
+    `${STATUS} status IN ('inboxed', 'scheduled')
+      AND id IN (SELECT id FROM sys_journal WHERE index = 1)`,
+  ],
+  [
+    "obstacles",
+    "Values of 32 MiB or more. Shorten or remove them",
+    `${OBJECT} FROM state WHERE value_length > ${VALUE_BYTES_MAX}
+    UNION ALL SELECT id FROM sys_journal WHERE raw_length > ${VALUE_BYTES_MAX}`,
+  ],
+  [
+    "losses",
+    "Edits of state that wait for their object. Restate does not show them; repeat them afterwards",
+    `SELECT lock_name AS id FROM sys_vqueue_meta WHERE id IN
+      (SELECT id FROM sys_vqueues WHERE entry_kind = 'state-mutation' AND stage <> 'finished')`,
+  ],
+  [
+    "losses",
+    "Invocations that their retry policy has killed while the import was interrupted",
+    `${STATUS} completion_failure LIKE '%${STAND_IN_PATH}%'`,
+  ],
+  [
+    "notes",
+    "Completed invocations that keep only their result, since the journal is too large or too old",
+    `SELECT id FROM (SELECT id FROM sys_journal GROUP BY id HAVING min(version) < 2
+      OR count(*) > ${ENDED_JOURNAL.entriesMax} OR sum(raw_length) > ${ENDED_JOURNAL.bytesMax})
+    WHERE id IN (${STATUS} status = 'completed')`,
+  ],
+  [
+    "notes",
+    "Rejected promises, which keep their code and message, but no metadata",
+    `${OBJECT} FROM sys_promise WHERE completion_failure IS NOT NULL`,
+  ],
+];
+
+const ALWAYS = [
+  "The history of failed attempts and the trace contexts stay behind. Retries start over",
+  "A completed invocation that you restart from a step gets other random numbers",
+];
+const OF_KAFKA =
+  "Subscriptions continue at the offsets of their consumer groups. A record that Restate reads " +
+  "while it stops can be called twice: pause the producers, and let the lag reach 0 first";
+
+export async function planImport(move: Move & { ingress: Source }, standIn: StandIn) {
+  const { source, file } = move;
+  const findings = await checkRows(source);
+  findings.obstacles.unshift(...(await checkServers(move, standIn)));
+  const { steps, counts } = await planRegistry(move, findings);
+  findings.notes.push(...ALWAYS, ...(file.subscriptions.length > 0 ? [OF_KAFKA] : []));
+  const open = file.services.filter((service) => service.public).length;
+  const needed = file.deployments.filter(({ isNeeded }) => isNeeded).length;
+  const changes = [
+    `Point ${counted(needed, "deployment")} at this command (${standIn.origin}), so that no ` +
+      "handler runs any more",
+    `Make ${counted(open, "service")} private, so that new calls are refused`,
+    ...(counts.subscriptions > 0
+      ? [`Delete ${counted(counts.subscriptions, "subscription")}`]
+      : []),
+    "Suspend the started invocations when their attempts have ended, and pause the queues",
+  ];
+  const moves = { ...counts, ...(await countRows(source)) };
+  return { steps, plan: { moves, changes, ...findings } };
+}
+
+export async function countRows(source: Source): Promise<Counts> {
+  const rows = await source.rows<{ status: string; n: number }>(
+    "SELECT status, count(*) AS n FROM sys_invocation_status GROUP BY status",
+  );
+  const of = (...statuses: string[]) =>
+    rows.reduce((sum, { status, n }) => sum + (statuses.includes(status) ? n : 0), 0);
+  return {
+    "started invocations": of("invoked", "suspended", "paused"),
+    "queued calls": of("inboxed"),
+    "delayed calls": of("scheduled"),
+    "retained results": of("completed"),
+    "state values": await source.count("state"),
+    promises: await source.count("sys_promise WHERE completed"),
+  };
+}
+
+export async function checkRows(source: Source): Promise<Findings> {
+  const findings: Findings = { obstacles: [], losses: [], notes: [] };
+  for (const [kind, text, query] of CHECKS) {
+    const examples: string[] = [];
+    let count = 0;
+    await source.eachPage<{ id: string }>(query, (page) => {
+      examples.push(...page.slice(0, EXAMPLES_MAX - examples.length).map(({ id }) => id));
+      count += page.length;
+    });
+    const more = ` and ${count - EXAMPLES_MAX} more, from: ${query.replace(/\s+/g, " ")}`;
+    if (count === 0) continue;
+    findings[kind].push(`${text}: ${examples.join(", ")}${count > EXAMPLES_MAX ? more : ""}`);
+  }
+  return findings;
+}
+
+async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) {
+  const { run, source, ingress, file } = move;
+  const obstacles: string[] = [];
+  const { import: present, obstacle } = await run.client.call<ImportStatus>(IMPORT_PATH);
+  const isOther = present && (present.id !== file.id || present.stage === "abandoned");
+  const why = isOther ? "it holds the data of an earlier import" : obstacle;
+  if (why !== undefined) obstacles.push(`The cluster must be new, but ${why}`);
+
+  const known = new Set([...file.deployments, ...file.subscriptions].map(({ id }) => id));
+  for (const { id } of [...(await listDeployments(source)), ...(await listSubscriptions(source))]) {
+    if (!known.has(id)) obstacles.push(`${id} was added to Restate during the import. Remove it`);
+  }
+  const attempt = (asked: Promise<unknown>, text: string) =>
+    asked.catch((error) => obstacles.push(`${text}. ${errorMessage(error)}`));
+  for (const deployment of file.deployments.filter(({ isNeeded }) => isNeeded)) {
+    const body = { ...standIn.addressFor(deployment), dry_run: true };
+    const { length } = obstacles;
+    await attempt(
+      source.call(urlPath`/deployments/${deployment.id}`, { method: "PATCH", body }),
+      `Restate must reach this command at ${standIn.origin}: run it near Restate, or set ` +
+        "--listen and --advertise",
+    );
+    if (obstacles.length > length) break;
+  }
+  const withoutJournal = await source.rows<StatusRow>(
+    `SELECT first_value(id ORDER BY completed_at DESC) AS id FROM sys_invocation_status
+    WHERE completion_result = 'success'
+      AND (journal_size = 0 OR pinned_service_protocol_version < 4)
+    GROUP BY target_service_name, target_handler_name`,
+  );
+  for (const row of withoutJournal) {
+    const text = `Only the ingress has results such as that of ${row.id}`;
+    await attempt(fetchResult(ingress, row), `${text}: set --from-ingress, or purge them`);
+  }
+  return obstacles;
+}

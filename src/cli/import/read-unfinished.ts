@@ -1,0 +1,148 @@
+/** Reads the unfinished invocations of a stopped Restate, in the order of their queues. */
+import {
+  CANCEL_SIGNAL,
+  type Future,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+  TIME_MS_MAX,
+} from "#core/model/index";
+import type { CopiedRow, WakingRow } from "#core/state-machine/imported-rows";
+import { isOneOf, literal } from "../admin/sql-text.ts";
+import { OperatorError } from "../operator/operator-error.ts";
+import { type Hold, holdIn } from "./hold.ts";
+import { openCommands, unreadable, withJournals } from "./journals.ts";
+import { invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
+import type { Move } from "./stop-source.ts";
+
+export type Emit<Row = CopiedRow> = (row: Row) => Promise<void> | undefined;
+
+const RUN_ENTRIES_MAX = 2_048;
+const RUN_BYTES_MAX = 1024 * 1024;
+
+/** What an invocation that is ready to run waits for, until the import wakes it. */
+const ONLY_CANCEL: Future = {
+  combinator: "unknown",
+  completions: [],
+  signals: [CANCEL_SIGNAL],
+  namedSignals: [],
+  nested: [],
+};
+
+const STARTED = "stage NOT IN ('inbox', 'finished') ORDER BY first_runnable_at";
+
+interface QueuedRow extends StatusRow {
+  readonly queue: string;
+  readonly needsLock: boolean;
+}
+
+/** @param isComparing leaves out the sleeps that have ended last: Restate's timers keep firing */
+export async function readStarted(move: Move, emit: Emit, isComparing: boolean): Promise<void> {
+  const paused = new Set(move.file.pausedInvocations);
+  await eachUnfinished(move, STARTED, async (row, whole) => {
+    const { seed: randomSeed, awaiting = ONLY_CANCEL } = requireHold(row);
+    const last = whole.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.sleep);
+    const { metadata, ...invocation } = invocationOf(row, move.file, row.needsLock);
+    const { id, scope } = row;
+    const stage = paused.has(id)
+      ? ({ kind: "paused" } as const)
+      : ({ kind: "suspended", awaiting } as const);
+    for (const { from, entries } of runsOf(isComparing ? whole.slice(0, last + 1) : whole)) {
+      if (from > 0) await emit({ kind: "entries", id, scope, from, entries });
+      else await emit({ ...invocation, metadata: { ...metadata, randomSeed }, entries, stage });
+    }
+  });
+}
+
+export async function readWaits(move: Move, emit: Emit<WakingRow>): Promise<void> {
+  await eachUnfinished(move, STARTED, async (row, journal) => {
+    for (const open of openCommands(row.id, journal)) await emit(open);
+    await emit({ kind: "wake", id: row.id, isReady: requireHold(row).awaiting === undefined });
+  });
+}
+
+export async function readQueued(move: Move, emit: Emit): Promise<void> {
+  const choice = `stage = 'inbox' AND NOT (${isDelayed(move)}) ORDER BY run_at`;
+  await eachUnfinished(move, choice, async (row, entries) => {
+    await emit({ ...unstarted(move, row), entries, stage: { kind: "queued" } });
+  });
+}
+
+export async function readDelayed(move: Move, emit: Emit): Promise<void> {
+  const choice = `stage = 'inbox' AND ${isDelayed(move)} ORDER BY id, run_at`;
+  let before = { queue: "", timeMs: 0 };
+  await eachUnfinished(move, choice, async (row, entries) => {
+    const invocation = unstarted(move, row);
+    // Restate starts an object's calls of one second in order of arrival, and Stet by their times.
+    const earliestMs = row.needsLock && row.queue === before.queue ? before.timeMs + 1 : 0;
+    const wantedMs = invocation.metadata.executionTimeMs ?? 0;
+    before = { queue: row.queue, timeMs: Math.min(Math.max(wantedMs, earliestMs), TIME_MS_MAX) };
+    const metadata = { ...invocation.metadata, executionTimeMs: before.timeMs };
+    await emit({ ...invocation, metadata, entries, stage: { kind: "delayed" } });
+  });
+}
+
+function isDelayed({ file }: Move): string {
+  return `status = 'scheduled' AND run_at > ${literal(file.stoppedAt ?? "")}`;
+}
+
+function unstarted({ file }: Move, row: QueuedRow) {
+  if (row.status !== "inboxed" && row.status !== "scheduled") throw hasMoved(row.id);
+  return { ...invocationOf(row, file, row.needsLock), pin: undefined };
+}
+
+/** @param choice a condition on `sys_vqueues`, and the first columns of the order */
+async function eachUnfinished(
+  { source }: Move,
+  choice: string,
+  take: (row: QueuedRow, journal: readonly JournalEntry[]) => Promise<void>,
+): Promise<void> {
+  const query = `SELECT entry_id, id FROM sys_vqueues
+    WHERE entry_kind = 'invocation' AND ${choice}, sequence_number, created_at, entry_id`;
+  await source.eachPage<{ entry_id: string; id: string }>(query, async (page) => {
+    const [ids, queues] = [page.map((row) => row.entry_id), new Set(page.map((row) => row.id))];
+    const [statuses, locking] = await Promise.all([
+      source.rows<StatusRow>(`${SELECT_STATUS} WHERE ${isOneOf("id", ids)}`),
+      source.rows<{ id: string }>(
+        `SELECT id FROM sys_vqueue_meta
+        WHERE lock_name IS NOT NULL AND ${isOneOf("id", [...queues])}`,
+      ),
+    ]);
+    const byId = new Map<string, StatusRow>(statuses.map((row) => [row.id, row]));
+    const withLock = new Set(locking.map(({ id }) => id));
+    const rows = page.map(({ entry_id: id, id: queue }) => {
+      const status = byId.get(id);
+      if (status === undefined) throw hasMoved(id);
+      return { ...status, queue, needsLock: withLock.has(queue) };
+    });
+    await withJournals(source, rows, async (some) => {
+      for (const [row, journal] of some) {
+        if (journal.length < (row.journal_size || 1)) throw unreadable(row.id, "is incomplete");
+        await take(row, journal);
+      }
+    });
+  });
+}
+
+/** Cuts a journal into runs that each fit into a record. */
+function* runsOf(journal: readonly JournalEntry[]) {
+  let [from, bytes] = [0, 0];
+  for (const [at, { body }] of journal.entries()) {
+    if (at > from && (at - from === RUN_ENTRIES_MAX || bytes + body.length > RUN_BYTES_MAX)) {
+      yield { from, entries: journal.slice(from, at) };
+      [from, bytes] = [at, 0];
+    }
+    bytes += body.length;
+  }
+  yield { from, entries: journal.slice(from) };
+}
+
+function requireHold({ id, future }: StatusRow): Hold {
+  const hold = holdIn(future);
+  if (hold === undefined) throw hasMoved(id);
+  return hold;
+}
+
+function hasMoved(id: string): OperatorError {
+  const advice = "Stop all that uses Restate, and repeat the command";
+  return new OperatorError("IMPORT_REFUSED", `${id} has changed on Restate`, { advice });
+}

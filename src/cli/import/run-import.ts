@@ -1,0 +1,179 @@
+/** The steps of `stet import`, in their order. `README.md` explains them. */
+import { rmSync } from "node:fs";
+import { errorMessage } from "#base/error-message";
+import { IMPORT_PATH, type ImportProgress } from "#core/api-types/import";
+import type { VersionReply } from "#core/api-types/server";
+import { type ExitCode, OperatorError, usageError } from "../operator/operator-error.ts";
+import { parseTimeoutMs } from "../operator/operator-values.ts";
+import { type Comparison, compareRows, copyRows, wakeInvocations } from "./copy-rows.ts";
+import type { ImportRun } from "./import-command.ts";
+import { describeSource, listDeployments, readImportFile, writeImportFile } from "./import-file.ts";
+import { checkRows, countRows, type Findings, planImport } from "./plan.ts";
+import type { Step } from "./registry.ts";
+import { persist, Source } from "./source.ts";
+import { STAND_IN_PATH, StandIn } from "./stand-in.ts";
+import { type Move, requireStandstill, restartSource, stopSource } from "./stop-source.ts";
+
+export async function runImport(run: ImportRun): Promise<ExitCode> {
+  const { options } = run;
+  if (options.force && !options.undo) throw usageError("--force belongs to --undo");
+  parseTimeoutMs(options.drainTimeout);
+  const source = new Source(run, options.from);
+  const { ingress_endpoint: advertised } = await requireRestate(source);
+  const ingress = new Source(run, options.fromIngress ?? advertised ?? "");
+  const saved = await findFile(run, source);
+  if (options.undo) {
+    if (saved === undefined) throw usageError(`There is no ${options.file}, and nothing to undo`);
+    return undo({ run, source, file: saved });
+  }
+  run.note(saved ? `Continuing the import of ${options.file}` : `Reading ${source.url}`);
+  const file = saved?.hasChangedSource ? saved : await describeSource(source, saved?.id);
+  const standIn = await StandIn.open(options);
+  try {
+    const { steps, plan } = await planImport({ run, source, ingress, file }, standIn);
+    const text = () => printPlan(run, plan);
+    if (!options.dryRun) requireMovable(run, plan);
+    const question = "Stop all work on Restate, and move it to this cluster?";
+    if (!(await run.agreeTo(plan, text, question))) return plan.obstacles.length > 0 ? 1 : 0;
+    await prepare({ run, source, file: writeImportFile(options.file, file) }, steps);
+    const compared = await transfer({ run, source, ingress, file }, standIn).catch((error) => {
+      run.terminal.status("");
+      run.note("Restate runs no handlers now. Repeat the command to go on, or add --undo");
+      throw error;
+    });
+    run.terminal.status("");
+    run.report({ ...plan, compared }, () => printResult(run, compared));
+    return 0;
+  } finally {
+    standIn.close();
+  }
+}
+
+async function requireRestate(source: Source): Promise<Partial<VersionReply>> {
+  const reply = (await source.call<Partial<VersionReply> | undefined>("/version")) ?? {};
+  const { version = "of no known version", stet_version: own } = reply;
+  if (own === undefined && version.startsWith("1.8.")) return reply;
+  const text = `${source.url} is ${own ? `Stet ${own}` : `Restate ${version}`}, not Restate 1.8`;
+  const advice = own
+    ? "--from names Restate, and --admin the new cluster. To move Stet, restore a backup"
+    : "Upgrade an older server to 1.8 first";
+  throw new OperatorError("IMPORT_REFUSED", text, { advice });
+}
+
+/** Refuses to go on with the file of another server, or without that of a stopped one. */
+async function findFile({ options }: ImportRun, source: Source) {
+  const file = readImportFile(options.file);
+  const present = await listDeployments(source);
+  if (file?.hasChangedSource) {
+    const ids = new Set(file.deployments.map(({ id }) => id));
+    if (ids.size === 0 || present.some(({ id }) => ids.has(id))) return file;
+    throw usageError(`${options.file} belongs to another server: --file names another one`);
+  }
+  if (!present.some(({ uri }) => uri?.includes(STAND_IN_PATH))) return file;
+  throw usageError("An earlier import has stopped this Restate. Name its file with --file");
+}
+
+function requireMovable({ options }: ImportRun, { obstacles, losses }: Findings): void {
+  const open = [...obstacles, ...(options.acceptLosses ? [] : losses)];
+  if (open.length === 0) return;
+  const advice =
+    obstacles.length > 0 ? "Change that, and" : "Change that or add --accept-losses, and";
+  throw new OperatorError("IMPORT_REFUSED", section("Not everything can move:", open).join(), {
+    advice: `${advice} repeat the command`,
+  });
+}
+
+/** Pauses the cluster and fills its registry, while Restate still works. */
+async function prepare(move: Move, steps: readonly Step[]): Promise<void> {
+  move.run.note("Pausing the cluster, and registering the deployments");
+  await advance(move, { stage: "copying" });
+  for (const { path, ...request } of steps) await move.run.client.call(path, request);
+}
+
+async function transfer(given: Move & { ingress: Source }, standIn: StandIn): Promise<Comparison> {
+  const { run, source } = given;
+  const move = { ...given, file: await stop(given, standIn) };
+  // Restate has worked on since the plan was made.
+  requireMovable(run, await checkRows(source));
+  await advance(move, { stage: "copying", standstill: (await requireStandstill(move)).text });
+  const totals = await countRows(source);
+  await copyRows(move, totals);
+  const compared = await compareRows(move, totals);
+  await wakeInvocations(move, totals);
+  const { unfinished, text: standstill } = await requireStandstill(move);
+  const parts = ["started invocations", "queued calls", "delayed calls"] as const;
+  const copied = parts.reduce((sum, part) => sum + compared[part].stet.count, 0);
+  if (copied !== unfinished) {
+    const text = `Restate has ${unfinished} unfinished invocations, and its queues had ${copied}`;
+    throw new OperatorError("IMPORT_SOURCE_CHANGED", text);
+  }
+  await advance(move, { stage: "complete", standstill });
+  return compared;
+}
+
+async function stop({ run, source, file: planned }: Move, standIn: StandIn) {
+  const path = run.options.file;
+  // The question may have waited for long.
+  const { pausedInvocations } = planned.hasChangedSource ? planned : await describeSource(source);
+  const file = writeImportFile(path, { ...planned, pausedInvocations, hasChangedSource: true });
+  const interruption = run.environment.awaitInterrupt();
+  void interruption.happened.then(() =>
+    run.terminal.note("\nAttempts on Restate fail if this step ends early. Ctrl-C again ends it"),
+  );
+  await stopSource({ run, source, file }, standIn).finally(interruption.forget);
+  const [row] = await source.rows<{ now: string }>("SELECT now() AS now");
+  return writeImportFile(path, { stoppedAt: `${row?.now.slice(0, 19)}Z`, ...file });
+}
+
+async function undo(move: Move): Promise<ExitCode> {
+  const { run, source, file } = move;
+  const text = `Restate at ${source.url} will work again, and this cluster can never be released`;
+  if (!(await run.agreeTo({ undo: file.id }, () => text, "Undo the import?"))) return 0;
+  const request = { method: "PUT", body: { stage: "abandoned" } } as const;
+  await run.client.call(`${IMPORT_PATH}/${file.id}`, request).catch((error) => {
+    if (run.options.force || !file.hasChangedSource) return;
+    const text = `The cluster may run the same invocations: ${errorMessage(error)}`;
+    const advice =
+      "Stop the cluster for good, and add --force. Restate repeats what it has run since its " +
+      "release, and knows nothing of the calls that it has accepted";
+    throw new OperatorError("IMPORT_REFUSED", text, { advice });
+  });
+  if (file.hasChangedSource) await restartSource(move);
+  rmSync(run.options.file);
+  run.terminal.status("");
+  run.report({ undone: file.id }, "Restate works again. Another import needs an empty cluster");
+  return 0;
+}
+
+function advance({ run, file }: Move, body: Omit<ImportProgress, "id">): Promise<void> {
+  return persist(run, () => run.client.call(`${IMPORT_PATH}/${file.id}`, { method: "PUT", body }));
+}
+
+function printPlan(run: ImportRun, plan: Awaited<ReturnType<typeof planImport>>["plan"]): string {
+  return [
+    run.table(["MOVES", "COUNT"], Object.entries(plan.moves)),
+    ...section("Changes on Restate, which --undo takes back:", plan.changes),
+    ...section("Good to know:", plan.notes),
+    ...section("Cannot move, and needs --accept-losses:", plan.losses),
+    ...section("Prevents the import:", plan.obstacles),
+  ].join("\n\n");
+}
+
+function printResult(run: ImportRun, compared: Comparison): string {
+  const rows = Object.entries(compared).map(([part, { restate, stet }]) => {
+    return [part, restate.count, restate.digest, stet.count, stet.digest];
+  });
+  return [
+    run.table(["MOVED", "RESTATE", "DIGEST", "STET", "DIGEST"], rows),
+    "",
+    "The import is complete. Restate stands still, and the cluster is paused. Next:",
+    "  1. Shut Restate down, and keep its data: it still accepts results of awakeables.",
+    "  2. Send clients and callbacks to Stet.",
+    '  3. Run "stet cluster release".',
+    `To go back before the release, repeat this command with --undo. It needs ${run.options.file}.`,
+  ].join("\n");
+}
+
+function section(title: string, lines: readonly string[]): readonly string[] {
+  return lines.length === 0 ? [] : [[title, ...lines].join("\n  - ")];
+}

@@ -1,0 +1,145 @@
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server } from "node:http";
+import { type AddressInfo, connect, isIPv6 } from "node:net";
+import { Semaphore } from "#async/semaphore";
+import { ByteReader } from "#base/byte-reader";
+import { errorMessage } from "#base/error-message";
+import { encode, field, message, string } from "#base/wire-codec";
+import type { Future, Uint64Halves } from "#core/model/index";
+import { CONTROL_TYPES, encodeFrame, FrameDecoder } from "#core/service-protocol/index";
+import { usageError } from "../operator/operator-error.ts";
+import { signalNameOf } from "./hold.ts";
+import type { ImportRun } from "./import-command.ts";
+import type { SourceDeployment } from "./import-file.ts";
+
+export const STAND_IN_PATH = "/stet-import/";
+
+const MANIFEST_TYPE = "application/vnd.restate.endpointmanifest.v1+json";
+/** A Start message has the state of its object. */
+const START_BYTES_MAX = 256 * 1024 * 1024;
+const READERS_MAX = 16;
+const [DEBUG_ID, RANDOM_SEED, FUTURE] = [0x12, 0x48, 0x22];
+
+const signalCodec = message<{ name: string }>({ name: field(3, string) });
+
+/**
+ * Takes the place of the deployments for Restate. It runs no handler: it reads the random seed of
+ * each attempt, which Restate reveals nowhere else, and suspends the invocation.
+ */
+export class StandIn {
+  /** The invocations that were resumed and have not come yet, with what each had waited for. */
+  readonly expected = new Map<string, Future | undefined>();
+  heldCount = 0;
+  readonly #server: Server;
+  readonly #path = STAND_IN_PATH + randomUUID();
+  readonly #readers = new Semaphore(READERS_MAX);
+  #origin = "";
+
+  private constructor() {
+    // A request that meets a connection while it closes would count as a failed attempt.
+    this.#server = createServer(
+      { keepAliveTimeout: 0, maxHeaderSize: 1 << 20 },
+      (request, reply) => {
+        this.#answer(request).then(
+          ([type, body]) => reply.writeHead(200, { "content-type": type }).end(body),
+          (error) => reply.writeHead(400, { connection: "close" }).end(errorMessage(error)),
+        );
+      },
+    );
+  }
+
+  static async open({ from, listen, advertise }: ImportRun["options"]): Promise<StandIn> {
+    const [, host, port = 0] = /^\[?(.+?)\]?:(\d{1,5})$/.exec(listen ?? "") ?? [];
+    if (listen !== undefined && host === undefined)
+      throw usageError(`"${listen}" is no address: --listen takes one such as 0.0.0.0:9099`);
+    if (advertise !== undefined && !/^https?:$/.test(URL.parse(advertise)?.protocol ?? ""))
+      throw usageError(`"${advertise}" is no URL: --advertise takes one such as http://host:9099`);
+    const isOpen = host === undefined || host === "0.0.0.0" || host === "::";
+    const standIn = new StandIn();
+    try {
+      const own = isOpen ? await addressToward(from) : host;
+      const server = standIn.#server.listen({ host: host ?? own, port: +port, backlog: 65_535 });
+      await once(server, "listening");
+      const bound = `${isIPv6(own) ? `[${own}]` : own}:${(server.address() as AddressInfo).port}`;
+      standIn.#origin = advertise?.replace(/\/+$/, "") ?? `http://${bound}`;
+      return standIn;
+    } catch (error) {
+      throw usageError(`The import cannot listen: ${errorMessage(error)}. Set --listen`);
+    }
+  }
+
+  get origin(): string {
+    return this.#origin;
+  }
+
+  /** The body of a `PATCH` that sends a deployment's attempts here. */
+  addressFor({ id, min_protocol_version: min, max_protocol_version: max }: SourceDeployment) {
+    return { uri: `${this.#origin}${this.#path}/${id}/${min}/${max}`, use_http_11: true };
+  }
+
+  close(): void {
+    this.#server.close();
+    this.#server.closeAllConnections();
+  }
+
+  async #answer(request: IncomingMessage): Promise<[type: string, body: string | Uint8Array]> {
+    const [, , min, max, verb] = request.url?.split(this.#path)[1]?.split("/") ?? [];
+    if (verb === "discover") {
+      const versions = { minProtocolVersion: Number(min), maxProtocolVersion: Number(max) };
+      const manifest = { protocolMode: "REQUEST_RESPONSE", ...versions, services: [] };
+      return [MANIFEST_TYPE, JSON.stringify(manifest)];
+    }
+    if (verb !== "invoke") throw new Error("This port belongs to stet import");
+    const { id, seed } = await this.#readers.run(() => readStart(request));
+    const name = signalNameOf({ seed, awaiting: this.expected.get(id) });
+    this.expected.delete(id);
+    this.heldCount++;
+    const type = request.headers["content-type"] ?? "";
+    // Since version 7, the list of signals is inside a future.
+    const signals = encode(signalCodec, { name });
+    const body = /\.v[456]$/.test(type)
+      ? new ByteReader(signals).readBytes()
+      : Buffer.concat([Uint8Array.of(FUTURE), signals]);
+    return [type, encodeFrame(CONTROL_TYPES.suspension, body)];
+  }
+}
+
+/** Reads the first message, and discards the journal that follows it. */
+async function readStart(request: IncomingMessage): Promise<{ id: string; seed: Uint64Halves }> {
+  const decoder = new FrameDecoder(START_BYTES_MAX);
+  let frame: ReturnType<FrameDecoder["next"]>;
+  for await (const chunk of request) {
+    if (frame !== undefined) continue;
+    decoder.push(chunk);
+    frame = decoder.next();
+  }
+  if (frame?.kind !== "frame") throw new Error("The request has no Start message");
+  const reader = new ByteReader(frame.body);
+  let [id, seed] = ["", 0n];
+  while (reader.hasMore) {
+    const tag = reader.readTag();
+    const { position } = reader;
+    if (tag === DEBUG_ID) id = reader.readString();
+    else reader.skip(tag);
+    if (tag !== RANDOM_SEED) continue;
+    seed = reader
+      .readSince(position)
+      .reduceRight((sum, byte) => sum * 128n + BigInt(byte % 128), 0n);
+  }
+  return { id, seed: { high: Number(seed >> 32n), low: Number(BigInt.asUintN(32, seed)) } };
+}
+
+/** The address of this machine on its way to a server. */
+async function addressToward(url: string): Promise<string> {
+  const { protocol, hostname, port } = new URL(url);
+  if (protocol === "unix:") return "127.0.0.1";
+  const usualPort = protocol === "https:" ? 443 : 80;
+  const socket = connect(Number(port) || usualPort, hostname.replace(/^\[|\]$/g, ""));
+  try {
+    await once(socket, "connect");
+    return socket.localAddress as string;
+  } finally {
+    socket.destroy();
+  }
+}

@@ -1,0 +1,187 @@
+/** All changes that the import makes on Restate, and their reversal. Each can be repeated. */
+import { forEachLimited } from "#async/for-each-limited";
+import { urlPath } from "#base/url-path";
+import { futureFromJson } from "#core/model/future-json";
+import { OperatorError } from "../operator/operator-error.ts";
+import { parseTimeoutMs } from "../operator/operator-values.ts";
+import { IS_HELD } from "./hold.ts";
+import type { ImportRun } from "./import-command.ts";
+import { addressOf, type ImportFile, listDeployments, listSubscriptions } from "./import-file.ts";
+import { counted, Progress } from "./progress.ts";
+import { persist, type Source } from "./source.ts";
+import { STAND_IN_PATH, type StandIn } from "./stand-in.ts";
+
+export interface Move {
+  readonly run: ImportRun;
+  readonly source: Source;
+  readonly file: ImportFile;
+}
+
+/** Time for changes of the registry, and for messages between partitions, to arrive. */
+const SETTLE_MS = 2_000;
+const ROUND_PAUSE_MS = 300;
+const ARRIVAL_POLL_MS = 20;
+/** An invocation with a larger future is replayed once after the release. */
+const FUTURE_JSON_MAX = 4_096;
+const REQUESTS_MAX = 16;
+
+const LOOSE = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
+const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
+
+interface LooseRow {
+  readonly id: string;
+  readonly status: string;
+  readonly future?: string;
+}
+
+/** Keeps new work out, lets running attempts end, and holds every invocation that has started. */
+export async function stopSource(move: Move, standIn: StandIn): Promise<void> {
+  const { run, source, file } = move;
+  const { pause, monotonicMs } = run.environment;
+  const progress = new Progress(run, "Bringing Restate to a standstill");
+  // First, since a repeat may find attempts that fail at the address of the earlier run.
+  await redirect(move, (deployment) => standIn.addressFor(deployment));
+  await setPublic(move, false);
+  for (const { id } of await listSubscriptions(source)) {
+    const isKnown = file.subscriptions.some((each) => each.id === id);
+    if (isKnown) await source.call(urlPath`/subscriptions/${id}`, { method: "DELETE" });
+  }
+  await pause(SETTLE_MS);
+  const timeoutMs = parseTimeoutMs(run.options.drainTimeout);
+  let [giveUpAtMs, mayInterrupt] = [monotonicMs() + timeoutMs, run.options.interrupt === true];
+  for (let quietRounds = 0; ; await pause(quietRounds > 0 ? SETTLE_MS : ROUND_PAUSE_MS)) {
+    const isLate = monotonicMs() > giveUpAtMs;
+    const round = await holdLoose(move, standIn, progress, isLate && mayInterrupt);
+    // Restate lets a new call overtake a paused queue, so queues come last.
+    const queueCount = round.count > 0 ? 0 : await changeQueues(move, "pause", OPEN_QUEUES);
+    if (round.count + queueCount === 0 && quietRounds > 0) return;
+    quietRounds = round.count > 0 ? 0 : quietRounds + 1;
+    if (!isLate || round.left === undefined) continue;
+    if (!mayInterrupt) throw stillRunning(round.left);
+    [giveUpAtMs, mayInterrupt] = [monotonicMs() + Math.max(timeoutMs, 10 * SETTLE_MS), false];
+  }
+}
+
+/** Sends the invocations that are not held yet to the stand-in. `left` is one that did not come. */
+async function holdLoose(move: Move, standIn: StandIn, progress: Progress, interrupts: boolean) {
+  const { run, source } = move;
+  const { expected } = standIn;
+  let [count, runningCount] = [0, 0];
+  let left: LooseRow | undefined;
+  const columns = "id, status, suspended_waiting_future_json AS future";
+  const query = `SELECT ${columns} FROM sys_invocation WHERE ${LOOSE}`;
+  await source.eachPage<LooseRow>(query, async (rows) => {
+    const running = rows.filter(({ status }) => status === "running");
+    if (interrupts) await source.operate("pause", idsOf(running));
+    expected.clear();
+    for (const { id, status, future } of rows) {
+      const isKept = future !== undefined && future.length <= FUTURE_JSON_MAX;
+      if (status === "running") continue;
+      expected.set(id, isKept ? futureFromJson(JSON.parse(future)) : undefined);
+    }
+    await source.operate("resume", [...expected.keys()]);
+    for (let idleMs = 0; expected.size > 0 && idleMs < SETTLE_MS; ) {
+      const { size } = expected;
+      await run.environment.pause(ARRIVAL_POLL_MS);
+      idleMs = expected.size < size ? 0 : idleMs + ARRIVAL_POLL_MS;
+    }
+    count += rows.length;
+    runningCount += running.length;
+    left ??= running[0] ?? rows.find(({ id }) => expected.has(id));
+    progress.show(`${standIn.heldCount} held, ${runningCount} still running`);
+  });
+  return { count, left };
+}
+
+function stillRunning({ id, status }: LooseRow): OperatorError {
+  const text = `Restate does not stand still: ${id} is ${status}, and maybe others`;
+  const advice =
+    "Repeat the command, with a longer --drain-timeout or with --interrupt. --undo lets " +
+    "Restate work again";
+  return new OperatorError("IMPORT_REFUSED", text, { advice });
+}
+
+/**
+ * Checks that Restate stands still, and describes what must not change from now on. Retention may
+ * still remove results and the state of ended workflows, as it will in the new cluster.
+ */
+export async function requireStandstill({ source, file }: Move) {
+  const fenced = (await listDeployments(source)).every(({ id, uri }) => {
+    const known = file.deployments.find((each) => each.id === id);
+    return known !== undefined && (!known.isNeeded || uri?.includes(STAND_IN_PATH));
+  });
+  const isClosed = fenced && (await listSubscriptions(source)).length === 0;
+  if (!isClosed || (await source.count(`sys_invocation WHERE ${LOOSE}`)) > 0) {
+    const what = isClosed ? "an invocation was resumed" : "a deployment or subscription was added";
+    const advice = "Stop all that uses Restate, and repeat the command";
+    throw new OperatorError("IMPORT_REFUSED", `Restate does not stand still: ${what}`, { advice });
+  }
+  const objects = "SELECT name FROM sys_service WHERE ty = 'virtual_object'";
+  const values = await source.count(`state WHERE service_name IN (${objects})`);
+  const unfinished = await source.count("sys_invocation_status WHERE status <> 'completed'");
+  const text = `${counted(unfinished, "unfinished invocation")} and ${counted(values, "value")}`;
+  return { unfinished, text: `${text} of objects` };
+}
+
+/** Lets Restate work as it did before the import. */
+export async function restartSource(move: Move): Promise<void> {
+  const { run, source, file } = move;
+  const progress = new Progress(run, "Letting Restate work again");
+  await source.operate("pause", file.pausedInvocations);
+  await redirect(move, addressOf);
+  await run.environment.pause(SETTLE_MS);
+  await changeQueues(move, "resume", "queue_is_paused");
+  const paused = new Set(file.pausedInvocations);
+  let count = 0;
+  const query = `SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD}`;
+  await source.eachPage<{ id: string }>(query, async (rows) => {
+    const ids = idsOf(rows).filter((id) => !paused.has(id));
+    await source.operate("resume", ids);
+    count += ids.length;
+    progress.show(`${count} resumed`);
+  });
+  await setPublic(move, true);
+  const present = idsOf(await listSubscriptions(source));
+  for (const body of file.subscriptions) {
+    if (!present.includes(body.id)) await source.call("/subscriptions", { method: "POST", body });
+  }
+  const heldCount = await source.count(`sys_invocation_status WHERE ${IS_HELD}`);
+  if (heldCount === 0) return;
+  const text = `Restate has not resumed ${counted(heldCount, "invocation")}`;
+  throw new OperatorError("IMPORT_REFUSED", text, { advice: "Repeat the command" });
+}
+
+async function redirect({ source, file }: Move, to: (of: ImportFile["deployments"][0]) => object) {
+  const present = idsOf(await listDeployments(source));
+  for (const deployment of file.deployments) {
+    if (!deployment.isNeeded || !present.includes(deployment.id)) continue;
+    await source.call(urlPath`/deployments/${deployment.id}`, {
+      method: "PATCH",
+      body: to(deployment),
+    });
+  }
+}
+
+async function setPublic({ source, file }: Move, isPublic: boolean): Promise<void> {
+  for (const { name } of file.services.filter((service) => service.public))
+    await source.call(urlPath`/services/${name}`, { method: "PATCH", body: { public: isPublic } });
+}
+
+/** Leaves the queues alone that an operator had paused. Resolves with the number of others. */
+async function changeQueues({ run, source, file }: Move, verb: string, condition: string) {
+  const kept = new Set(idsOf(file.pausedQueues));
+  let count = 0;
+  const query = `SELECT id FROM sys_vqueue_meta WHERE ${condition}`;
+  await source.eachPage<{ id: string }>(query, async (rows) => {
+    const ids = idsOf(rows).filter((id) => !kept.has(id));
+    count += ids.length;
+    await forEachLimited(ids, REQUESTS_MAX, (id) =>
+      persist(run, () => source.call(urlPath`/vqueues/${id}/${verb}`, { method: "POST" })),
+    );
+  });
+  return count;
+}
+
+function idsOf(rows: readonly { readonly id: string }[]): string[] {
+  return rows.map(({ id }) => id);
+}
