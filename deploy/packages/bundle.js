@@ -26,7 +26,7 @@ const require = createRequire(import.meta.url);
 const OUTSIDE = ["rocksdb-native", "@duckdb/node-api", "@duckdb/node-bindings"];
 /** Of the project whose services are tested. */
 const OF_USERS = ["@restatedev/restate-sdk", "@restatedev/restate-sdk-clients"];
-/** What `src/cli/load-build.js` gives the server's code, which is one function. */
+/** What `src/cli/load-build.js` gives a script, which is one function. */
 const PARAMETERS = "url, require, keepCompiled";
 /** Bundled packages of the older kind need the `require` that modules lack. */
 const REQUIRE =
@@ -80,13 +80,12 @@ const PLATFORM = {
 
 /**
  * The server and all commands are one script: V8 keeps what it has compiled of a script, and only
- * what is used is compiled. What other programs import, and workers, are modules.
+ * what is used is compiled. The query process is another. Libraries and threads are modules.
  */
 async function bundleServer() {
   const folder = emptyFolder("bundle.new");
-  const server = await build({
+  const script = {
     ...COMMON,
-    entryPoints: { "stet-code": "src/main.ts" },
     format: "cjs",
     minifySyntax: true,
     minifyWhitespace: true,
@@ -96,11 +95,17 @@ async function bundleServer() {
     plugins: [PLATFORM],
     ...PLACED,
     outdir: folder,
+  };
+  const server = await build({ ...script, entryPoints: { "stet-code": "src/main.ts" } });
+  const queries = await build({
+    ...script,
+    entryPoints: { "query-worker-code": "src/api/introspection/queries/query-worker.ts" },
+    // The JavaScript of the SQL engine is a hundred files, which are slow to load one by one.
+    external: ["@duckdb/node-bindings"],
   });
   const modules = await build({
     ...COMMON,
     entryPoints: {
-      "query-worker": "src/api/introspection/queries/query-worker.ts",
       "statement-thread": "src/api/introspection/queries/statement-thread.ts",
       client: "src/libraries/client/index.ts",
       endpoint: "src/libraries/endpoint/index.ts",
@@ -117,13 +122,22 @@ async function bundleServer() {
   // For browsers, so without the banner and the timers of Node.
   const page = { entryPoints: ["src/libraries/page/index.ts"], target: "es2022" };
   await build({ ...COMMON, ...page, outfile: join(folder, "page.mjs") });
-  copyFileSync(join(ROOT, "src", "cli", "load-build.js"), join(folder, "stet.mjs"));
-  const inputs = { ...server.metafile.inputs, ...modules.metafile.inputs };
+  for (const name of ["stet", "query-worker"]) {
+    escapeNonAscii(join(folder, `${name}-code.mjs`));
+    copyFileSync(join(ROOT, "src", "cli", "load-build.js"), join(folder, `${name}.mjs`));
+  }
+  const inputs = Object.assign(...[server, queries, modules].map((each) => each.metafile.inputs));
   writeFileSync(join(folder, "licences.txt"), licencesOf({ inputs }));
   const isOld = (name) => /\.(mjs|map)$|^compiled-/.test(name);
   for (const name of readdirSync(OUTPUT).filter(isOld)) rmSync(join(OUTPUT, name));
   for (const name of readdirSync(folder)) renameSync(join(folder, name), join(OUTPUT, name));
   rmSync(folder, { recursive: true });
+}
+
+/** Scripts are loaded as Latin-1, and esbuild escapes nothing in regular expressions. */
+function escapeNonAscii(path) {
+  const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  writeFileSync(path, readFileSync(path, "utf8").replaceAll(/[\u0080-\uffff]/g, escaped));
 }
 
 /** Names carry a hash, so that browsers may keep the files. */

@@ -11,24 +11,30 @@ import { ROOT } from "./places.ts";
 const TIMEOUT_MS = 120_000;
 const POLL_MS = 100;
 const LAUNCHER = join(ROOT, "src", "cli", "launcher.js");
-const OF_NODES = join(ROOT, ".build", `compiled-${process.version}-${process.arch}`);
-const OF_COMMANDS = join(ROOT, ".build", `compiled-commands-${process.version}-${process.arch}`);
-/** Kinds of commands, as `src/cli/load-build.js` notes them in the header of their file. */
-const KINDS = { at: 8, all: 0b111 };
+const fileOf = (name: string) => join(ROOT, ".build", `${name}-${process.version}-${process.arch}`);
+const OF_NODES = fileOf("compiled");
+/** All kinds of runs of each file, as `src/cli/load-build.js` notes them in its header. */
+const KINDS = {
+  [OF_NODES]: 0b1,
+  [fileOf("compiled-commands")]: 0b111,
+  [fileOf("compiled-queries")]: 0b1,
+};
+const KINDS_AT = 8;
 
 /**
  * Runs a node and commands of this build until they have kept what was compiled, so that no later
  * run has anything to add to the installed files. Returns their paths.
  */
 export async function compileAhead(): Promise<readonly string[]> {
-  if (!isComplete()) await runEachKind();
-  if (!isComplete()) throw new Error(`This build has not made "${OF_NODES}" and "${OF_COMMANDS}"`);
-  return [OF_NODES, OF_COMMANDS];
+  const files = Object.keys(KINDS);
+  if (!files.every(isComplete)) await runEachKind();
+  const lacking = files.find((file) => !isComplete(file));
+  if (lacking !== undefined) throw new Error(`This build has not completed "${lacking}"`);
+  return files;
 }
 
-function isComplete(): boolean {
-  if (!existsSync(OF_NODES) || !existsSync(OF_COMMANDS)) return false;
-  return readFileSync(OF_COMMANDS).readUInt32LE(KINDS.at) === KINDS.all;
+function isComplete(file: string): boolean {
+  return existsSync(file) && readFileSync(file).readUInt32LE(KINDS_AT) === KINDS[file];
 }
 
 async function runEachKind(): Promise<void> {
@@ -46,7 +52,9 @@ async function runEachKind(): Promise<void> {
     }
     const run = (...command: string[]) => promisify(execFile)(LAUNCHER, command);
     await run("--help");
-    await run("services", "list", "--admin", `unix:${join(folder, "n", "admin.sock")}`);
+    const admin = ["--admin", `unix:${join(folder, "n", "admin.sock")}`];
+    await run("services", "list", ...admin);
+    await run("sql", "SELECT count(*) FROM sys_invocation", ...admin);
     await run("nodes", "list", "--address", `unix:${join(folder, "n", "fabric.sock")}`);
   } finally {
     node.kill();

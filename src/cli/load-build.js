@@ -1,10 +1,10 @@
-// Becomes `.build/stet.mjs`: runs the code of the build, which is one script, with what V8 has
-// compiled of it in an earlier run. To parse and compile it takes longer than all else at a start.
+// Becomes `stet.mjs` and `query-worker.mjs` in `.build`. Each runs its code, which is one script,
+// with what V8 has compiled of it in an earlier run. Compiling is the slowest part of a start.
 //
 // What was compiled lies beside the build, for the Node that did it. It counts only for the very
 // text that it was made of; V8 itself refuses what was made under other flags. Whoever may not
-// write there compiles with each start. Nodes have one file, and commands a smaller one, which is
-// faster to load. The first run of each kind adds to its file what it has compiled.
+// write there compiles with each start. Nodes, commands and the query process have a file each,
+// since a smaller one loads faster. The first run of each kind adds what it has compiled.
 const fs = process.getBuiltinModule("node:fs");
 const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
@@ -12,11 +12,8 @@ const { crc32 } = process.getBuiltinModule("node:zlib");
 
 /** Checksums of the code and of what was compiled of it, and a bit for each kind of run in it. */
 const HEADER_BYTES = 16;
-const isNode = ["server", "dev", "test-server"].includes(process.argv[2]);
-const KINDS = isNode ? ["node"] : ["help", "command", "node-port-command"];
-
-const filename = `${import.meta.dirname}/stet-code.mjs`;
-const name = isNode ? "compiled" : "compiled-commands";
+const filename = import.meta.filename.replace(/\.mjs$/, "-code.mjs");
+const [name, KINDS] = chooseFile();
 const compiledFile = `${import.meta.dirname}/${name}-${process.version}-${process.arch}`;
 
 const code = fs.readFileSync(filename);
@@ -24,6 +21,13 @@ const codeSum = crc32(code);
 let { script, keptKinds } = compile(readCompiled());
 
 script.runInThisContext()(import.meta.url, createRequire(import.meta.url), keepCompiled);
+
+/** Names the file of compiled code for this run, and the kinds of runs that add to it. */
+function chooseFile() {
+  if (filename.endsWith("worker-code.mjs")) return ["compiled-queries", ["query"]];
+  if (["server", "dev", "test-server"].includes(process.argv[2])) return ["compiled", ["node"]];
+  return ["compiled-commands", ["help", "command", "node-port-command"]];
+}
 
 function compile(found) {
   const script = new Script(code.latin1Slice(), { filename, cachedData: found?.compiled });

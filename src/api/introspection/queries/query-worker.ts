@@ -32,7 +32,6 @@ const questions = new Map<number, AbortController>();
 const databases = new QueryDatabases(openEngine);
 const socket = new Socket({ fd: SOCKET_DESCRIPTOR });
 const channel = new Channel<FromWorker, ToWorker>(socket, accept);
-const send = (message: FromWorker): void => channel.send(message);
 
 const notSearched = isSecret ? "encrypted" : settings.searchesPayloads ? undefined : "disabled";
 const paths = folder === undefined ? [] : sqlIndexPaths(folder);
@@ -88,6 +87,12 @@ if (isSecret) operatingSystem.hideMemoryFromDumps();
 void openEngine()
   .catch(() => undefined)
   .then(() => send({ kind: "ready" }));
+
+function send(message: FromWorker): void {
+  // Before the answer ends, since the node may kill this process right after that.
+  if (message.kind === "end") import.meta.keepCompiled?.("query");
+  channel.send(message);
+}
 
 function attempt(step: () => void): void {
   try {
