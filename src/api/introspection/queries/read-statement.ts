@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import process from "node:process";
 import { createContext, Script } from "node:vm";
 import { Worker } from "node:worker_threads";
 import type { View } from "#security/permissions/view";
@@ -23,13 +24,17 @@ export async function readStatement(
   signal: AbortSignal,
 ): Promise<PreparedStatement> {
   const given = [text, Date.now(), view] as const;
-  context["read"] = () => prepareStatement(...given);
-  try {
-    return CALL.runInContext(context, { timeout: TURN_MS }) as PreparedStatement;
-  } catch (error) {
-    if (codeOf(error) !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
-  } finally {
-    context["read"] = undefined;
+  const startMs = cpuMs();
+  // On a busy machine the turn may pass without the processor. A thread would only add work then.
+  for (let timeout = TURN_MS; cpuMs() - startMs < TURN_MS / 2; timeout *= 2) {
+    context["read"] = () => prepareStatement(...given);
+    try {
+      return CALL.runInContext(context, { timeout }) as PreparedStatement;
+    } catch (error) {
+      if (codeOf(error) !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
+    } finally {
+      context["read"] = undefined;
+    }
   }
   const thread = new Worker(new URL(THREAD, import.meta.url), {
     workerData: given,
@@ -53,6 +58,11 @@ const TOO_NESTED = new QueryError(
   "QUERY_INVALID",
   "The statement is too large or too deeply nested to be translated; ask in parts",
 );
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
+}
 
 function codeOf(error: unknown): unknown {
   return (error as { readonly code?: unknown }).code;
