@@ -2,6 +2,7 @@
 // second longer. Nodes within a worker get the bundled one, which is what users run.
 import childProcess from "node:child_process";
 import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { fileURLToPath } from "node:url";
 
 const pathOf = (name: string) => fileURLToPath(new URL(`../../${name}`, import.meta.url));
@@ -15,4 +16,7 @@ childProcess.spawn = new Proxy(childProcess.spawn, {
     return Reflect.apply(spawn, self, [program, used, ...rest]);
   },
 });
+// A node lowers the priority of its query process. Here that process would also give way to the
+// nodes of all other files, and take ten times as long.
+os.setPriority = () => undefined;
 syncBuiltinESMExports();

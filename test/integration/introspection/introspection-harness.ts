@@ -22,7 +22,7 @@ import type {
   StateRow,
 } from "#runtime/partition/index";
 import { runOf, type StoredRun } from "#runtime/partition/stored-runs";
-import { SILENT_LOGGER } from "../admin/admin-harness.ts";
+import { silentLogger } from "../cluster/log-store/log-harness.ts";
 import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 
 /** The bundled query process. From the sources, each start takes a second longer. */
@@ -185,8 +185,10 @@ export function startIntrospection(
     schema: () => snapshotOf([]),
     rules: () => EMPTY_RULES,
     serverVersion: "1.7.12",
-    logger: SILENT_LOGGER,
+    logger: silentLogger,
     workerUrl: BUILT_WORKER,
+    // The timeout of the test is the bound for hangs.
+    queryTimeoutMs: 600_000,
     ...options,
   });
 }
