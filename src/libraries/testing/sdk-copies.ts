@@ -48,7 +48,8 @@ export async function findClients(copies: readonly SdkCopy[]): Promise<typeof Cl
     .flatMap(foldersAbove)
     .map((above) => join(above, "node_modules", CLIENTS))
     .find((each) => manifestOf(each) !== undefined);
-  return folder === undefined ? own() : importFrom(folder, ".");
+  // `stet test-server` is a script, which can import nothing and needs no clients.
+  return folder === undefined ? own() : importFrom<typeof Clients>(folder, ".").catch(own);
 }
 
 async function findSdk(service: Service): Promise<Omit<SdkCopy, "services">> {

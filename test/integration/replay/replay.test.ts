@@ -3,10 +3,10 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
-import process from "node:process";
 import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { STET } from "#fixtures/stet-process";
 import { TestServer } from "#libraries/testing/index";
 import {
   findCalls,
@@ -154,8 +154,8 @@ describe("a mistake", () => {
 
 test("a registration can require that running calls go on", async () => {
   const register = (uri: string) =>
-    promisify(execFile)(process.execPath, [
-      ...["src/main.ts", "deployments", "register", uri, "--require-replay", "--yes"],
+    promisify(execFile)(STET, [
+      ...["deployments", "register", uri, "--require-replay", "--yes"],
       ...["--admin", server.adminAPIBaseUrl()],
     ]).then(
       () => 0,

@@ -2,12 +2,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
-import process from "node:process";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
+import { STET } from "#fixtures/stet-process";
 import { streamOf } from "#libraries/client/index";
 
 const DAY_MS = 86_400_000;
@@ -53,7 +53,7 @@ beforeAll(async () => {
   await once(deployment.listen(0, "127.0.0.1"), "listening");
   const uri = `http://127.0.0.1:${(deployment.address() as AddressInfo).port}`;
   const flags = ["--deployment", uri, "--ingress-port", `${ingressPort}`];
-  server = spawn(process.execPath, ["src/main.ts", "test-server", ...flags], {
+  server = spawn(STET, ["test-server", ...flags], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   const lines = createInterface({ input: server.stdout as NodeJS.ReadableStream });
@@ -146,7 +146,7 @@ test.each([
   // There is a server, which has no services.
   ["a deployment", () => ["--deployment", urls.control], "cannot be registered"],
 ])("a mistake in %s is named, and nothing else is printed", async (_, words, reason) => {
-  const started = spawn(process.execPath, ["src/main.ts", "test-server", ...words()]);
+  const started = spawn(STET, ["test-server", ...words()]);
   const [said] = await Promise.all([text(started.stderr), once(started, "exit")]);
 
   expect(started.exitCode).toBe(1);
