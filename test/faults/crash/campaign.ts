@@ -138,14 +138,9 @@ class Campaign {
     await this.#deployment.start(String(this.#deploymentPort));
     await this.#untilReady();
     await this.#register();
-    const isOver = { value: false };
-    const clients = Array.from({ length: this.#options.clients }, () =>
-      this.#workload.runClient(this.#random.fork(), () => isOver.value),
-    );
-    // Waited for in `checkEnds`; if the run ends before, what they reject with is not the reason.
-    for (const client of clients) client.catch(() => {});
+    const clients = this.#workload.start(this.#options.clients, this.#random);
     await this.#crashAgainAndAgain();
-    isOver.value = true;
+    this.#workload.stop();
     this.#progress("no more crashes, waiting for all operations to end");
     await this.#aftermath.checkEnds(clients);
     await this.#aftermath.checkEffects();

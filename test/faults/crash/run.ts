@@ -3,7 +3,8 @@
 import { writeFileSync } from "node:fs";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { explainUsage, readFlags, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
+import { readFlags, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
+import { print, runMain, SEED_OPTION, sumUp } from "../command.ts";
 import type { CampaignOptions, CampaignReport } from "./campaign.ts";
 import { runCampaign } from "./campaign.ts";
 import { formatChecks } from "./checks.ts";
@@ -27,8 +28,6 @@ Options:
 Exit code: 0 when every check holds, 1 otherwise, 2 on wrong usage.
 `;
 
-const SEED_MAX = 0xffff_ffff;
-
 async function main(): Promise<number> {
   const { options, jsonFile } = readOptions();
   const { seed, kills, clients } = options;
@@ -36,7 +35,7 @@ async function main(): Promise<number> {
   const report = await runCampaign(options);
   printReport(report);
   if (jsonFile !== undefined) writeFileSync(jsonFile, `${JSON.stringify(report, null, 2)}\n`);
-  return report.checks.some((check) => check.violations.length > 0) ? 1 : 0;
+  return sumUp(report.checks);
 }
 
 function readOptions(): { options: CampaignOptions; jsonFile: string | undefined } {
@@ -46,7 +45,7 @@ function readOptions(): { options: CampaignOptions; jsonFile: string | undefined
         kills: { type: "string", default: "50" },
         clients: { type: "string", default: "24" },
         threads: { type: "string", default: "1" },
-        seed: { type: "string", default: String(Math.floor(Math.random() * SEED_MAX)) },
+        seed: SEED_OPTION,
         "port-base": { type: "string" },
         json: { type: "string" },
         help: { type: "boolean", default: false },
@@ -83,18 +82,6 @@ function printReport(report: CampaignReport): void {
     `${serverKills} crashes of the server${ofOne}, ${deploymentKills} of the services, ${seconds} s`,
   );
   if (folder !== undefined) print(`data and log of the server: ${folder}; seed ${seed}`);
-  const failed = report.checks.filter((check) => check.violations.length > 0).length;
-  print(`${report.checks.length - failed} passed, ${failed} failed`);
 }
 
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
-try {
-  process.exitCode = await explainUsage(main);
-} catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`);
-  print("0 passed, 1 failed");
-  process.exitCode = 1;
-}
+process.exitCode = await runMain(main);

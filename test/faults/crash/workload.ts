@@ -21,6 +21,7 @@ export class Workload {
   readonly #remembered: Remembered[] = [];
   readonly #finished = new Map<string, number>();
   #operations = 0;
+  #isOver = false;
 
   constructor(client: Asker, ledger: Ledger) {
     this.#client = client;
@@ -36,9 +37,20 @@ export class Workload {
     return [...this.#finished.values()].reduce((sum, count) => sum + count, 0);
   }
 
-  /** One client: operation after operation until `isOver`. */
-  async runClient(random: SeededRandom, isOver: () => boolean): Promise<void> {
-    while (!isOver()) await this.#operate(random);
+  /** Starts clients, each of which resolves with the end of its last operation. */
+  start(count: number, random: SeededRandom): Promise<void>[] {
+    const clients = Array.from({ length: count }, async () => {
+      const own = random.fork();
+      while (!this.#isOver) await this.#operate(own);
+    });
+    // If the run ends before it waits for them, what they reject with is not the reason.
+    for (const client of clients) client.catch(() => {});
+    return clients;
+  }
+
+  /** Lets the clients begin no further operation. */
+  stop(): void {
+    this.#isOver = true;
   }
 
   async #operate(random: SeededRandom): Promise<void> {

@@ -2,7 +2,8 @@
 import { randomInt } from "node:crypto";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { explainUsage, readFlags, UsageError, wholeNumber } from "#fixtures/usage-error";
+import { readFlags, UsageError, wholeNumber } from "#fixtures/usage-error";
+import { runMain, sumUp } from "../command.ts";
 import { formatChecks } from "../crash/checks.ts";
 import { FAULTS, type FaultName } from "./faults.ts";
 import { type Plan, play } from "./play.ts";
@@ -81,9 +82,7 @@ async function main(): Promise<number> {
   const isPooled = values.pgbouncer;
   const checks = await play({ ...plan, ...chosen, seed, isPooled, onProgress }, interruption);
   for (const line of formatChecks(checks)) print(line);
-  const failed = checks.filter(({ violations }) => violations.length > 0).length;
-  print(`${checks.length - failed} passed, ${failed} failed`);
-  return Math.min(1, failed);
+  return sumUp(checks);
 }
 
 function oneOf<Name extends string>(flag: string, text: string, names: readonly Name[]): Name {
@@ -92,4 +91,4 @@ function oneOf<Name extends string>(flag: string, text: string, names: readonly 
   return found;
 }
 
-process.exit(await explainUsage(main));
+process.exit(await runMain(main));

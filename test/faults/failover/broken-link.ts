@@ -5,7 +5,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { explainUsage } from "../../fixtures/usage-error.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
-import { DeploymentProcess } from "./deployment-process.ts";
 import { keyIn } from "./keys.ts";
 import { createNetwork, enterNamespaces } from "./network.ts";
 
@@ -41,9 +40,8 @@ async function main(): Promise<number> {
     partitionCount: PARTITIONS,
   } as const;
   const cluster = await TestCluster.start(options);
-  const deployment = await DeploymentProcess.start(network.deploymentHost);
   try {
-    await cluster.register(deployment.uri);
+    await cluster.deploy();
     await cluster.spreadLeaders();
     await callAll(cluster, 1);
     let count = 1;
@@ -59,7 +57,6 @@ async function main(): Promise<number> {
     }
     return 0;
   } finally {
-    deployment.stop();
     await cluster.dispose();
     network.close();
   }

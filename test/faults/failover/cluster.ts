@@ -6,8 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { BUILD_FOLDER, copyBuild } from "../../fixtures/build-copy.ts";
 import { signalMachine } from "../../fixtures/machine-nodes.ts";
 import { type Command, NodeProcess, whyMissing } from "../../fixtures/node-process.ts";
+import { DeploymentProcess } from "./deployment-process.ts";
 import { findLeaders, isSettled, spreadLeaders } from "./leaders.ts";
-import type { Network, NodeAddresses } from "./network.ts";
+import { createNetwork, type Network, type NodeAddresses } from "./network.ts";
 
 /** A server that can be compared. */
 export type Target = "stet" | "oracle";
@@ -54,6 +55,8 @@ export class TestCluster {
   /** How often each machine has started. */
   readonly #starts: number[] = [];
   readonly #builds: string[] = [];
+  /** Each ends something that the cluster has started beside its nodes. */
+  readonly #closers: (() => void)[] = [];
 
   private constructor(options: ClusterOptions) {
     this.target = options.target;
@@ -78,6 +81,23 @@ export class TestCluster {
     }
   }
 
+  /** Starts three nodes of Stet on a network that ends with them. */
+  static async ofThree(
+    options: Omit<ClusterOptions, "target" | "network" | "nodeCount">,
+  ): Promise<TestCluster> {
+    const network = await createNetwork(3);
+    const cluster = await TestCluster.start({ target: "stet", network, nodeCount: 3, ...options });
+    cluster.#closers.push(() => network.close());
+    return cluster;
+  }
+
+  /** Starts and registers the usual deployment, which ends with the cluster. */
+  async deploy(): Promise<void> {
+    const deployment = await DeploymentProcess.start(this.network.deploymentHost);
+    this.#closers.push(() => deployment.stop());
+    await this.register(deployment.uri);
+  }
+
   /** Nodes that start from now on run this build; the one of `make build` if none is given. */
   use(build = BUILD_FOLDER): void {
     const copy = copyBuild(build);
@@ -98,6 +118,11 @@ export class TestCluster {
   /** Sends a signal to what runs a node, or several. */
   signal(index: number, signal: NodeJS.Signals): void {
     this.#node(index).process.signal(signal);
+  }
+
+  /** Sends SIGKILL, and resolves once the process is gone. */
+  kill(index: number): Promise<void> {
+    return this.#node(index).process.end("SIGKILL");
   }
 
   /** Freezes a machine, or lets it go on. */
@@ -166,8 +191,13 @@ export class TestCluster {
     // One that is frozen would not notice that the process has ended which started it.
     for (const { process } of this.nodes) signalMachine(process, "SIGKILL");
     for (const { index } of this.nodes) await this.exited(index);
+    for (const close of this.#closers) close();
     for (const folder of this.#builds) rmSync(folder, { recursive: true });
     if (!keepsFolder) rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.dispose();
   }
 
   async #addNode(index: number): Promise<void> {

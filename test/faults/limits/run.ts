@@ -6,7 +6,6 @@ import { parseArgs } from "node:util";
 
 import { explainUsage, readFlags, wholeNumber } from "../../fixtures/usage-error.ts";
 import { TestCluster } from "../failover/cluster.ts";
-import { createNetwork } from "../failover/network.ts";
 import { Agent } from "./agent.ts";
 import { Model, PERIOD_MS } from "./model.ts";
 
@@ -58,9 +57,7 @@ async function main(): Promise<number> {
   const rate = wholeNumber("--rate", values.rate, 1);
   const model = new Model(rate);
   const agent = new Agent(await model.listen());
-  const network = await createNetwork(NODES);
-  const size = { nodeCount: NODES, partitionCount: 6 };
-  const cluster = await TestCluster.start({ target: "stet", network, ...size });
+  await using cluster = await TestCluster.ofThree({ partitionCount: 6 });
   let failed = 0;
   try {
     await cluster.register(await agent.start());
@@ -71,8 +68,6 @@ async function main(): Promise<number> {
   } finally {
     agent.stop();
     model.close();
-    await cluster.dispose();
-    network.close();
   }
   return failed === 0 ? 0 : 1;
 }
@@ -84,8 +79,7 @@ function trialsOf({ cluster, agent, model }: Stage): readonly Trial[] {
     await agent.start();
   };
   const kill = async (index: number) => {
-    cluster.signal(index, "SIGKILL");
-    await cluster.exited(index);
+    await cluster.kill(index);
     cluster.startNode(index);
   };
   const freeze = async () => {

@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { nodePids, signalProcess } from "../../fixtures/machine-nodes.ts";
 import { type ClusterNode, TestCluster } from "../failover/cluster.ts";
-import { DeploymentProcess } from "../failover/deployment-process.ts";
 import { FAULTS, type Fault, faultOf } from "../failover/faults.ts";
 import { shuffleLeaders } from "../failover/leaders.ts";
 import type { Network } from "../failover/network.ts";
@@ -42,28 +41,22 @@ const SHUFFLE_PAUSE_MS = 200;
 
 /** Runs a campaign; the network stays open. */
 export async function runCampaign(options: CampaignOptions): Promise<CampaignReport> {
-  const { network, partitionCount, clientCount, random, onProgress } = options;
-  const cluster = await TestCluster.start({ target: "stet", ...options });
-  const deployment = await DeploymentProcess.start(network.deploymentHost);
-  try {
-    await cluster.register(deployment.uri);
-    const ingresses = cluster.nodes.map(({ addresses }) => addresses.ingress);
-    const workload = new Workload({ ingresses, clientCount, partitionCount, random });
-    const calls = new Calls({ ingresses, partitionCount, random });
-    workload.start();
-    calls.start();
-    const faults = await strike(cluster, options);
-    await cluster.waitUntilSettled();
-    const recorded = [...(await workload.finish()), ...(await calls.finish())];
-    onProgress(`checking ${recorded.length} objects`);
-    const { plant } = options;
-    const histories = plant === undefined ? recorded : plantInto(recorded, plant);
-    const verdicts = histories.map((history) => ({ history, verdict: checkHistory(history) }));
-    return { faults, histories, verdicts };
-  } finally {
-    deployment.stop();
-    await cluster.dispose();
-  }
+  const { partitionCount, clientCount, random, onProgress } = options;
+  await using cluster = await TestCluster.start({ target: "stet", ...options });
+  await cluster.deploy();
+  const ingresses = cluster.nodes.map(({ addresses }) => addresses.ingress);
+  const workload = new Workload({ ingresses, clientCount, partitionCount, random });
+  const calls = new Calls({ ingresses, partitionCount, random });
+  workload.start();
+  calls.start();
+  const faults = await strike(cluster, options);
+  await cluster.waitUntilSettled();
+  const recorded = [...(await workload.finish()), ...(await calls.finish())];
+  onProgress(`checking ${recorded.length} objects`);
+  const { plant } = options;
+  const histories = plant === undefined ? recorded : plantInto(recorded, plant);
+  const verdicts = histories.map((history) => ({ history, verdict: checkHistory(history) }));
+  return { faults, histories, verdicts };
 }
 
 /** One fault after the other until the time is over; every one is undone. */

@@ -11,6 +11,7 @@ import {
   wholeNumber,
   wholeNumbers,
 } from "../../fixtures/usage-error.ts";
+import { print, SEED_OPTION } from "../command.ts";
 import { SeededRandom } from "../crash/seeded-random.ts";
 import { findMissing } from "../failover/cluster.ts";
 import { createNetwork, enterNamespaces } from "../failover/network.ts";
@@ -43,7 +44,6 @@ wrong usage. Needs Linux and unshare to cut the network, not root; elsewhere it 
 `;
 
 const NODE_COUNT = 3;
-const SEED_MAX = 0xffff_ffff;
 const MS_PER_SECOND = 1_000;
 
 interface Options {
@@ -136,7 +136,7 @@ function readOptions(): Options | "help" {
         clients: { type: "string", default: "12" },
         partitions: { type: "string", default: "8" },
         threads: { type: "string", default: "1" },
-        seed: { type: "string", default: String(Math.floor(Math.random() * SEED_MAX)) },
+        seed: SEED_OPTION,
         plant: { type: "string" },
         help: { type: "boolean", default: false },
       },
@@ -155,10 +155,6 @@ function readOptions(): Options | "help" {
     seed: wholeNumber("--seed", values.seed),
     plant,
   };
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
 }
 
 process.exitCode = await explainUsage(main);

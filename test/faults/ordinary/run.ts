@@ -4,6 +4,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { type Target, whyMissing } from "#fixtures/node-process";
 import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
+import { print } from "../command.ts";
 import { findScenarios, type NamedScenario, play } from "./play.ts";
 import type { Outcome } from "./scenario.ts";
 
@@ -95,10 +96,6 @@ function printOutcome({ target, checks, readings }: Outcome): void {
   for (const { what, value, unit } of readings) {
     print(`  ${target.padEnd(8)}     ${what}: ${Number(value.toPrecision(3))} ${unit}`);
   }
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
 }
 
 process.exitCode = await explainUsage(main);

@@ -13,6 +13,7 @@ import { nodePids } from "#fixtures/machine-nodes";
 import type { NodeProcess } from "#fixtures/node-process";
 import { explainUsage, readFlags, wholeNumber } from "#fixtures/usage-error";
 import { residentBytes } from "../../bench/process-usage.ts";
+import { print } from "../command.ts";
 import { Stage } from "../ordinary/stage.ts";
 import { Load } from "./load.ts";
 import type { Pulse } from "./prober.ts";
@@ -177,10 +178,6 @@ async function pulseOf(prober: ChildProcess): Promise<Pulse> {
 function describe({ count, p50, p99, max, errors }: Pulse): string {
   const [a, b, c] = [p50, p99, max].map((ms) => ms.toFixed(0));
   return `${count} small calls, p50 ${a} ms, p99 ${b} ms, max ${c} ms, ${errors.length} failed`;
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
 }
 
 process.exitCode = await explainUsage(main);

@@ -9,7 +9,6 @@ import { SeededRandom } from "../crash/seeded-random.ts";
 import { Workload } from "../crash/workload.ts";
 import { TestCluster } from "../failover/cluster.ts";
 import { finishUpgrade, verifyReplicas } from "../failover/leaders.ts";
-import { createNetwork } from "../failover/network.ts";
 import { NodesClient } from "./nodes-client.ts";
 
 /** What is run. */
@@ -47,11 +46,7 @@ const OPERATIONS_PER_RESTART_MIN = 20;
 /** Runs an upgrade; rejects only if the run itself could not go on. */
 export async function runUpgrade(options: UpgradeOptions): Promise<UpgradeReport> {
   const { oldBuild, partitionCount, threads = [1] } = options;
-  const network = await createNetwork(NODE_COUNT);
-  const cluster = await TestCluster.start({
-    target: "stet",
-    network,
-    nodeCount: NODE_COUNT,
+  const cluster = await TestCluster.ofThree({
     partitionCount,
     threads,
     // Our own questions for their health look like those of a load balancer, which nodes wait for.
@@ -67,7 +62,6 @@ export async function runUpgrade(options: UpgradeOptions): Promise<UpgradeReport
   } finally {
     await upgrade.close();
     await cluster.dispose({ keepsFolder });
-    network.close();
   }
 }
 
@@ -93,13 +87,7 @@ class Upgrade {
   async run(): Promise<UpgradeReport> {
     const { seed, clientCount, oldBuild, goesBack } = this.#options;
     await this.#startDeployment();
-    const random = new SeededRandom(seed);
-    const isOver = { value: false };
-    const clients = Array.from({ length: clientCount }, () =>
-      this.#workload.runClient(random.fork(), () => isOver.value),
-    );
-    // Waited for in `checkEnds`; if the run ends before, what they reject with is not the reason.
-    for (const client of clients) client.catch(() => {});
+    const clients = this.#workload.start(clientCount, new SeededRandom(seed));
     await sleep(BETWEEN_MS);
     await this.#restartAll("new");
     await this.#compareReplicas({ isComplete: true });
@@ -110,7 +98,7 @@ class Upgrade {
     const format = await finishUpgrade(this.#cluster);
     this.#progress(`the upgrade is finished: format ${format}`);
     if (goesBack) await this.#restartAll("new");
-    isOver.value = true;
+    this.#workload.stop();
     this.#progress("waiting for all operations to end");
     const aftermath = new Aftermath(this.#ledger, { ingress: this.#ingress, admin: this.#admin });
     await aftermath.checkEnds(clients);

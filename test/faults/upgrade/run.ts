@@ -1,13 +1,8 @@
 // `make upgrade`: nodes under load change to this build one after the other, and back again.
 import process from "node:process";
 import { parseArgs } from "node:util";
-import {
-  explainUsage,
-  readFlags,
-  UsageError,
-  wholeNumber,
-  wholeNumbers,
-} from "../../fixtures/usage-error.ts";
+import { readFlags, UsageError, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
+import { print, runMain, SEED_OPTION, sumUp } from "../command.ts";
 import { formatChecks } from "../crash/checks.ts";
 import { findMissing } from "../failover/cluster.ts";
 import { buildRevision } from "./old-build.ts";
@@ -37,7 +32,6 @@ Options:
 Exit code: 0 when every check holds, 1 otherwise, 2 on wrong usage.
 `;
 
-const SEED_MAX = 0xffff_ffff;
 const SAME = "same";
 
 interface Options {
@@ -81,9 +75,7 @@ function conclude(report: UpgradeReport): number {
   print(`${lateRequests} requests met a connection that was closing, and were repeated`);
   print(`${restarts} restarts, ${Math.round(durationMs / 1_000)} s`);
   if (folder !== undefined) print(`data and logs of the nodes: ${folder}`);
-  const failed = checks.filter(({ violations }) => violations.length > 0).length;
-  print(`${checks.length - failed} passed, ${failed} failed`);
-  return failed === 0 ? 0 : 1;
+  return sumUp(checks);
 }
 
 function readOptions(): Options | "help" {
@@ -95,7 +87,7 @@ function readOptions(): Options | "help" {
         clients: { type: "string", default: "12" },
         partitions: { type: "string", default: "12" },
         threads: { type: "string", default: "1" },
-        seed: { type: "string", default: String(Math.floor(Math.random() * SEED_MAX)) },
+        seed: SEED_OPTION,
         help: { type: "boolean", default: false },
       },
     }),
@@ -111,14 +103,4 @@ function readOptions(): Options | "help" {
   };
 }
 
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
-try {
-  process.exitCode = await explainUsage(main);
-} catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`);
-  print("0 passed, 1 failed");
-  process.exitCode = 1;
-}
+process.exitCode = await runMain(main);

@@ -6,8 +6,6 @@ import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import { eventually } from "#fixtures/eventually";
 import { TestCluster } from "../../faults/failover/cluster.ts";
-import { DeploymentProcess } from "../../faults/failover/deployment-process.ts";
-import { createNetwork } from "../../faults/failover/network.ts";
 import { type Fields, follow } from "../ingress/typed-client.ts";
 
 const KILLS = 3;
@@ -18,49 +16,40 @@ const TIMEOUT_MS = 300_000;
 test("who follows an invocation sees each event once, whoever is killed", {
   timeout: TIMEOUT_MS,
 }, async () => {
-  const network = await createNetwork(3);
-  const options = { target: "stet", network, nodeCount: 3, partitionCount: 1 } as const;
-  const cluster = await TestCluster.start(options);
-  const deployment = await DeploymentProcess.start(network.deploymentHost);
-  try {
-    await cluster.register(deployment.uri);
-    const addresses = cluster.nodes.map((node) => node.addresses.ingress);
-    const sent = await fetch(`http://${addresses[0]}/Walk/go/send`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: String(STEPS),
-    });
-    const { invocationId } = (await sent.json()) as { readonly invocationId: string };
-    const seen: Fields[] = [];
-    // There is none while the leadership is handed over.
-    const findLeader = () =>
-      eventually(async () => assertPresent((await cluster.leaders()).get(0), "it has a leader"));
-    const first = await findLeader();
-    const following = followToTheEnd(invocationId, { addresses, first }, seen);
-    for (let kill = 1; kill <= KILLS; kill++) {
-      while (seen.length < (kill * STEPS) / KILLS) await sleep(20);
-      const leader = await findLeader();
-      cluster.signal(leader, "SIGKILL");
-      await cluster.exited(leader);
-      cluster.startNode(leader);
-      await cluster.waitUntilSettled();
-    }
-    const cuts = await following;
-
-    const steps = seen.flatMap((event): Fields[] =>
-      [(event["step"] as Fields | undefined) ?? []].flat(),
-    );
-    const indexes = steps.map((step) => step["index"] ?? 0);
-    expect(indexes).toEqual(indexes.map((_, index) => index));
-    // Input and output; each step and each sleep with its result.
-    expect(indexes).toHaveLength(4 * STEPS + 2);
-    expect(seen.at(-1)).toMatchObject({ end: { output: { json: { numberValue: STEPS } } } });
-    expect(cuts).toBeGreaterThan(0);
-  } finally {
-    deployment.stop();
-    await cluster.dispose();
-    network.close();
+  await using cluster = await TestCluster.ofThree({ partitionCount: 1 });
+  await cluster.deploy();
+  const addresses = cluster.nodes.map((node) => node.addresses.ingress);
+  const sent = await fetch(`http://${addresses[0]}/Walk/go/send`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: String(STEPS),
+  });
+  const { invocationId } = (await sent.json()) as { readonly invocationId: string };
+  const seen: Fields[] = [];
+  // There is none while the leadership is handed over.
+  const findLeader = () =>
+    eventually(async () => assertPresent((await cluster.leaders()).get(0), "it has a leader"));
+  const first = await findLeader();
+  const following = followToTheEnd(invocationId, { addresses, first }, seen);
+  for (let kill = 1; kill <= KILLS; kill++) {
+    while (seen.length < (kill * STEPS) / KILLS) await sleep(20);
+    const leader = await findLeader();
+    cluster.signal(leader, "SIGKILL");
+    await cluster.exited(leader);
+    cluster.startNode(leader);
+    await cluster.waitUntilSettled();
   }
+  const cuts = await following;
+
+  const steps = seen.flatMap((event): Fields[] =>
+    [(event["step"] as Fields | undefined) ?? []].flat(),
+  );
+  const indexes = steps.map((step) => step["index"] ?? 0);
+  expect(indexes).toEqual(indexes.map((_, index) => index));
+  // Input and output; each step and each sleep with its result.
+  expect(indexes).toHaveLength(4 * STEPS + 2);
+  expect(seen.at(-1)).toMatchObject({ end: { output: { json: { numberValue: STEPS } } } });
+  expect(cuts).toBeGreaterThan(0);
 });
 
 /** Goes on behind the last event, at one node after the other; returns how often it was cut. */

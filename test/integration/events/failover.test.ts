@@ -5,7 +5,6 @@ import { Webhook } from "standardwebhooks";
 import { expect, test } from "vitest";
 import { exchange, PATIENTLY, Receiver, serveOrders } from "#fixtures/webhooks";
 import { TestCluster } from "../../faults/failover/cluster.ts";
-import { createNetwork } from "../../faults/failover/network.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `key-${i}`);
 /** Each call sends one event itself, and a rule sends another. */
@@ -46,15 +45,9 @@ function arrivals(receiver: Receiver, secret: string): Record<string, string[]> 
 test(
   "every event arrives under one id, and in order per key",
   async ({ onTestFinished }) => {
-    const network = await createNetwork(3);
-    const cluster = await TestCluster.start({
-      target: "stet",
-      network,
-      nodeCount: 3,
-      partitionCount: 4,
-    });
+    const cluster = await TestCluster.ofThree({ partitionCount: 4 });
     onTestFinished(() => cluster.dispose());
-    const deployment = await serveOrders(network.deploymentHost);
+    const deployment = await serveOrders(cluster.network.deploymentHost);
     const receiver = new Receiver();
     onTestFinished(() => void [deployment.close(), receiver.close()]);
     await receiver.listen();

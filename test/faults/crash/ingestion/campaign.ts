@@ -1,7 +1,5 @@
 /** A producer pushes records through one stream while nodes of a cluster are killed. */
 import { TestCluster } from "../../failover/cluster.ts";
-import { DeploymentProcess } from "../../failover/deployment-process.ts";
-import { createNetwork } from "../../failover/network.ts";
 import { Producer } from "./producer.ts";
 import { findWrongSequences } from "./sequences.ts";
 
@@ -24,28 +22,14 @@ export interface IngestionReport {
   readonly violations: readonly string[];
 }
 
-const NODES = 3;
 const PARTITIONS = 6;
 const POLL_MS = 20;
 
 /** Runs a campaign; rejects only if the run itself could not go on. */
 export async function runIngestion(options: IngestionOptions): Promise<IngestionReport> {
-  const network = await createNetwork(NODES);
-  const cluster = await TestCluster.start({
-    target: "stet",
-    network,
-    nodeCount: NODES,
-    partitionCount: PARTITIONS,
-  });
-  const deployment = await DeploymentProcess.start(network.deploymentHost);
-  try {
-    await cluster.register(deployment.uri);
-    return await new Ingestion(cluster, options).run();
-  } finally {
-    deployment.stop();
-    await cluster.dispose();
-    network.close();
-  }
+  await using cluster = await TestCluster.ofThree({ partitionCount: PARTITIONS });
+  await cluster.deploy();
+  return await new Ingestion(cluster, options).run();
 }
 
 class Ingestion {
@@ -103,8 +87,7 @@ class Ingestion {
       if (isDone()) return;
       const talking = nodes.findIndex(({ addresses }) => addresses.ingress === producer.address);
       const victim = kill % 2 === 0 ? talking : random(nodes.length);
-      this.#cluster.signal(victim, "SIGKILL");
-      await this.#cluster.exited(victim);
+      await this.#cluster.kill(victim);
       this.#kills += 1;
       onProgress(`killed node ${victim + 1} at ${producer.committed} of ${records}`);
       this.#cluster.startNode(victim);

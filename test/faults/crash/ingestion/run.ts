@@ -1,7 +1,8 @@
 // `make crash-ingestion`: see --help.
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { explainUsage, readFlags, wholeNumber } from "../../../fixtures/usage-error.ts";
+import { readFlags, wholeNumber } from "../../../fixtures/usage-error.ts";
+import { print, runMain, SEED_OPTION, sumUp } from "../../command.ts";
 import { SeededRandom } from "../seeded-random.ts";
 import { runIngestion } from "./campaign.ts";
 
@@ -21,8 +22,6 @@ Options:
 Exit code: 0 when every record took effect once and in order, 1 otherwise, 2 on wrong usage.
 `;
 
-const SEED_MAX = 0xffff_ffff;
-
 async function main(): Promise<number> {
   const { values } = readFlags(() =>
     parseArgs({
@@ -30,7 +29,7 @@ async function main(): Promise<number> {
         records: { type: "string", default: "100000" },
         kills: { type: "string", default: "12" },
         keys: { type: "string", default: "100" },
-        seed: { type: "string", default: String(Math.floor(Math.random() * SEED_MAX)) },
+        seed: SEED_OPTION,
         help: { type: "boolean", default: false },
       },
     }),
@@ -50,12 +49,7 @@ async function main(): Promise<number> {
   });
   for (const violation of violations) print(`VIOLATION ${violation}`);
   print(`${kills} nodes killed, ${cuts} connections lost`);
-  print(violations.length === 0 ? "1 passed, 0 failed" : "0 passed, 1 failed");
-  return violations.length === 0 ? 0 : 1;
+  return sumUp([{ violations }]);
 }
 
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
-process.exit(await explainUsage(main));
+process.exit(await runMain(main));

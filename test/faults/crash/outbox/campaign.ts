@@ -3,8 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { defineTable } from "#connectors/postgres-outbox/table-definition";
 import { Postgres } from "#fixtures/postgres";
 import { TestCluster } from "../../failover/cluster.ts";
-import { DeploymentProcess } from "../../failover/deployment-process.ts";
-import { createNetwork } from "../../failover/network.ts";
 import { findWrongSequences } from "../ingestion/sequences.ts";
 
 export interface OutboxOptions {
@@ -15,7 +13,6 @@ export interface OutboxOptions {
   readonly onProgress: (line: string) => void;
 }
 
-const NODES = 3;
 const PARTITIONS = 6;
 const POLL_MS = 20;
 /** Transactions that are open at once, and commit in the opposite order of their ids. */
@@ -23,20 +20,13 @@ const WRITERS = 2;
 
 /** What is not as it should be, in words; rejects only if the run itself could not go on. */
 export async function runOutbox(options: OutboxOptions): Promise<readonly string[]> {
-  const network = await createNetwork(NODES);
-  const closers: (() => unknown)[] = [() => network.close()];
+  const postgres = await Postgres.start();
   try {
-    const postgres = await Postgres.start();
-    closers.push(() => postgres.dispose());
-    const shape = { nodeCount: NODES, partitionCount: PARTITIONS };
-    const cluster = await TestCluster.start({ target: "stet", network, ...shape });
-    closers.push(() => cluster.dispose());
-    const deployment = await DeploymentProcess.start(network.deploymentHost);
-    closers.push(() => deployment.stop());
-    await cluster.register(deployment.uri);
+    await using cluster = await TestCluster.ofThree({ partitionCount: PARTITIONS });
+    await cluster.deploy();
     return await new Campaign(cluster, postgres, options).run();
   } finally {
-    for (const close of closers.reverse()) await close();
+    await postgres.dispose();
   }
 }
 
@@ -100,8 +90,7 @@ class Campaign {
     }
     const isKilled = round % 3 === 0;
     if (isKilled) {
-      cluster.signal(reader, "SIGKILL");
-      await cluster.exited(reader);
+      await cluster.kill(reader);
     } else {
       cluster.freeze(reader, "SIGSTOP");
     }
