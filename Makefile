@@ -19,6 +19,8 @@ TARGETS := $(sort $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' Makefile))
 RUNNERS := $(sort $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*\/run\.ts .*/\1/p' Makefile))
 OPTIONS =
 
+# Without this, make searches its own rules for a way to build each source file.
+MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := help
 .PHONY: $(TARGETS) .build/revision
 
