@@ -105,10 +105,11 @@ function integrationProjects(choice: string | undefined) {
       // A single worker would get all files at once, whatever they leave running.
       isolate: choice === undefined,
     },
-    // With Vite, which `vi.mock` needs.
+    // With Vite, which `vi.mock` needs. Node loads the server's sources, so mocks miss those.
     {
       name: "integration-apart",
       include: apart,
+      server: { deps: { external: [new RegExp(`^${RegExp.escape(root)}(src|cluster)/`)] } },
       ...beside,
     },
     {
@@ -148,7 +149,7 @@ export default defineConfig({
           include: ["test/{unit,simulation}/**/*.test.ts"],
           ...timeouts,
           // Some simulations compute for half a minute, and machines are shared.
-          testTimeout: 180_000,
+          testTimeout: 500_000,
           setupFiles: ["test/unit/setup.ts"],
           ...withoutVite,
           // No I/O and no shared state, so files share a process: half of the run time.

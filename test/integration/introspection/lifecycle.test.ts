@@ -6,6 +6,9 @@ import { expectNothingHeld } from "#fixtures/nothing-held";
 import type { StateRow } from "#runtime/partition/index";
 import { FakeScanner, invocationRow, rowsOf, startIntrospection } from "./introspection-harness.ts";
 
+/** A bound for hangs: 600 MB pass between the processes, and machines are shared. */
+const LONG = { timeout: 300_000 };
+
 const open: Introspection[] = [];
 
 afterEach(async () => {
@@ -195,7 +198,7 @@ describe("introspection", () => {
     expect(await rowsOf(introspection, "SELECT 1 AS a")).toEqual([{ a: 1 }]);
   });
 
-  test("large values are encoded within the heap of the query process", async () => {
+  test("large values are encoded within the heap of the query process", LONG, async () => {
     const scanner = new FakeScanner();
     scanner.pageSize = 10;
     const value = new Uint8Array(1024 * 1024).fill(120);
