@@ -9,6 +9,9 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "views/live-answers.ts #topics": "emptied by `onDrop`",
   "exchange.ts compressed": "goes with the answer that it compresses",
   "bulk/refusal-counts.ts #byReason": "the node's own sentences",
+  "move-back.ts #checkedLengths": "counts",
+  "move-back.ts #discovered": "manifests",
+  "move-back.ts #results": "goes with its request",
   "replay-check.ts running": "counts",
   "router.ts #paths": "routes",
 };

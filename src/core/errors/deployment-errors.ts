@@ -109,7 +109,7 @@ export const DEPLOYMENT_ERRORS = defineErrors({
   RELEASE_NOT_FOUND: {
     status: 404,
     meaning: "The deployment was registered without a share, or its release ended long ago",
-    advice: "`stet releases list` shows the running releases and the last ones that have ended",
+    advice: '"stet releases list" shows the running releases and the last ones that have ended',
   },
   RELEASE_RUNNING: {
     status: 409,
@@ -121,7 +121,7 @@ export const DEPLOYMENT_ERRORS = defineErrors({
     status: 409,
     grpc: "FAILED_PRECONDITION",
     meaning: "The release has been promoted, rolled back or superseded",
-    advice: "Look at `stet releases describe`; a registration with force starts another one",
+    advice: 'Look at "stet releases describe"; a registration with force starts another one',
   },
   RELEASE_INCOMPATIBLE: {
     status: 409,

@@ -11,6 +11,7 @@ import { NodeProcess } from "#fixtures/node-process";
 import { type FakeOptions, runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 const PAUSES_SOON = { maxAttempts: 2, initialInterval: 1, onMaxAttempts: "pause" } as const;
+const WAVES = { wave: async () => 1 };
 const gate = Promise.withResolvers<void>();
 const stuck = Promise.withResolvers<void>();
 /** Steps that have run, as `version key step`. */
@@ -144,7 +145,7 @@ describe("the commands of a release", () => {
   });
 
   test("a share is shown, changed and promoted", async () => {
-    const register = `deployments register ${await serve(greeterOf("two", { wave: async () => 1 }))}`;
+    const register = `deployments register ${await serve(greeterOf("two", WAVES))}`;
     const started = await stet(`${register} --steps`);
     expect(started.printed).toContain("5% of new calls go there, and Stet raises that to 25%, 50%");
     expect(started.noted).toContain("Greeter/wave is new");
@@ -172,7 +173,8 @@ describe("the commands of a release", () => {
   });
 
   test("wait outlasts a restart of the node, and fails when Stet rolls back", async () => {
-    const { id } = await json(`deployments register ${await serve(greeterOf(""))} --share 50%`);
+    const broken = await serve(greeterOf("", WAVES));
+    const { id } = await json(`deployments register ${broken} --share 50%`);
     const acts = [
       () => node.end(),
       async () => {
@@ -233,7 +235,8 @@ describe("after a rollback", () => {
   beforeAll(async () => {
     oldId = (await json(`deployments register ${await serve(ordersOf("old"))}`)).id;
     newId = (await json(`deployments register ${await serve(ordersOf("new"))} --share 100%`)).id;
-    for (const key of [...Object.keys(STATUSES), "stuck"]) await json(`call Orders/${key}/run --send`);
+    for (const key of [...Object.keys(STATUSES), "stuck"])
+      await json(`call Orders/${key}/run --send`);
     await whenStatuses(STATUSES);
     await json(`invocations pause ${(await rowsOf()).find(({ key }) => key === "held")?.id}`);
     await whenStatuses({ held: "paused" });
@@ -269,6 +272,7 @@ describe("after a rollback", () => {
 
   test("those that pass move, but not one that takes a new step after its check", async () => {
     const runAhead = async () => {
+      onOldCall.delete("racing");
       gate.resolve();
       await whenStatuses({ racing: "suspended" });
     };

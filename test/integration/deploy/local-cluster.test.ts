@@ -8,9 +8,11 @@ import { join } from "node:path";
 import process from "node:process";
 import { createInterface, type Interface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { deployFiles, readDeployFile } from "#fixtures/deploy/files";
 import { waitForAnswers } from "#fixtures/sample/registration";
+import { exchange } from "#fixtures/webhooks";
+import { serveVersion } from "../../faults/releases/versions.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const SCRIPT = join(ROOT, "test/fixtures/sample/cluster.ts");
@@ -133,6 +135,11 @@ describe("a cluster on this machine", () => {
       const texts = nodes.map(async ({ metrics }) => await (await fetch(metrics)).text());
       return (await Promise.all(texts)).join("\n");
     };
+    for (const name of ["old", "new"]) {
+      const { uri, close } = await serveVersion(name);
+      onTestFinished(close);
+      await exchange("POST", `${node(0).admin}/deployments`, { uri, release: {} });
+    }
     await expect.poll(report).toMatch(/^stet_backup_age_seconds/m);
     const reported = await report();
     const asked = deployFiles("monitoring/grafana/dashboards").flatMap((path) => [

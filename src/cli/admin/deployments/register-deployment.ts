@@ -101,7 +101,8 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   const { expiry, warning } = await foresee(run, plan.expiry);
   const share =
     plan.release?.state === "running" ? ` for ${plan.release.percent}% of new calls` : "";
-  const question = `${warning && share && "At the promotion, "}${warning}Register ${run.parameters[0]}${share}?`;
+  const when = warning && share && "At the promotion, ";
+  const question = `${when}${warning}Register ${run.parameters[0]}${share}?`;
   if (!(await run.agreeTo({ ...plan, expiry, changes }, list, question))) return 0;
   const done = await client.call<RegisteredDeployment>("/deployments", { method: "POST", body });
   // Behind a load balancer, another node may have answered the dry run.
