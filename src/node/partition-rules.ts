@@ -30,8 +30,7 @@ export function partitionRules(book: RuleBook, present: Present): readonly Parti
 export function declaredRules(book: RuleBook, schema: SchemaSnapshot): readonly LimitRule[] {
   if (schema.allowsFlow?.() === false) return [];
   const taken = new Set(book.rules.map(({ pattern }) => pattern));
-  const services = schema.latestRevisions().map(({ service }) => service);
-  return impliedRules(services).filter(({ pattern }) => !taken.has(pattern));
+  return impliedRules(schema.callableServices()).filter(({ pattern }) => !taken.has(pattern));
 }
 
 /** What `stet.expires-after` and `stet.index` ask for. A cluster that encrypts stores no index. */

@@ -284,7 +284,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a registration forgets the deployments before",
     file: "src/runtime/schema/deployment-changes.ts",
-    from: "withRegistered(supersede(document, deployment), deployment)",
+    from: "withRegistered(superseded, deployment)",
     to: "withRegistered({ ...document, deployments: [] }, deployment)",
   },
   {

@@ -21,7 +21,7 @@ export interface CallHandler {
 /** Collects the latest revisions of all services. */
 export function callTargetsOf(snapshot: SchemaSnapshot): CallTargets {
   const targets: Record<string, CallTarget> = {};
-  for (const { service } of snapshot.latestRevisions()) {
+  for (const service of snapshot.callableServices()) {
     const handlers: Record<string, CallHandler> = {};
     for (const { name } of service.handlers) {
       const resolved = snapshot.resolveHandler(service.name, name);

@@ -135,8 +135,11 @@ export function registerDeployment(
   };
   const outcome = present === undefined ? "created" : "overwritten";
   const { release: wish, isBreakingAllowed } = registration;
-  if (wish === undefined)
-    return { ...withRegistered(supersede(document, deployment), deployment), outcome };
+  if (wish === undefined) {
+    const superseded = supersede(document, deployment);
+    if (present !== undefined) requireNoSide(superseded, present);
+    return { ...withRegistered(superseded, deployment), outcome };
+  }
   const started = startRelease(document, deployment, { wish, isBreakingAllowed });
   return { document: started, deployment: requireDeployment(started, deployment.id), outcome };
 }

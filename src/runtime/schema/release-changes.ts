@@ -189,7 +189,7 @@ export function decide(
     throw new ServerError("REGISTRY_FULL", text);
   }
   const change: ReleaseChange = {
-    atMs: Math.max(Math.floor(nowMs), last.atMs + 1),
+    atMs: Math.max(Math.floor(nowMs), last.atMs),
     state: isShare ? "running" : to,
     percent: isShare ? to : to === "promoted" ? 100 : 0,
     ...grounds,

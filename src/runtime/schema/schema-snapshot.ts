@@ -72,6 +72,8 @@ export class SchemaSnapshot implements SchemaView {
   readonly #callable = new Map<string, ResolvedService>();
   /** The revisions of running releases. */
   readonly #candidates = new Map<string, readonly [ResolvedService, Release]>();
+  /** The latest revisions of their services, with the handlers that the releases add. */
+  readonly #extended = new Map<string, ResolvedService>();
   readonly #builtIn: readonly StoredDeployment[];
   readonly #serviceNames: readonly string[];
   #forAcceptedCalls: SchemaView | undefined;
@@ -109,8 +111,18 @@ export class SchemaSnapshot implements SchemaView {
     }
     for (const release of document.releases?.filter(isRunning) ?? []) {
       for (const each of this.#deployments.get(release.deploymentId)?.services ?? [])
-        this.#candidates.set(each.service.name, [each, release]);
+        this.#addCandidate(each, release);
     }
+  }
+
+  #addCandidate(candidate: ResolvedService, release: Release): void {
+    const { name, handlers } = candidate.service;
+    this.#candidates.set(name, [candidate, release]);
+    const { deployment, service } = this.#latest.get(name) ?? candidate;
+    const known = new Set(service.handlers.map((each) => each.name));
+    const added = handlers.filter((each) => !known.has(each.name));
+    const extended = { ...service, handlers: [...service.handlers, ...added] };
+    this.#extended.set(name, new ResolvedService(deployment, extended, this.defaults));
   }
 
   #findSplit(service: string, handler: string): Split | undefined {
@@ -122,7 +134,21 @@ export class SchemaSnapshot implements SchemaView {
 
   resolveHandler(service: string, handler: string): ResolvedHandler | undefined {
     const latest = this.#callable.get(service)?.handler(handler);
-    return latest ?? this.#candidates.get(service)?.[0].handler(handler);
+    return latest ?? this.#resolveAdded(service, handler);
+  }
+
+  /** A handler that a running release adds must not be a way around the rules of its service. */
+  #resolveAdded(service: string, handler: string): ResolvedHandler | undefined {
+    const own = this.#candidates.get(service)?.[0].handler(handler);
+    const old = this.#extended.get(service)?.handler(handler);
+    if (own === undefined || old === undefined) return undefined;
+    const required = { inherits: own.scopeRule?.inherits === true, isRequired: true };
+    return {
+      ...own,
+      options: { ...own.options, public: own.options.public && old.options.public },
+      flow: old.flow,
+      scopeRule: old.scopeRule?.isRequired ? required : own.scopeRule,
+    };
   }
 
   resolvePinnedHandler(
@@ -173,6 +199,11 @@ export class SchemaSnapshot implements SchemaView {
 
   latestRevision(service: string): ServiceRevision | undefined {
     return this.#latest.get(service);
+  }
+
+  /** The latest revisions, with the handlers that running releases add. */
+  callableServices(): readonly StoredService[] {
+    return [...this.#latest].map(([name, latest]) => (this.#extended.get(name) ?? latest).service);
   }
 
   latestRevisions(): readonly ServiceRevision[] {

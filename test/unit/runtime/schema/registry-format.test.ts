@@ -152,6 +152,17 @@ test("a registration whose answer was lost keeps its deployment when another one
   expect((await open()).view().serviceNames()).toEqual(serviceNames(0, 3));
 });
 
+test("a release begins only once the upgrade is finished", async () => {
+  const gradual = { ...registration(1), release: {} };
+
+  await expect((await open(4)).registerDeployment(gradual, false)).rejects.toMatchObject({
+    code: "UPGRADE_UNFINISHED",
+  });
+  await (await open(5)).registerDeployment(gradual, false);
+
+  expect((await open(5)).view().document.releases).toHaveLength(1);
+});
+
 test("a Lambda function is stored only once the upgrade is finished", async () => {
   const uri = "arn:aws:lambda:eu-west-1:123456789012:function:shop:1";
   const function1 = { ...registration(1), uri, lambda: { assumeRoleArn: new Secret("role") } };

@@ -4,6 +4,7 @@ import { assertPresent } from "#base/assert";
 import type { DeploymentId, InvocationId } from "#core/model/index";
 import { cart, type Registering, register } from "#fixtures/release-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import { declaredRules } from "#node/partition-rules";
 import { deleteDeployments } from "#runtime/schema/deployment-changes";
 import { SchemaSnapshot } from "#runtime/schema/index";
 import { objectSettingText } from "#runtime/schema/object-settings";
@@ -15,6 +16,7 @@ import {
   requireRelease,
   withRelease,
 } from "#runtime/schema/release-changes";
+import { EMPTY_RULE_BOOK } from "#runtime/schema/rule-book";
 import { EMPTY_SCHEMA_DOCUMENT, type SchemaDocument } from "#runtime/schema/schema-document";
 import { modifyService } from "#runtime/schema/service-changes";
 import { placeOf } from "#runtime/schema/split";
@@ -74,6 +76,12 @@ test("a larger share keeps the keys of the new side, and earlier calls keep thei
   expect(newOnes(raised, 2_999)).toEqual(before);
   expect(newOnes(raised, 3_000).size).toBeGreaterThan(4 * before.size);
   expect(before.difference(newOnes(raised, 3_000)).size).toBe(0);
+});
+
+test("a share takes effect while the clock stands still, as that of a test server can", () => {
+  const raised = adjustRelease(running.document, { id: running.id, wish: { percent: 100 } }, 2_000);
+
+  expect(newOnes(raised, 2_000).size).toBe(10_000);
 });
 
 test("only a promotion makes the new deployment the latest", () => {
@@ -178,6 +186,46 @@ test("a handler of one side has all its calls there, and accepted ones outlast a
   ]);
   expect(takerOf(ended, "getTotal")).toBeUndefined();
   expect(view(ended).forAcceptedCalls.resolveHandler("Cart", "getTotal")?.deploymentId).toBe(id);
+});
+
+test("a new handler is under the access, scope rule and limits that hold for its service", () => {
+  const scoped = [cart({ metadata: { "stet.scope": "required" } })];
+  const first = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: scoped }).document;
+  const before = modifyService(first, "Cart", { public: false, concurrency: "3" });
+
+  const { document } = start({ services: [cart({ handlers: ["add", "get", "getAll"] })] }, before);
+
+  expect(view(document).resolveHandler("Cart", "getAll")).toMatchObject({
+    deploymentId: running.id,
+    options: { public: false },
+    scopeRule: { isRequired: true },
+    flow: { limit: expect.arrayContaining([["Cart"]]) },
+  });
+});
+
+test("a new handler has its own limit, and stays private if its deployment says so", () => {
+  const metadata = { "stet.concurrency": "1" };
+  const added = { name: "getAll", type: "shared", options: {}, metadata } as const;
+  const service = {
+    ...cart({ options: { public: false } }),
+    handlers: [...cart().handlers, added],
+  };
+
+  const schema = view(start({ services: [service] }).document);
+
+  expect(schema.resolveHandler("Cart", "getAll")?.options.public).toBe(false);
+  expect(declaredRules(EMPTY_RULE_BOOK, schema)).toMatchObject([
+    { pattern: "Cart/getAll", concurrency: 1 },
+  ]);
+});
+
+test("the old side cannot be replaced by other services, which would end the share", () => {
+  const other = { services: [cart({ name: "Other" })], isForced: true };
+
+  expect(() => register(running.document, "old", other)).toThrow(refusal("RELEASE_RUNNING"));
+  expect(stateOf(register(running.document, "old", { isForced: true }).document)).toBe(
+    "superseded",
+  );
 });
 
 test("a new expiry begins with the promotion, and that of an operator outlasts it", () => {
