@@ -152,7 +152,9 @@ export class AttemptStarter {
     stay.phase = "running";
     stay.lastAwaitingOn = undefined;
     const transport = this.#options.transports(deployment);
-    stream.open(transport, request, replay);
+    const { trial } = stay;
+    const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
+    stream.open(transport, timed ?? request, replay);
     relief.onOpened(transport);
     for (const repeat of stay.pendingCalls.splice(0)) repeat(stream);
   }

@@ -17,6 +17,8 @@ export interface TrialFacts extends Placement {
 
 /** Follows one attempt. Its methods are cheap and do not throw. */
 export interface Trial {
+  /** The side with fewer calls waits for a connection more often, which is not its fault. */
+  timeFromNow(): void;
   note(events: readonly AttemptEvent[]): void;
   end(result: AttemptResult | "abandoned"): void;
 }

@@ -10,6 +10,8 @@ export const COUNTS = {
   succeeded: 3,
   timed: 4,
   logMs: 5,
+  /** Calls that have failed and not recovered, or whose first attempt hangs. */
+  stuck: 6,
 } as const;
 export type Count = keyof typeof COUNTS;
 

@@ -21,6 +21,8 @@ export const OTHER_HANDLERS = "other handlers";
 const WINDOW_MS = 60_000;
 /** New processes are slow. Attempts that end this early are not timed, unless steps are short. */
 const WARM_UP_MS = 30_000;
+/** A first attempt counts as stuck after this time, multiplied by the slowdown that is allowed. */
+const HANGS_MS = 5_000;
 
 /** A cohort as one node counts it. */
 class CohortCounts {
@@ -45,7 +47,7 @@ class OpenTrial implements Trial {
   readonly #counts: CohortCounts;
   readonly #clock: Clock;
   readonly #cell: number;
-  readonly #startMs: number;
+  #startMs: number;
   #isTerminal = false;
 
   constructor(facts: TrialFacts, counts: CohortCounts, clock: Clock) {
@@ -57,6 +59,10 @@ class OpenTrial implements Trial {
     if (!facts.isFirst) return;
     this.#count("calls");
     counts.open.add(this);
+  }
+
+  timeFromNow(): void {
+    this.#startMs = this.#clock.monotonicMs();
   }
 
   note(events: readonly AttemptEvent[]): void {
@@ -72,26 +78,40 @@ class OpenTrial implements Trial {
     if (result === "abandoned") return;
     if (result === "failed") {
       // One call that is retried for an hour says no more than one that fails once.
-      if (!isRetry) this.#count("failed");
-    } else if (this.#isTerminal) {
+      if (isRetry) return;
+      this.#count("failed");
+      this.#count("stuck");
+      return;
+    }
+    if (isRetry) this.#count("stuck", -1);
+    if (this.#isTerminal) {
       this.#count("terminal");
     } else if (isFirst) {
       this.#count("succeeded");
-      this.time(this.#tallies());
+      this.#time(this.#tallies());
     }
   }
 
-  /** Adds how long it has taken so far. */
-  time(tallies: readonly Tally[]): void {
-    const { history, policy } = this.#facts.release;
-    const warmUpMs = Math.min(WARM_UP_MS, policy.stepMs / 4);
-    if (this.#clock.nowMs() < history[0].atMs + warmUpMs) return;
-    const durationMs = this.#clock.monotonicMs() - this.#startMs;
-    for (const tally of tallies) addDuration(tally, this.#cell, durationMs);
+  /** Adds an attempt that is under way. */
+  addTo(whole: Tally, recent: Tally): void {
+    const ageMs = this.#time([whole, recent]);
+    if (ageMs < HANGS_MS * this.#facts.release.policy.slowdownMax) return;
+    add(whole, this.#cell, "stuck");
+    if (ageMs < 2 * WINDOW_MS) add(recent, this.#cell, "stuck");
   }
 
-  #count(count: Count): void {
-    for (const tally of this.#tallies()) add(tally, this.#cell, count);
+  /** Adds how long it has taken so far, and returns that; 0 during the warm-up. */
+  #time(tallies: readonly Tally[]): number {
+    const { history, policy } = this.#facts.release;
+    const warmUpMs = Math.min(WARM_UP_MS, policy.stepMs / 4);
+    if (this.#clock.nowMs() < history[0].atMs + warmUpMs) return 0;
+    const durationMs = this.#clock.monotonicMs() - this.#startMs;
+    for (const tally of tallies) addDuration(tally, this.#cell, durationMs);
+    return durationMs;
+  }
+
+  #count(count: Count, amount = 1): void {
+    for (const tally of this.#tallies()) add(tally, this.#cell, count, amount);
   }
 
   #tallies(): readonly Tally[] {
@@ -133,7 +153,7 @@ export class TrialCounts implements Trials {
       [...handlers].map(([handler, counts]) => {
         const whole = [...counts.whole];
         const recent = sumOf(counts.windowsAt(this.#clock.nowMs()));
-        for (const trial of counts.open) trial.time([whole, recent]);
+        for (const trial of counts.open) trial.addTo(whole, recent);
         return { step, handler, whole, recent };
       }),
     );

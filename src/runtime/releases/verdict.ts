@@ -21,6 +21,8 @@ const ALL_FAILED_MIN = 30;
 const CLEAR_CHANCE = { whole: 1e-6, recent: 1e-8 };
 /** The chance below which a difference is no reason to roll back, but one to wait. */
 const DOUBTFUL_CHANCE = 0.01;
+/** For a side that stands still: the chance that as many calls in a row fail on the old one. */
+const STANDSTILL_CHANCE = 0.001;
 
 export interface Verdict {
   /** At the present share: all handlers together, then each one. */
@@ -34,6 +36,8 @@ interface Sample {
   readonly step: number;
   readonly figures: ReleaseFigures;
   readonly tally: Tally;
+  /** The last one to two minutes of the same calls. */
+  readonly recent: Tally;
 }
 
 /** A way in which the new side is worse. */
@@ -58,7 +62,10 @@ export function judge(release: Release, cohorts: readonly Cohort[], nowMs: numbe
     isBelow(CLEAR_CHANCE[each.figures.is_recent ? "recent" : "whole"], each),
   );
   // A handler tells the operator more than all of them together.
-  const clear = clearOnes.find((each) => each.figures.handler !== null) ?? clearOnes[0];
+  const clear =
+    clearOnes.find((each) => each.figures.handler !== null) ??
+    clearOnes[0] ??
+    present.flatMap(findStandstill).at(-1);
   if (clear !== undefined && release.policy.rollsBack) {
     const grounds = { reason: clear.text, figures: clear.figures };
     return { figures, decision: { to: "rolled-back", by: "stet", ...grounds } };
@@ -68,10 +75,14 @@ export function judge(release: Release, cohorts: readonly Cohort[], nowMs: numbe
   const doubt = findings.find((each) => isBelow(DOUBTFUL_CHANCE, each));
   if (doubt !== undefined)
     return { figures, waitsFor: `More calls, to tell whether this is chance: ${doubt.text}` };
-  return { figures, ...goOn(release, figures[0] as ReleaseFigures, nowMs) };
+  return { figures, ...goOn(release, present[0] as Sample, nowMs) };
 }
 
-function goOn(release: Release, figures: ReleaseFigures, nowMs: number): Omit<Verdict, "figures"> {
+function goOn(
+  release: Release,
+  { figures, recent }: Sample,
+  nowMs: number,
+): Omit<Verdict, "figures"> {
   const { steps, stepMs, callsMin } = release.policy;
   const { percent, atMs } = lastChangeOf(release);
   if (steps.length === 0) {
@@ -87,6 +98,8 @@ function goOn(release: Release, figures: ReleaseFigures, nowMs: number): Omit<Ve
   const leftSeconds = Math.ceil((atMs + stepMs - nowMs) / 1_000);
   if (leftSeconds > 0)
     return { waitsFor: `The end of the step, in ${formatDuration(leftSeconds * 1_000)}` };
+  const stuck = stuckOf(recent, percent);
+  if (stuck.isWorse) return { waitsFor: `Calls that fail or hang to recover: ${stuck.text}` };
   const reason = `${succeeded} calls at ${percent}% succeeded, and the new code was not worse`;
   const to = steps.find((each) => each > percent) ?? "promoted";
   return { decision: { to, by: "stet", reason, figures } };
@@ -103,17 +116,18 @@ function samplesOf({ history }: Release, cohorts: readonly Cohort[]): readonly S
     const byHandler = [...Map.groupBy(all, ({ handler }) => handler)].toSorted(([left], [right]) =>
       left < right ? -1 : 1,
     );
-    return [[null, all] as const, ...byHandler].flatMap(([handler, members]) =>
-      (["whole", "recent"] as const).map((window) => {
-        const tally = sumOf(members.map((each) => each[window]));
+    return [[null, all] as const, ...byHandler].flatMap(([handler, members]) => {
+      const recent = sumOf(members.map((each) => each.recent));
+      return [sumOf(members.map((each) => each.whole)), recent].map((tally) => {
         const sides = { new: figuresOf(tally, true), old: figuresOf(tally, false) };
         return {
           step,
           tally,
-          figures: { handler, percent, is_recent: window === "recent", ...sides },
+          recent,
+          figures: { handler, percent, is_recent: tally === recent, ...sides },
         };
-      }),
-    );
+      });
+    });
   });
 }
 
@@ -148,6 +162,33 @@ function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Fi
   if (!isSlower || totalOf(tally, true, "timed") < TIMED_CALLS_MIN) return findings;
   const times = `${ms} ms on the new deployment, and ${oldMs} ms on the old one`;
   return [...findings, found("logMs", "timed", `Typical ${calls} took ${times}`)];
+}
+
+function stuckOf(tally: Tally, percent: number) {
+  // A call may recover in a later minute than it has failed in.
+  const countOf = (isNew: boolean) => Math.max(0, totalOf(tally, isNew, "stuck"));
+  const [own, old] = [countOf(true), countOf(false)];
+  const isWorse = own * (100 - percent) > RATE_FACTOR * old * percent;
+  return { own, old, isWorse, text: `${own} on the new deployment, and ${old} on the old one` };
+}
+
+/**
+ * A call that fails or hangs blocks its key. So a broken deployment of objects gets one call per
+ * key, too few for any rate, and shows in the calls that it no longer completes.
+ */
+function findStandstill({ figures, tally, recent }: Sample): readonly Finding[] {
+  const { percent, handler, old } = figures;
+  const stuck = stuckOf(tally, percent);
+  const oldCount = totalOf(recent, false, "succeeded");
+  const standsStill =
+    totalOf(recent, true, "succeeded") === 0 &&
+    oldCount * percent >= ALL_FAILED_MIN * (100 - percent);
+  const isRare = ((old.failed + 1) / old.calls) ** stuck.own < STANDSTILL_CHANCE;
+  if (!(standsStill && isRare && stuck.isWorse && stuck.own > stuck.old)) return [];
+  const text =
+    `${handler === null ? "Calls" : `Calls of ${handler}`} fail or hang: ${stuck.text}. ` +
+    `No recent call has succeeded on the new one, and ${oldCount} have on the old one`;
+  return [{ text, figures, chance: 0 }];
 }
 
 /** Where the old side fails half of its calls, no rate is twice as high: what is left counts. */

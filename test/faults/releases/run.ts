@@ -89,7 +89,8 @@ async function playOnNodes(seconds: number): Promise<void> {
     await cluster.spreadLeaders();
     await measureShare(cluster, good, seconds);
     bad.isFailing = true;
-    await withdraw(cluster, bad);
+    await withdraw(cluster, bad, "a service and new keys", mixedPath);
+    await withdraw(cluster, bad, "150 busy keys", (number) => `Cart/${number % 150}/which`);
   } finally {
     await cluster.dispose();
     for (const each of [old, good, bad, network]) each.close();
@@ -106,12 +107,20 @@ async function admin({ nodes }: TestCluster, method: string, path: string, body?
   return json;
 }
 
+function mixedPath(number: number): string {
+  return number % 2 === 0 ? "Shop/which" : `Cart/${number}/which`;
+}
+
 /** Calls at an even pace for as long as it is told to; resolves with all answers. */
-async function load({ nodes }: TestCluster, goesOn: () => boolean): Promise<readonly unknown[]> {
+async function load(
+  { nodes }: TestCluster,
+  goesOn: () => boolean,
+  pathOf = mixedPath,
+): Promise<readonly unknown[]> {
   const calls: Promise<unknown>[] = [];
   for (const startMs = performance.now(); goesOn(); await sleep(5)) {
     while (calls.length < ((performance.now() - startMs) * CALLS_PER_SECOND) / 1_000) {
-      const path = calls.length % 2 === 0 ? "Shop/which" : `Cart/${calls.length}/which`;
+      const path = pathOf(calls.length);
       const url = `http://${nodes[calls.length % nodes.length]?.addresses.ingress}/${path}`;
       calls.push(exchange("POST", url).then(({ json }) => json, String));
     }
@@ -128,16 +137,33 @@ async function measureShare(
   const endMs = performance.now() + 1_000 * seconds;
   const answers = await load(cluster, () => performance.now() < endMs);
   const percent = (100 * answers.filter((each) => each === "good").length) / answers.length;
-  const { state }: ReleaseReply = await admin(cluster, "GET", `stet/releases/${id}`);
+  const { state, history, figures }: ReleaseReply = await admin(
+    cluster,
+    "GET",
+    `stet/releases/${id}`,
+  );
   const text = `a share of 5% got ${percent.toFixed(2)}% of ${answers.length} calls, and is ${state}`;
   report(Math.abs(percent - 5) < 1 && state === "running", text);
+  const [ms, oldMs] = [figures?.[0]?.new.typical_ms, figures?.[0]?.old.typical_ms];
+  const times = `typical calls took ${ms} ms there, and ${oldMs} ms on the old deployment`;
+  process.stdout.write(`  ${history.at(-1)?.reason ?? times}\n`);
   await admin(cluster, "POST", `stet/releases/${id}/roll-back`);
 }
 
-async function withdraw(cluster: TestCluster, bad: Version): Promise<void> {
+async function withdraw(
+  cluster: TestCluster,
+  bad: Version,
+  name: string,
+  pathOf: typeof mixedPath,
+): Promise<void> {
+  bad.seen.clear();
   let endMs = Number.POSITIVE_INFINITY;
-  const loading = load(cluster, () => performance.now() < endMs);
-  const { id } = await admin(cluster, "POST", "deployments", { uri: bad.uri, release: {} });
+  const loading = load(cluster, () => performance.now() < endMs, pathOf);
+  const { id } = await admin(cluster, "POST", "deployments", {
+    uri: bad.uri,
+    release: {},
+    force: true,
+  });
   const startMs = performance.now();
   const stateNow = async () => (await admin(cluster, "GET", `deployments/${id}`)).release.state;
   while ((await stateNow()) === "running" && performance.now() < startMs + WITHDRAWN_MS)
@@ -154,7 +180,7 @@ async function withdraw(cluster: TestCluster, bad: Version): Promise<void> {
       tookMs < WITHDRAWN_MS &&
       bad.seen.size < TEN_MINUTES_CALLS / 100 &&
       lost === 0,
-    `failing code is ${state} after ${(tookMs / 1_000).toFixed(1)} s and ${bad.seen.size} calls, ` +
-      `${share}; ${lost} of ${answers.length} callers got no result`,
+    `with ${name}, failing code is ${state} after ${(tookMs / 1_000).toFixed(1)} s and ` +
+      `${bad.seen.size} calls, ${share}; ${lost} of ${answers.length} callers got no result`,
   );
 }

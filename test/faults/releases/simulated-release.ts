@@ -2,7 +2,7 @@
 import { assertPresent } from "#base/assert";
 import { type AttemptEvent, failureOf, type InvocationId } from "#core/model/index";
 import { cart, register } from "#fixtures/release-registry";
-import type { Trial } from "#runtime/invoker/index";
+import type { TrialFacts } from "#runtime/invoker/index";
 import { TrialCounts } from "#runtime/releases/trial-counts";
 import { judge } from "#runtime/releases/verdict";
 import {
@@ -32,6 +32,8 @@ export interface Behaviour {
 
 export interface Workload {
   readonly callsPerSecond: number;
+  /** Calls that fail are retried, and a key takes no other call until its present one has ended. */
+  readonly retries?: boolean | undefined;
   nextCall(atMs: number): Call;
   behave(call: Call, isNew: boolean): Behaviour;
 }
@@ -47,6 +49,56 @@ const TERMINAL = {
   command: { kind: "output", result: { kind: "failure", failure: failureOf(500, "no") } },
 } as AttemptEvent;
 
+/** The attempts that are under way, and the calls that wait for a retry. */
+class Attempts {
+  nowMs = 1;
+  readonly counts = new TrialCounts({ nowMs: () => this.nowMs, monotonicMs: () => this.nowMs });
+  readonly heldKeys = new Set<string | undefined>();
+  readonly #workload: Workload;
+  /** The next one comes last. */
+  readonly #planned: { readonly atMs: number; act(): void }[] = [];
+
+  constructor(workload: Workload) {
+    this.#workload = workload;
+  }
+
+  begin(call: Call, facts: TrialFacts, backoffMs = 500): void {
+    const isNew = facts.deploymentId === facts.release.deploymentId;
+    const { outcome, durationMs } = this.#workload.behave({ ...call, atMs: this.nowMs }, isNew);
+    const trial = assertPresent(this.counts.begin(facts), "the step is a recent one");
+    const isRetried = this.#workload.retries && outcome === "fails";
+    if (this.#workload.retries && call.key !== undefined) this.heldKeys.add(call.key);
+    this.#after(durationMs, () => {
+      if (!isRetried) this.heldKeys.delete(call.key);
+      if (outcome === "terminal") trial.note([TERMINAL]);
+      trial.end(outcome === "fails" ? "failed" : "completed");
+    });
+    if (!isRetried) return;
+    const retry = { ...facts, isFirst: false, isRetry: true };
+    const nextMs = Math.min(2 * backoffMs, 60_000);
+    this.#after(durationMs + backoffMs, () => this.begin(call, retry, nextMs));
+  }
+
+  #after(delayMs: number, act: () => void): void {
+    const atMs = this.nowMs + delayMs;
+    const before = this.#planned.findLastIndex((each) => each.atMs > atMs);
+    this.#planned.splice(before + 1, 0, { atMs, act });
+  }
+
+  passTo(timeMs: number): void {
+    for (
+      let next = this.#planned.at(-1);
+      next && next.atMs <= timeMs;
+      next = this.#planned.at(-1)
+    ) {
+      this.#planned.pop();
+      this.nowMs = next.atMs;
+      next.act();
+    }
+    this.nowMs = timeMs;
+  }
+}
+
 /** Returns the last change of the release, when it has ended or the time is over. */
 export function playRelease(
   seed: number,
@@ -56,39 +108,35 @@ export function playRelease(
 ): Played {
   const old = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: [cart()], nowMs: 0 });
   let { document, id } = register(old.document, `new-${seed}`, { release: wish, nowMs: 1 });
-  let nowMs = 1;
-  const counts = new TrialCounts({ nowMs: () => nowMs, monotonicMs: () => nowMs });
-  let open: (Behaviour & { readonly trial: Trial; readonly endMs: number })[] = [];
+  const attempts = new Attempts(workload);
   const totals = { calls: 0, newCalls: 0, waitsFor: undefined as string | undefined };
   for (let lookMs = LOOK_MS; lookMs <= endMs; lookMs += LOOK_MS) {
     const release = requireRelease(document, id);
     if (!isRunning(release)) break;
-    for (; nowMs < lookMs; nowMs += 1_000 / workload.callsPerSecond) {
-      const call = workload.nextCall(nowMs);
-      const invocationId = `inv_${totals.calls++}` as InvocationId;
+    for (
+      ;
+      attempts.nowMs < lookMs;
+      attempts.passTo(attempts.nowMs + 1_000 / workload.callsPerSecond)
+    ) {
+      const call = workload.nextCall(attempts.nowMs);
+      if (attempts.heldKeys.has(call.key)) continue;
       const placed = placeOf(
         { release, oldId: old.id },
-        invocationId,
+        `inv_${totals.calls++}` as InvocationId,
         { ...call, scope: undefined },
-        Math.ceil(nowMs),
+        Math.ceil(call.atMs),
       );
       if (placed.deploymentId === id) totals.newCalls++;
-      const facts = { ...placed, release, handler: call.handler, isFirst: true, isRetry: false };
-      const behaviour = workload.behave(call, placed.deploymentId === id);
-      const trial = assertPresent(counts.begin(facts), "the step is the present one");
-      open.push({ ...behaviour, trial, endMs: nowMs + behaviour.durationMs });
+      attempts.begin(call, {
+        ...placed,
+        release,
+        handler: call.handler,
+        isFirst: true,
+        isRetry: false,
+      });
     }
-    const nextCallMs = nowMs;
-    for (const each of open
-      .filter((one) => one.endMs <= lookMs)
-      .sort((a, b) => a.endMs - b.endMs)) {
-      nowMs = each.endMs;
-      if (each.outcome === "terminal") each.trial.note([TERMINAL]);
-      each.trial.end(each.outcome === "fails" ? "failed" : "completed");
-    }
-    open = open.filter((one) => one.endMs > lookMs);
-    nowMs = nextCallMs;
-    const { decision, waitsFor } = judge(release, counts.cohortsOf(releaseNameOf(release)), lookMs);
+    const cohorts = attempts.counts.cohortsOf(releaseNameOf(release));
+    const { decision, waitsFor } = judge(release, cohorts, lookMs);
     totals.waitsFor = waitsFor;
     if (decision !== undefined) document = decide(document, release, decision, lookMs);
   }
@@ -113,6 +161,7 @@ export function equalWorkload(seed: number, callsPerSecond: number): Workload {
   });
   return {
     callsPerSecond,
+    retries: seed % 4 !== 0,
     nextCall: (atMs) => ({
       handler: `Cart/${Math.floor(fraction() ** 2 * handlerCount)}`,
       key: keyCount === 0 ? undefined : `${Math.floor(fraction() ** skew * keyCount)}`,

@@ -65,6 +65,19 @@ describe("a deployment far away", () => {
     expect(transport.stats().connectionsOpenedTotal).toBeGreaterThan(10);
   });
 
+  test("tells a request that has waited for a connection when it is sent", async () => {
+    peer = await startHttp2(countBytes);
+    proxy = await startDelayProxy({ targetPort: peer.port, oneWayMs: 20 });
+    connectThrough("h2");
+    const [recorder, connections] = [new Recorder(), [] as number[]];
+    const onDequeued = () => connections.push(transport.stats().connections);
+
+    transport.open({ method: "POST", path: "/", headers: [], onDequeued }, recorder).end();
+    await recorder.over();
+
+    expect(connections).toEqual([1]);
+  });
+
   /** Sends its settings at once, answers after 40 ms, and never opens a window. */
   async function startFull(): Promise<void> {
     peer = await startRawHttp2({

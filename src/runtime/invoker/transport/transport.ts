@@ -135,6 +135,8 @@ export interface OpenRequest {
   readonly headers: readonly (readonly [name: string, value: string])[];
   /** HTTP/1.1: a head that is too large or malformed still gets `onHead`, before `onError`. */
   readonly takesBrokenHead?: boolean;
+  /** HTTP/2: the request has waited for a connection, or for the ping of one, and is sent now. */
+  readonly onDequeued?: () => void;
 }
 
 /** Counters of one transport; gauges are of now, totals since creation. */

@@ -16,6 +16,7 @@ interface Scene {
   readonly wish?: ReleaseWish;
   readonly keyOf?: (number: number) => string;
   readonly callsPerSecond?: number;
+  readonly retries?: boolean;
   readonly minutes?: number;
 }
 
@@ -36,6 +37,7 @@ function play(
   };
   const workload = {
     callsPerSecond,
+    retries: scene.retries,
     nextCall,
     behave: (call: Call, isNew: boolean) => behave(isNew, call, counts[`${isNew}`]++),
   };
@@ -86,7 +88,12 @@ test.for<[string, (call: Call, number: number) => Behaviour, RegExp]>([
     /of Cart\/rare/,
   ],
   ["is three times as slow", () => ({ ...GOOD, durationMs: 90 }), /took [89]\d.* 30 ms/],
-  ["hangs", () => ({ ...GOOD, durationMs: 60 * MINUTE_MS }), /took \d{4,}/],
+  ["hangs", () => ({ ...GOOD, durationMs: 60 * MINUTE_MS }), /fail or hang: \d+ on the new/],
+  [
+    "hangs in half of its calls",
+    (_, n) => (n % 2 ? GOOD : { ...GOOD, durationMs: 60 * MINUTE_MS }),
+    /took \d{3,}/,
+  ],
 ])("code that %s is rolled back", ([, behave, reason]) => {
   const played = play((isNew, call, number) => (isNew ? behave(call, number) : GOOD));
 
@@ -116,6 +123,37 @@ test("code that fails every call of its only key is rolled back", () => {
   });
 
   expect([played.state, newKeys.size]).toEqual(["rolled-back", 1]);
+});
+
+test.for([30, 100])(
+  "code whose failing calls block its part of %i keys is rolled back",
+  (count) => {
+    const scene = { keyOf: (n: number) => `${n % count}`, retries: true, minutes: 1 };
+
+    const played = play((isNew) => (isNew ? FAILS : GOOD), scene);
+
+    expect([played.state, played.newCalls < 10]).toEqual(["rolled-back", true]);
+  },
+);
+
+test.for<[string, Behaviour]>([
+  ["fail", FAILS],
+  ["hang", { ...GOOD, durationMs: 60 * MINUTE_MS }],
+])("code whose keys begin to %s late in its last step is not promoted", ([, broken]) => {
+  const played = play((isNew, { atMs }) => (isNew && atMs > 45_000 ? broken : GOOD), {
+    wish: { steps: [50], stepMs: MINUTE_MS },
+    keyOf: (n) => `${n % 61}`,
+    callsPerSecond: 200,
+    retries: true,
+  });
+
+  expect(played.state).toBe("rolled-back");
+});
+
+test("an outage that blocks the keys of both sides is no reason to roll back", () => {
+  const scene = { keyOf: (n: number) => `${n % 100}`, retries: true, minutes: 8 };
+
+  expect(play((_, { atMs }) => (atMs < 150_000 ? FAILS : GOOD), scene).state).toBe("promoted");
 });
 
 test("code that fails every call is rolled back although the old one fails most", () => {

@@ -260,6 +260,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     if (stream === undefined || !stream.queued) return undefined;
     stream.queued = false;
     this.#queuedCount -= 1;
+    stream.request.onDequeued?.();
     return stream;
   }
 
