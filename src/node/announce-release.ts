@@ -28,7 +28,8 @@ export type AnnouncingParts = NodeParts & { audit: NodeAudit; events: NodeEventF
 /** Entries and events have names that follow from the change, so a repeat has no effect. */
 export async function announceRelease(parts: AnnouncingParts, release: Release, index: number) {
   const change = assertPresent(release.history[index], "the release has this change");
-  const name = `${releaseNameOf(release)}/${index}`;
+  // A restored cluster may make another change at this index.
+  const name = `${releaseNameOf(release)}/${index}@${change.atMs}`;
   // What an operator does has the entry of the request.
   if (change.by === "stet" && parts.audit.log.isOn) await record(parts, release, change, name);
   if (change.state === "promoted" || change.state === "rolled-back")
