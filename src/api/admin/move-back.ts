@@ -153,11 +153,12 @@ export class MoveBack {
     const present = await readAgain(this.#ask, ids);
     for (const id of ids) if (!present.some((each) => each.id === id)) this.#note({ id }, "ended");
     const stopped = present.filter(isPaused);
-    await this.#check(
-      stopped.filter(({ id, journalLength }) => journalLength !== this.#checkedLengths.get(id)),
+    const grown = stopped.filter(
+      (each) => each.journalLength !== this.#checkedLengths.get(each.id),
     );
-    const passed = stopped.filter(({ id }) => !this.#results.has(id));
-    await Promise.all(passed.map((each) => this.#move(each)));
+    // The others do not stay paused for as long as these are checked.
+    await Promise.all(stopped.map((each) => grown.includes(each) || this.#move(each)));
+    await Promise.all((await this.#check(grown)).map((each) => this.#move(each)));
   }
 
   async #move(invocation: LeftInvocation): Promise<void> {

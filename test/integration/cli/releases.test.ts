@@ -272,7 +272,9 @@ describe("after a rollback", () => {
 
   test("those that pass move, but not one that takes a new step after its check", async () => {
     const runAhead = async () => {
-      onOldCall.delete("racing");
+      // Its second check does not hold up the others.
+      if ((await rowsOf()).some(({ key, status }) => key === "racing" && status === "paused"))
+        return whenStatuses({ failing: "suspended" });
       gate.resolve();
       await whenStatuses({ racing: "suspended" });
     };
