@@ -1,6 +1,7 @@
 /** All changes that the import makes on Restate, and their reversal. Each can be repeated. */
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
+import type { ServiceList } from "#core/api-types/registry";
 import { futureFromJson } from "#core/model/future-json";
 import { OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
@@ -27,6 +28,9 @@ const REQUESTS_MAX = 16;
 
 const LOOSE = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
 const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
+/** A repeat overwrites values, but would not remove one whose name is gone. */
+const NAME_HASH = `CAST(translate(left(md5(concat_ws('/', scope, service_name, service_key, key)),
+  12), 'abcdef', '012345') AS BIGINT)`;
 
 interface LooseRow {
   readonly id: string;
@@ -117,10 +121,13 @@ export async function requireStandstill({ source, file }: Move) {
     throw new OperatorError("IMPORT_REFUSED", `Restate does not stand still: ${what}`, { advice });
   }
   const objects = "SELECT name FROM sys_service WHERE ty = 'virtual_object'";
-  const values = await source.count(`state WHERE service_name IN (${objects})`);
+  const [values] = await source.rows<{ n: number; names?: number }>(
+    `SELECT count(*) AS n, bit_xor(${NAME_HASH}) AS names FROM state
+    WHERE service_name IN (${objects})`,
+  );
   const unfinished = await source.count("sys_invocation_status WHERE status <> 'completed'");
-  const text = `${counted(unfinished, "unfinished invocation")} and ${counted(values, "value")}`;
-  return { unfinished, text: `${text} of objects` };
+  const state = `${counted(values?.n ?? 0, "value")} of objects (checksum ${values?.names ?? 0})`;
+  return { unfinished, text: `${counted(unfinished, "unfinished invocation")} and ${state}` };
 }
 
 /** Lets Restate work as it did before the import. */
@@ -133,7 +140,10 @@ export async function restartSource(move: Move): Promise<void> {
   await changeQueues(move, "resume", "queue_is_paused");
   const paused = new Set(file.pausedInvocations);
   let count = 0;
-  const query = `SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD}`;
+  // Among them are the calls that had waited for a limit.
+  const query = `SELECT entry_id AS id FROM sys_vqueues WHERE entry_id IN
+    (SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD})
+    ORDER BY first_runnable_at, sequence_number`;
   await source.eachPage<{ id: string }>(query, async (rows) => {
     const ids = idsOf(rows).filter((id) => !paused.has(id));
     await source.operate("resume", ids);
@@ -165,6 +175,14 @@ async function redirect({ source, file }: Move, to: (of: ImportFile["deployments
 async function setPublic({ source, file }: Move, isPublic: boolean): Promise<void> {
   for (const { name } of file.services.filter((service) => service.public))
     await source.call(urlPath`/services/${name}`, { method: "PATCH", body: { public: isPublic } });
+}
+
+/** A handler whose code declares it public stays so in a private service. */
+export async function listPublicHandlers(source: Source): Promise<readonly string[]> {
+  const { services } = await source.call<ServiceList>("/services");
+  return services.flatMap(({ name, handlers }) =>
+    handlers.filter((handler) => handler.public).map((handler) => `${name}/${handler.name}`),
+  );
 }
 
 /** Leaves the queues alone that an operator had paused. Resolves with the number of others. */

@@ -67,6 +67,7 @@ test("the shop runs on the original", async () => {
     for (const at of CUSTOMERS) await ask("POST", `${ingress}/restate/${till}/serve`, at);
   }
   await ask("POST", `${admin}/services/Till/state`, { object_key: "first", new_state: {} });
+  await editTill({ before: [49] });
   receipts = await askForReceipts(source);
   await expect.poll(() => pausedOn(source)).toHaveLength(1);
   registry = await registryOf(source);
@@ -78,6 +79,10 @@ async function register() {
   const extras = { additional_headers: { "x-key": "secret" }, metadata: { team: "shop" } };
   await ask("POST", `${source.admin}/deployments`, { uri: shop.uri, ...extras });
   return shop;
+}
+
+function editTill(new_state: object) {
+  return ask("POST", `${source.admin}/services/Till/state`, { object_key: "idle", new_state });
 }
 
 function startImport({ admin }: Server, ...flags: string[]): StetProcess {
@@ -130,6 +135,7 @@ test("a dry run lists what moves and what cannot, and changes nothing", async ()
     losses: [expect.stringMatching(/^Edits of state.*: Till\/first$/)],
     notes: expect.arrayContaining([expect.stringMatching(/unused deployment dp_\w+ stays behind/)]),
   });
+  expect(command.results).toContain('can kill calls to Supplier"');
   expect(await expectEnd(startImport(single), 1)).toContain("--accept-losses");
   expect(await registryOf(source)).toEqual(registry);
   expect(await ask("GET", `${single.admin}/stet/import`)).toEqual({});
@@ -142,6 +148,9 @@ test("after --undo, the original works as before, and Stet cannot be released", 
   console.log(await expectEnd(startImport(single, "--accept-losses"), 0));
   console.log(`The import took ${Math.round(performance.now() - startedMs)} ms`);
   expect((await exchange("POST", `${source.ingress}/Account/0/add`, 1)).status).toBe(400);
+  await editTill({ after: [49] });
+  const repeat = await expectEnd(startImport(single, "--accept-losses"), 1);
+  expect(repeat).toContain("IMPORT_SOURCE_CHANGED");
 
   await expectEnd(startImport(single, "--undo"), 0);
 
@@ -186,6 +195,7 @@ test("an import waits for a running step, and outlasts a killed command and a ki
   cluster.signal(2, "SIGKILL");
   console.log(await expectEnd(second, 0));
 
+  expect(second.output).toContain("would be lost:\n  - Supplier/open\nThe import");
   expect(ledger.attemptCount).toBe(attemptCount);
   expect(await registryOf(target)).toMatchObject(registry as object);
   expect(await pausedOn(target)).toEqual(paused);
