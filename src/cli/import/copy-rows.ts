@@ -5,7 +5,7 @@ import { encode } from "#base/wire-codec";
 import { type DigestsReply, IMPORT_PATH, IMPORT_ROWS_MAX } from "#core/api-types/import";
 import { importedBytesOf } from "#core/records/command-kinds";
 import { importBatchCodec } from "#core/records/import-codec";
-import type { CopiedRow, ImportedRow, WakingRow } from "#core/state-machine/imported-rows";
+import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
 import { OperatorError } from "../operator/operator-error.ts";
 import { Progress } from "./progress.ts";
 import { readCompleted, readPromises, readState } from "./read-retained.ts";
@@ -100,7 +100,7 @@ function differs(row: CopiedRow, isMissing: boolean): OperatorError {
 export async function wakeInvocations(move: Move, totals: Counts): Promise<void> {
   const progress = new Progress(move.run, "Setting timers, and connecting callers");
   let count = 0;
-  const send = async (rows: readonly WakingRow[]): Promise<void> => {
+  const send = async (rows: readonly ImportedRow[]): Promise<void> => {
     await store(move, rows);
     count += rows.filter(({ kind }) => kind === "wake").length;
     progress.show(`${count} of ${totals["started invocations"]}`);

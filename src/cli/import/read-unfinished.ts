@@ -2,11 +2,12 @@
 import {
   CANCEL_SIGNAL,
   type Future,
+  isNotificationType,
   type JournalEntry,
   NOTIFICATION_TYPES,
   TIME_MS_MAX,
 } from "#core/model/index";
-import type { CopiedRow, WakingRow } from "#core/state-machine/imported-rows";
+import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
 import { isOneOf, literal } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { type Hold, holdIn } from "./hold.ts";
@@ -35,29 +36,39 @@ interface QueuedRow extends StatusRow {
   readonly needsLock: boolean;
 }
 
-/** @param isComparing leaves out the sleeps that have ended last: Restate's timers keep firing */
 export async function readStarted(move: Move, emit: Emit, isComparing: boolean): Promise<void> {
   const paused = new Set(move.file.pausedInvocations);
   await eachUnfinished(move, STARTED, async (row, whole) => {
     const { seed: randomSeed, awaiting = ONLY_CANCEL } = requireHold(row);
-    const last = whole.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.sleep);
     const { metadata, ...invocation } = invocationOf(row, move.file, row.needsLock);
     const { id, scope } = row;
     const stage = paused.has(id)
       ? ({ kind: "paused" } as const)
       : ({ kind: "suspended", awaiting } as const);
-    for (const { from, entries } of runsOf(isComparing ? whole.slice(0, last + 1) : whole)) {
+    for (const { from, entries } of runsOf(isComparing ? settled(whole) : whole)) {
       if (from > 0) await emit({ kind: "entries", id, scope, from, entries });
       else await emit({ ...invocation, metadata: { ...metadata, randomSeed }, entries, stage });
     }
   });
 }
 
-export async function readWaits(move: Move, emit: Emit<WakingRow>): Promise<void> {
+/** Also sends the last notifications again, since they may have arrived after the copy. */
+export async function readWaits(move: Move, emit: Emit<ImportedRow>): Promise<void> {
   await eachUnfinished(move, STARTED, async (row, journal) => {
-    for (const open of openCommands(row.id, journal)) await emit(open);
-    await emit({ kind: "wake", id: row.id, isReady: requireHold(row).awaiting === undefined });
+    const { id, scope } = row;
+    const tail = journal.findLastIndex(({ type }) => !isNotificationType(type)) + 1;
+    for (const { from, entries } of runsOf(journal.slice(tail)))
+      if (entries.length > 0)
+        await emit({ kind: "entries", id, scope, from: tail + from, entries });
+    for (const open of openCommands(id, settled(journal))) await emit(open);
+    await emit({ kind: "wake", id, isReady: requireHold(row).awaiting === undefined });
   });
+}
+
+/** Leaves out the sleeps that have ended last: Restate's timers keep firing. */
+function settled(journal: readonly JournalEntry[]): readonly JournalEntry[] {
+  const last = journal.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.sleep);
+  return journal.slice(0, last + 1);
 }
 
 export async function readQueued(move: Move, emit: Emit): Promise<void> {

@@ -1,0 +1,40 @@
+import { expect, test } from "vitest";
+import { signalNameOf } from "#cli/import/hold";
+import { readWaits } from "#cli/import/read-unfinished";
+import type { Move } from "#cli/import/stop-source";
+import { entryTypeName, type JournalEntry, NOTIFICATION_TYPES } from "#core/model/index";
+import type { ImportedRow } from "#core/state-machine/imported-rows";
+import { entryOf, INPUT, imported, importRows, SUSPENDED } from "#fixtures/imported-rows";
+import { CRAMPED, TestPartition } from "#fixtures/partition";
+import { command, local } from "#fixtures/partition-commands";
+
+const id = local("sleeper");
+
+/** A Restate that holds one invocation. */
+function holding(journal: readonly JournalEntry[]): Move {
+  const SignalName = signalNameOf({ seed: { high: 1, low: 2 }, awaiting: SUSPENDED.awaiting });
+  const entries = journal.map(({ type, body }, index) => {
+    return { id, index, entry_type: entryTypeName(type), raw: Buffer.from(body).toString("hex") };
+  });
+  const source = {
+    rows: () => [{ id, future: JSON.stringify({ Unknown: [{ Single: { SignalName } }] }) }],
+    eachPage: (query: string, take: (page: object[]) => unknown) =>
+      take(query.includes("sys_journal") ? entries : [{ entry_id: id, id: "queue" }]),
+  };
+  return { source } as unknown as Move;
+}
+
+test.each([
+  ["sleep", "08012200"],
+  ["signal", "10112200"],
+] as const)("a %s that ends on Restate after the copy wakes its invocation", async (kind, hex) => {
+  const entries = [INPUT, entryOf(command({ kind: "sleep", completionId: 1, wakeUpTimeMs: 9 }))];
+  const late = { type: NOTIFICATION_TYPES[kind], body: Buffer.from(hex, "hex"), appendedAtMs: 9 };
+  const rows: ImportedRow[] = [{ ...imported(id, SUSPENDED), entries }];
+  const partition = await TestPartition.open(CRAMPED);
+
+  await readWaits(holding([...entries, late]), (row) => void rows.push(row));
+  await partition.apply(importRows(...rows));
+
+  expect(await partition.read((state) => state.invocations.get(id)?.kind)).toBe("invoked");
+});
