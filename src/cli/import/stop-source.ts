@@ -27,6 +27,9 @@ const REQUESTS_MAX = 16;
 
 const LOOSE = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
 const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
+/** A repeat overwrites values, but would not remove one whose name is gone. */
+const NAME_HASH = `CAST(translate(left(md5(concat_ws('/', scope, service_name, service_key, key)),
+  12), 'abcdef', '012345') AS BIGINT)`;
 
 interface LooseRow {
   readonly id: string;
@@ -117,10 +120,13 @@ export async function requireStandstill({ source, file }: Move) {
     throw new OperatorError("IMPORT_REFUSED", `Restate does not stand still: ${what}`, { advice });
   }
   const objects = "SELECT name FROM sys_service WHERE ty = 'virtual_object'";
-  const values = await source.count(`state WHERE service_name IN (${objects})`);
+  const [values] = await source.rows<{ n: number; names?: number }>(
+    `SELECT count(*) AS n, bit_xor(${NAME_HASH}) AS names FROM state
+    WHERE service_name IN (${objects})`,
+  );
   const unfinished = await source.count("sys_invocation_status WHERE status <> 'completed'");
-  const text = `${counted(unfinished, "unfinished invocation")} and ${counted(values, "value")}`;
-  return { unfinished, text: `${text} of objects` };
+  const state = `${counted(values?.n ?? 0, "value")} of objects (checksum ${values?.names ?? 0})`;
+  return { unfinished, text: `${counted(unfinished, "unfinished invocation")} and ${state}` };
 }
 
 /** Lets Restate work as it did before the import. */

@@ -67,6 +67,7 @@ test("the shop runs on the original", async () => {
     for (const at of CUSTOMERS) await ask("POST", `${ingress}/restate/${till}/serve`, at);
   }
   await ask("POST", `${admin}/services/Till/state`, { object_key: "first", new_state: {} });
+  await editTill({ before: [49] });
   receipts = await askForReceipts(source);
   await expect.poll(() => pausedOn(source)).toHaveLength(1);
   registry = await registryOf(source);
@@ -78,6 +79,10 @@ async function register() {
   const extras = { additional_headers: { "x-key": "secret" }, metadata: { team: "shop" } };
   await ask("POST", `${source.admin}/deployments`, { uri: shop.uri, ...extras });
   return shop;
+}
+
+function editTill(new_state: object) {
+  return ask("POST", `${source.admin}/services/Till/state`, { object_key: "idle", new_state });
 }
 
 function startImport({ admin }: Server, ...flags: string[]): StetProcess {
@@ -142,6 +147,9 @@ test("after --undo, the original works as before, and Stet cannot be released", 
   console.log(await expectEnd(startImport(single, "--accept-losses"), 0));
   console.log(`The import took ${Math.round(performance.now() - startedMs)} ms`);
   expect((await exchange("POST", `${source.ingress}/Account/0/add`, 1)).status).toBe(400);
+  await editTill({ after: [49] });
+  const repeat = await expectEnd(startImport(single, "--accept-losses"), 1);
+  expect(repeat).toContain("IMPORT_SOURCE_CHANGED");
 
   await expectEnd(startImport(single, "--undo"), 0);
 
