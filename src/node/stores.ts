@@ -1,5 +1,6 @@
 /** The object stores of a node. They open before it joins a cluster, which may start from them. */
 import type { NodeBackups } from "#backup/backups/node-backups";
+import { requireRestorable } from "#backup/restore/pause";
 import type { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshots } from "#backup/snapshots/node-snapshots";
 import type { NodeOptions } from "./options.ts";
@@ -19,6 +20,7 @@ export async function openStores(options: NodeOptions, isPaused: () => boolean):
   const optionsOf = (component: string) => ({
     ...options,
     ...{ environment, clock, scheduler, random, logger: logger.child({ component }), isPaused },
+    requireRestorable,
     busyShare: () => world.cluster.busyShare?.() ?? 0,
   });
   const stores: Stores = {};

@@ -33,6 +33,8 @@ export interface BackupHost {
   readonly logger: Logger;
   /** While it is, the cluster makes backups only on request. */
   isPaused(): boolean;
+  /** Rejects if the cluster must not be copied even on request. */
+  requireRestorable(metadata: Cluster["metadata"]): Promise<void>;
   /** How much of its time the node works, from 0 to 1. */
   busyShare(): number;
 }

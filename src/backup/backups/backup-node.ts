@@ -229,6 +229,7 @@ export class BackupNode {
     calls.register("backups.create", async (payload) => {
       const request = parse(createSchema, payload);
       const { name = nameAt(host.clock.nowMs()), isFull = false } = request;
+      await host.requireRestorable(host.cluster.metadata);
       await CREATE.ask(host, KEEPER_PARTITION, { name, isFull });
       return encodeJson({ name } satisfies BackupName);
     });

@@ -134,11 +134,22 @@ export function registerRelease(
 /** @throws ServerError `IMPORT_UNFINISHED` */
 function release(metadata: Metadata, change: (present: PauseRecord) => PauseRecord | undefined) {
   return changePause(metadata, (present) => {
-    const stage = present?.import?.stage ?? "complete";
-    if (stage === "complete") return present && change(present);
-    const why = stage === "copying" ? "is not complete" : "was undone, and Restate runs its calls";
-    throw new ServerError("IMPORT_UNFINISHED", `Nothing was released: the import ${why}`);
+    requireComplete(present, "released");
+    return present && change(present);
   });
+}
+
+/** No backup has the pause, so a restore would run the calls of an unfinished import. */
+export async function requireRestorable(metadata: Metadata): Promise<void> {
+  const document = await metadata.get(PAUSE_DOCUMENT);
+  requireComplete(document && recordOf(document.contents), "saved");
+}
+
+function requireComplete(pause: PauseRecord | undefined, action: "released" | "saved"): void {
+  const stage = pause?.import?.stage ?? "complete";
+  if (stage === "complete") return;
+  const why = stage === "copying" ? "is not complete" : "was undone, and Restate runs its calls";
+  throw new ServerError("IMPORT_UNFINISHED", `Nothing was ${action}: the import ${why}`);
 }
 
 /** Asks the leader of the metadata; undefined if the cluster is not paused. */

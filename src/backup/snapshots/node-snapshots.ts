@@ -51,6 +51,8 @@ export interface NodeSnapshotsOptions {
   readonly signal?: AbortSignal | undefined;
   /** True while the cluster is paused: the node then exports only on request. */
   isPaused(): boolean;
+  /** Rejects if the cluster must not be copied even on request. */
+  requireRestorable(metadata: Cluster["metadata"]): Promise<void>;
 }
 
 /** Exports the partitions that a node leads. */
@@ -161,7 +163,7 @@ export class NodeSnapshots {
       partitionIds: () => host.allPartitionIds,
       nodesOf: (id) => cluster.table.find(id)?.replicas.map(({ nodeId }) => nodeId) ?? [],
       appliedIndex: (id) => host.processor(id)?.appliedIndex ?? 0,
-      saveDocuments,
+      saveDocuments: () => this.#options.requireRestorable(metadata).then(saveDocuments),
       trimLog: (id, index) => host.cutLog(id, Math.min(index, neededAfter(id) ?? index)),
     }).register();
     exporter.start();

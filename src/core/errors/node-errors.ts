@@ -42,7 +42,8 @@ export const NODE_ERRORS = defineErrors({
   },
   IMPORT_UNFINISHED: {
     status: 409,
-    meaning: "The cluster cannot be released, because its import is not complete or was undone",
+    meaning:
+      "The cluster cannot be released or backed up: its import is not complete or was undone",
     advice: 'Repeat "stet import" until it succeeds. After "--undo", start with an empty cluster',
   },
   IMPORT_SOURCE_CHANGED: {
