@@ -12,7 +12,13 @@ import { checkRows, countRows, type Findings, planImport } from "./plan.ts";
 import type { Step } from "./registry.ts";
 import { persist, Source } from "./source.ts";
 import { STAND_IN_PATH, StandIn } from "./stand-in.ts";
-import { type Move, requireStandstill, restartSource, stopSource } from "./stop-source.ts";
+import {
+  listPublicHandlers,
+  type Move,
+  requireStandstill,
+  restartSource,
+  stopSource,
+} from "./stop-source.ts";
 
 export async function runImport(run: ImportRun): Promise<ExitCode> {
   const { options } = run;
@@ -41,8 +47,9 @@ export async function runImport(run: ImportRun): Promise<ExitCode> {
       run.note("Restate runs no handlers now. Repeat the command to go on, or add --undo");
       throw error;
     });
+    const stillPublic = await listPublicHandlers(source);
     run.terminal.status("");
-    run.report({ ...plan, compared }, () => printResult(run, compared));
+    run.report({ ...plan, compared, stillPublic }, () => printResult(run, compared, stillPublic));
     return 0;
   } finally {
     standIn.close();
@@ -159,13 +166,17 @@ function printPlan(run: ImportRun, plan: Awaited<ReturnType<typeof planImport>>[
   ].join("\n\n");
 }
 
-function printResult(run: ImportRun, compared: Comparison): string {
+function printResult(run: ImportRun, compared: Comparison, stillPublic: readonly string[]): string {
   const rows = Object.entries(compared).map(([part, { restate, stet }]) => {
     return [part, restate.count, restate.digest, stet.count, stet.digest];
   });
   return [
     run.table(["MOVED", "RESTATE", "DIGEST", "STET", "DIGEST"], rows),
     "",
+    ...section(
+      "Restate still accepts calls to these handlers, and they would be lost:",
+      stillPublic,
+    ),
     "The import is complete. Restate stands still, and the cluster is paused. Next:",
     "  1. Shut Restate down, and keep its data: it still accepts results of awakeables.",
     "  2. Send clients and callbacks to Stet.",

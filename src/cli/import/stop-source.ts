@@ -1,6 +1,7 @@
 /** All changes that the import makes on Restate, and their reversal. Each can be repeated. */
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
+import type { ServiceList } from "#core/api-types/registry";
 import { futureFromJson } from "#core/model/future-json";
 import { OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
@@ -171,6 +172,14 @@ async function redirect({ source, file }: Move, to: (of: ImportFile["deployments
 async function setPublic({ source, file }: Move, isPublic: boolean): Promise<void> {
   for (const { name } of file.services.filter((service) => service.public))
     await source.call(urlPath`/services/${name}`, { method: "PATCH", body: { public: isPublic } });
+}
+
+/** A handler whose code declares it public stays so in a private service. */
+export async function listPublicHandlers(source: Source): Promise<readonly string[]> {
+  const { services } = await source.call<ServiceList>("/services");
+  return services.flatMap(({ name, handlers }) =>
+    handlers.filter((handler) => handler.public).map((handler) => `${name}/${handler.name}`),
+  );
 }
 
 /** Leaves the queues alone that an operator had paused. Resolves with the number of others. */

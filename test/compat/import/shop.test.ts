@@ -194,6 +194,7 @@ test("an import waits for a running step, and outlasts a killed command and a ki
   cluster.signal(2, "SIGKILL");
   console.log(await expectEnd(second, 0));
 
+  expect(second.output).toContain("would be lost:\n  - Supplier/open\nThe import");
   expect(ledger.attemptCount).toBe(attemptCount);
   expect(await registryOf(target)).toMatchObject(registry as object);
   expect(await pausedOn(target)).toEqual(paused);
