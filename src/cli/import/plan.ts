@@ -27,6 +27,12 @@ const EXAMPLES_MAX = 10;
 const STATUS = "SELECT id FROM sys_invocation_status WHERE";
 const OBJECT = "SELECT service_name || '/' || service_key || ' ' || key AS id";
 
+export const KILLED = [
+  "losses",
+  "Invocations that their retry policy has killed while the import was interrupted",
+  `${STATUS} completion_failure LIKE '%${STAND_IN_PATH}%'`,
+] as const;
+
 /** Each query names the rows that its sentence is about. */
 const CHECKS: readonly (readonly [kind: keyof Findings, text: string, query: string])[] = [
   [
@@ -61,11 +67,7 @@ const CHECKS: readonly (readonly [kind: keyof Findings, text: string, query: str
     `SELECT lock_name AS id FROM sys_vqueue_meta WHERE id IN
       (SELECT id FROM sys_vqueues WHERE entry_kind = 'state-mutation' AND stage <> 'finished')`,
   ],
-  [
-    "losses",
-    "Invocations that their retry policy has killed while the import was interrupted",
-    `${STATUS} completion_failure LIKE '%${STAND_IN_PATH}%'`,
-  ],
+  KILLED,
   [
     "notes",
     "Completed invocations that keep only their result, since the journal is too large or too old",
@@ -94,6 +96,7 @@ export async function planImport(move: Move & { ingress: Source }, standIn: Stan
   findings.obstacles.unshift(...(await checkServers(move, standIn)));
   const { steps, counts } = await planRegistry(move, findings);
   findings.notes.push(...ALWAYS, ...(file.subscriptions.length > 0 ? [OF_KAFKA] : []));
+  findings.notes.push(...warnOfKills(move));
   const open = file.services.filter((service) => service.public).length;
   const needed = file.deployments.filter(({ isNeeded }) => isNeeded).length;
   const changes = [
@@ -107,6 +110,17 @@ export async function planImport(move: Move & { ingress: Source }, standIn: Stan
   ];
   const moves = { ...counts, ...(await countRows(source)) };
   return { steps, plan: { moves, changes, ...findings } };
+}
+
+function warnOfKills({ file }: Move): readonly string[] {
+  const services = file.deployments.flatMap((each) => (each.isNeeded ? each.services : []));
+  const kills = ({ retry_policy: policy }: Readonly<Record<string, unknown>>) =>
+    (policy as { on_max_attempts?: string } | undefined)?.on_max_attempts === "Kill";
+  const names = services
+    .filter((one) => [one, ...one.handlers].some(kills))
+    .map(({ name }) => name);
+  const text = "If the command ends before Restate stands still, retry policies can kill calls to";
+  return names.length === 0 ? [] : [`${text} ${[...new Set(names)].join(", ")}`];
 }
 
 export async function countRows(source: Source): Promise<Counts> {
@@ -125,9 +139,9 @@ export async function countRows(source: Source): Promise<Counts> {
   };
 }
 
-export async function checkRows(source: Source): Promise<Findings> {
+export async function checkRows(source: Source, checks = CHECKS): Promise<Findings> {
   const findings: Findings = { obstacles: [], losses: [], notes: [] };
-  for (const [kind, text, query] of CHECKS) {
+  for (const [kind, text, query] of checks) {
     const examples: string[] = [];
     let count = 0;
     await source.eachPage<{ id: string }>(query, (page) => {

@@ -8,7 +8,7 @@ import { parseTimeoutMs } from "../operator/operator-values.ts";
 import { type Comparison, compareRows, copyRows, wakeInvocations } from "./copy-rows.ts";
 import type { ImportRun } from "./import-command.ts";
 import { describeSource, listDeployments, readImportFile, writeImportFile } from "./import-file.ts";
-import { checkRows, countRows, type Findings, planImport } from "./plan.ts";
+import { checkRows, countRows, type Findings, KILLED, planImport } from "./plan.ts";
 import type { Step } from "./registry.ts";
 import { persist, Source } from "./source.ts";
 import { STAND_IN_PATH, StandIn } from "./stand-in.ts";
@@ -146,9 +146,11 @@ async function undo(move: Move): Promise<ExitCode> {
     throw new OperatorError("IMPORT_REFUSED", text, { advice });
   });
   if (file.hasChangedSource) await restartSource(move);
+  const { losses } = await checkRows(source, [KILLED]);
   rmSync(run.options.file);
   run.terminal.status("");
-  run.report({ undone: file.id }, "Restate works again. Another import needs an empty cluster");
+  const lines = [...losses, "Restate works again. Another import needs an empty cluster"];
+  run.report({ undone: file.id, losses }, lines.join("\n"));
   return 0;
 }
 

@@ -135,6 +135,7 @@ test("a dry run lists what moves and what cannot, and changes nothing", async ()
     losses: [expect.stringMatching(/^Edits of state.*: Till\/first$/)],
     notes: expect.arrayContaining([expect.stringMatching(/unused deployment dp_\w+ stays behind/)]),
   });
+  expect(command.results).toContain('can kill calls to Supplier"');
   expect(await expectEnd(startImport(single), 1)).toContain("--accept-losses");
   expect(await registryOf(source)).toEqual(registry);
   expect(await ask("GET", `${single.admin}/stet/import`)).toEqual({});

@@ -114,7 +114,7 @@ function servicesOf(ledger: Ledger) {
     pause: handler({ retryPolicy: { maxAttempts: 1, onMaxAttempts: "pause" } }, deliver),
     receipt,
     briefReceipt: handler({ journalRetention: 0 }, receipt),
-    open: handler({ ingressPrivate: false }, receipt),
+    open: handler({ ingressPrivate: false, retryPolicy: { onMaxAttempts: "kill" } }, receipt),
     hidden: handler({ ingressPrivate: true }, receipt),
   };
   return [
