@@ -140,7 +140,10 @@ export async function restartSource(move: Move): Promise<void> {
   await changeQueues(move, "resume", "queue_is_paused");
   const paused = new Set(file.pausedInvocations);
   let count = 0;
-  const query = `SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD}`;
+  // Among them are the calls that had waited for a limit.
+  const query = `SELECT entry_id AS id FROM sys_vqueues WHERE entry_id IN
+    (SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD})
+    ORDER BY first_runnable_at, sequence_number`;
   await source.eachPage<{ id: string }>(query, async (rows) => {
     const ids = idsOf(rows).filter((id) => !paused.has(id));
     await source.operate("resume", ids);
