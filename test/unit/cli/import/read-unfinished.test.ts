@@ -6,7 +6,7 @@ import { entryTypeName, type JournalEntry, NOTIFICATION_TYPES } from "#core/mode
 import type { ImportedRow } from "#core/state-machine/imported-rows";
 import { entryOf, INPUT, imported, importRows, SUSPENDED } from "#fixtures/imported-rows";
 import { CRAMPED, TestPartition } from "#fixtures/partition";
-import { local, sleep } from "#fixtures/partition-commands";
+import { command, local } from "#fixtures/partition-commands";
 
 const id = local("sleeper");
 
@@ -19,7 +19,7 @@ function holding(journal: readonly JournalEntry[]): Move {
   const source = {
     rows: () => [{ id, future: JSON.stringify({ Unknown: [{ Single: { SignalName } }] }) }],
     eachPage: (query: string, take: (page: object[]) => unknown) =>
-      take(query.includes("sys_journal") ? entries : [{ entry_id: id }]),
+      take(query.includes("sys_journal") ? entries : [{ entry_id: id, id: "queue" }]),
   };
   return { source } as unknown as Move;
 }
@@ -28,7 +28,7 @@ test.each([
   ["sleep", "08012200"],
   ["signal", "10112200"],
 ] as const)("a %s that ends on Restate after the copy wakes its invocation", async (kind, hex) => {
-  const entries = [INPUT, entryOf(sleep(1, 9))];
+  const entries = [INPUT, entryOf(command({ kind: "sleep", completionId: 1, wakeUpTimeMs: 9 }))];
   const late = { type: NOTIFICATION_TYPES[kind], body: Buffer.from(hex, "hex"), appendedAtMs: 9 };
   const rows: ImportedRow[] = [{ ...imported(id, SUSPENDED), entries }];
   const partition = await TestPartition.open(CRAMPED);
