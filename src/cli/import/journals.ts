@@ -65,7 +65,7 @@ async function readJournals(source: Source, rows: readonly StatusRow[]) {
   let bytes = 0;
   const columns = "id, index, entry_type, raw, appended_at";
   const query = `SELECT ${columns} FROM sys_journal WHERE version = 2 AND ${isOneOf("id", ids)}`;
-  await source.eachPage<EntryRow>(query, (page) => {
+  await source.stream<EntryRow>(query, (page) => {
     for (const { id, index, entry_type: name, raw = "", appended_at: time } of page) {
       const type = TYPES.get(name);
       if (type === undefined) throw unreadable(id, `has an entry of the unknown type ${name}`);

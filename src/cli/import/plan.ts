@@ -144,7 +144,7 @@ export async function checkRows(source: Source, checks = CHECKS): Promise<Findin
   for (const [kind, text, query] of checks) {
     const examples: string[] = [];
     let count = 0;
-    await source.eachPage<{ id: string }>(query, (page) => {
+    await source.stream<{ id: string }>(query, (page) => {
       examples.push(...page.slice(0, EXAMPLES_MAX - examples.length).map(({ id }) => id));
       count += page.length;
     });

@@ -76,7 +76,7 @@ interface ValueRow {
 const NAMES = "scope, service_name AS service, service_key AS key, key AS name";
 
 export async function readState({ source }: Move, emit: Emit): Promise<void> {
-  await source.eachPage<ValueRow>(`SELECT ${NAMES}, value FROM state`, async (page) => {
+  await source.stream<ValueRow>(`SELECT ${NAMES}, value FROM state`, async (page) => {
     for (const row of page)
       await emit({ kind: "state", instance: instanceOf(row), name: row.name, value: bytesOf(row) });
   });
@@ -86,7 +86,7 @@ export async function readState({ source }: Move, emit: Emit): Promise<void> {
 export async function readPromises({ source }: Move, emit: Emit): Promise<void> {
   const query = `SELECT ${NAMES}, completion_success_value AS value, completion_failure AS failure
     FROM sys_promise WHERE completed`;
-  await source.eachPage<ValueRow>(query, async (page) => {
+  await source.stream<ValueRow>(query, async (page) => {
     for (const row of page) {
       const result: InvocationResult =
         row.failure === undefined

@@ -1,4 +1,9 @@
+import { randomUUID } from "node:crypto";
+import { open, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { backoffMs } from "#async/backoff";
+import { errorMessage } from "#base/error-message";
 import { AdminClient, type AdminRequest } from "../admin/admin-client.ts";
 import { RowSplitter } from "../admin/row-splitter.ts";
 import {
@@ -7,6 +12,7 @@ import {
   EXIT_NETWORK,
   isTemporary,
   OperatorError,
+  usageError,
 } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import type { ImportRun } from "./import-command.ts";
@@ -15,7 +21,7 @@ import type { ImportRun } from "./import-command.ts";
 const PAGE_ROWS_MAX = 500;
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** A query is silent while Restate sorts, and while its reader waits for the cluster. */
-const SILENCE_MS_MAX = 30 * 60_000;
+const SILENCE_MS_MAX = 10 * 60_000;
 const RETRY = { firstMs: 200, maxMs: 5_000 };
 const RETRIES_MAX = 16;
 
@@ -61,7 +67,7 @@ export class Source {
 
   async rows<Row>(query: string): Promise<Row[]> {
     const all: Row[] = [];
-    await this.eachPage<Row>(query, (page) => void all.push(...page));
+    await this.stream<Row>(query, (page) => void all.push(...page));
     return all;
   }
 
@@ -71,45 +77,89 @@ export class Source {
     return row?.n ?? 0;
   }
 
-  /** Hands over the rows of a query as they arrive. Restate waits while `take` is busy. */
-  async eachPage<Row>(query: string, take: (page: Row[]) => void | Promise<void>): Promise<void> {
+  /**
+   * Hands over the rows of a query as they arrive. While `take` is busy, the scan blocks one of
+   * Restate's few threads for queries, so `take` must not ask Restate for anything.
+   */
+  async stream<Row>(query: string, take: Take<Row>): Promise<void> {
     let hasBegun = false;
-    const read = () =>
-      this.#read<Row>(query, (page) => {
+    const read = async () => {
+      const pages = new Pages<Row>((page) => {
         hasBegun = true;
         return take(page);
       });
+      await this.#query(query, (piece) => pages.add(piece));
+      await pages.end();
+    };
     await persist(this.#run, read, () => !hasBegun);
   }
 
-  async #read<Row>(query: string, take: (page: Row[]) => void | Promise<void>): Promise<void> {
-    const rows: Row[] = [];
-    let bytes = 0;
+  /** Reads the whole answer into a temporary file first, so `take` may ask Restate for more. */
+  async eachPage<Row>(query: string, take: Take<Row>): Promise<void> {
+    const path = join(tmpdir(), `stet-import-${randomUUID()}`);
+    const file = await open(path, "ax+", 0o600).catch(blameFolder);
+    try {
+      // Nothing stays behind if the command is killed.
+      await rm(path);
+      await persist(this.#run, async () => {
+        await file.truncate();
+        await this.#query(query, (piece) => file.appendFile(piece).catch(blameFolder));
+      });
+      const pages = new Pages(take);
+      for await (const piece of file.createReadStream({ start: 0 })) await pages.add(piece);
+      await pages.end();
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #query(query: string, take: (piece: Buffer) => Promise<void>): Promise<void> {
     let ownFailure: unknown;
-    const splitter = new RowSplitter((json) => {
-      rows.push(JSON.parse(json.toString()));
-      bytes += json.length;
-    });
-    const sink = async (piece: Buffer): Promise<void> => {
-      splitter.add(piece);
-      try {
-        for (; rows.length >= PAGE_ROWS_MAX || bytes >= PAGE_BYTES_MAX; bytes = 0)
-          await take(rows.splice(0, PAGE_ROWS_MAX));
-      } catch (error) {
+    const sink = (piece: Buffer): Promise<void> =>
+      take(piece).catch((error) => {
         ownFailure = error;
         throw error;
-      }
-    };
+      });
     const patience = { timeoutMs: SILENCE_MS_MAX, onPiece: () => undefined };
     await this.call("/query", { method: "POST", body: { query }, sink, ...patience }).catch(
       (error) => Promise.reject(ownFailure ?? error),
     );
-    if (!splitter.isWhole) {
+  }
+}
+
+type Take<Row> = (page: Row[]) => void | Promise<void>;
+
+/** Turns the pieces of an answer into pages of rows. */
+class Pages<Row> {
+  readonly #take: Take<Row>;
+  readonly #rows: Row[] = [];
+  #bytes = 0;
+  readonly #splitter = new RowSplitter((json) => {
+    this.#rows.push(JSON.parse(json.toString()));
+    this.#bytes += json.length;
+  });
+
+  constructor(take: Take<Row>) {
+    this.#take = take;
+  }
+
+  async add(piece: Buffer): Promise<void> {
+    this.#splitter.add(piece);
+    for (; this.#rows.length >= PAGE_ROWS_MAX || this.#bytes >= PAGE_BYTES_MAX; this.#bytes = 0)
+      await this.#take(this.#rows.splice(0, PAGE_ROWS_MAX));
+  }
+
+  async end(): Promise<void> {
+    if (!this.#splitter.isWhole) {
       const text = "The answer to a query broke off";
       blameSource(new OperatorError("NODE_UNREACHABLE", text, { exitCode: EXIT_NETWORK }));
     }
-    if (rows.length > 0) await take(rows);
+    if (this.#rows.length > 0) await this.#take(this.#rows);
   }
+}
+
+function blameFolder(error: unknown): never {
+  throw usageError(`${tmpdir()} cannot be written: ${errorMessage(error)}. Set TMPDIR`);
 }
 
 /** Repeats a request for about a minute while its server is away or busy. */
