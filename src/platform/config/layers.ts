@@ -33,7 +33,13 @@ export const WELL_KNOWN_VARIABLES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Read elsewhere (the file's path) or by other tools, not configuration keys. */
-const NOT_KEYS = new Set(["STET_CONFIG", "RESTATE_CONFIG", "STET_PRESET_CONFIG", "STET_ADDRESS"]);
+const NOT_KEYS = new Set([
+  "STET_CONFIG",
+  "RESTATE_CONFIG",
+  "STET_PRESET_CONFIG",
+  "STET_ADDRESS",
+  "STET_IMPORT_TOKEN",
+]);
 
 /** Commands read these. The manual has users export them, and start nodes in the same shell. */
 const OF_COMMANDS =

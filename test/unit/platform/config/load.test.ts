@@ -313,6 +313,7 @@ describe("unknown keys", () => {
         RESTATE_ADMIN_URL: "https://localhost:9070",
         RESTATE_AUTH_TOKEN: "stet_token",
         RESTATE_HOST: "localhost",
+        STET_IMPORT_TOKEN: "token",
       },
     });
 
