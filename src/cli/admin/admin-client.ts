@@ -337,6 +337,9 @@ function messageOf(text: string): string {
     // Some begin with their code twice, as tools of the original expect them.
     return message.replace(/^(\[\w+\] )\1/, "$1");
   } catch {
-    return text.trim();
+    // A proxy answers with a whole web page.
+    if (!/^\s*<(!doctype )?html/i.test(text)) return text.trim();
+    const title = /<title>([^<]+)/i.exec(text)?.[1]?.trim();
+    return title ? `The answer is a web page: ${title}` : "";
   }
 }

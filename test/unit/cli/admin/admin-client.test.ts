@@ -1,7 +1,7 @@
 // How long commands wait for the admin API, and what they say of it.
 import { afterEach, expect, test } from "vitest";
 import { AdminClient, type AdminClientOptions } from "#cli/admin/admin-client";
-import { type Answers, type FakeAdmin, startAdmin } from "./fake-admin.ts";
+import { type Answers, type FakeAdmin, Refusal, startAdmin } from "./fake-admin.ts";
 
 let admin: FakeAdmin | undefined;
 afterEach(() => admin?.close());
@@ -58,4 +58,13 @@ test("a query ends after the time that somebody has set", async () => {
 
   await expect(client.rows("SELECT 1")).rejects.toMatchObject({ code: "CALL_TIMED_OUT" });
   expect(admin?.asked).toHaveLength(1);
+});
+
+test.each([
+  ["<html>\r\n<title>502 Bad Gateway</title></html>", "The answer is a web page: 502 Bad Gateway"],
+  ["<!DOCTYPE html><p>Sorry", "The admin API answered with status 502"],
+])("the error page of a proxy becomes one line: %j", async (page, message) => {
+  const client = await connect({ "GET /version": new Refusal(502, page) });
+
+  await expect(client.call("/version")).rejects.toMatchObject({ message });
 });

@@ -35,7 +35,7 @@ export type Answers = Readonly<Record<string, unknown>>;
 /** An answer that says nothing. */
 export const NO_BODY = Symbol("no body");
 
-/** A refusal with its status. */
+/** A refusal with its status. A message in HTML is sent as it is. */
 export class Refusal {
   readonly status: number;
   readonly message: string;
@@ -77,6 +77,8 @@ export async function startAdmin(answers: Answers): Promise<FakeAdmin> {
     const { status = 200, code = "" } = answer instanceof Refusal ? answer : {};
     response.writeHead(status, { "content-type": "application/json", "stet-error": code });
     if (answer === NO_BODY) response.end();
+    else if (answer instanceof Refusal && answer.message.startsWith("<"))
+      response.end(answer.message);
     else response.end(printJson(Array.isArray(answer) ? { rows: answer } : answer));
   });
   server.listen(0, "127.0.0.1");
