@@ -74,6 +74,11 @@ export class AdminClient {
     return this.#options.url;
   }
 
+  /** For messages: without the user and password that a proxy may need. */
+  get shownUrl(): string {
+    return this.url.replace(/^(\w+:\/\/)?[^/]*@/, "$1");
+  }
+
   /** How long a request may take. */
   get timeoutMs(): number {
     return this.#options.timeoutMs;
@@ -93,7 +98,7 @@ export class AdminClient {
       const text = bytes.toString();
       return (text === "" ? undefined : parseJsonAround(text, keeps)) as T;
     } catch {
-      const words = `${this.url} answers ${path} with something else than JSON`;
+      const words = `${this.shownUrl} answers ${path} with something else than JSON`;
       throw new OperatorError("REFUSED", words);
     }
   }
@@ -178,7 +183,7 @@ export class AdminClient {
       },
     });
     const { answer, bytes } = await this.#exchange(request, given).catch((error: Error) => {
-      throw error instanceof OperatorError ? error : unreachable(this.url, error);
+      throw error instanceof OperatorError ? error : unreachable(this.shownUrl, error);
     });
     const { statusCode: status = 0 } = answer;
     const tookMs = Math.round(performance.now() - startedAt);
@@ -197,7 +202,7 @@ export class AdminClient {
     }
     const isUrl = URL.canParse(url) && /^https?:/.test(url);
     if (!isUrl) {
-      const words = `"${url}" is no address: expected one such as http://localhost:9070`;
+      const words = `"${this.shownUrl}" is no address: expected one such as http://localhost:9070`;
       throw new OperatorError("USAGE", words, { exitCode: 2 });
     }
     const target = new URL(`${url.replace(/\/+$/, "")}${path}`);
@@ -217,7 +222,7 @@ export class AdminClient {
   ): Promise<{ readonly answer: IncomingMessage; readonly bytes: Buffer }> {
     const { connectTimeoutMs } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
-    const whole = setTimeout(() => request.destroy(tooSlow(this.url, timeoutMs)), timeoutMs);
+    const whole = setTimeout(() => request.destroy(tooSlow(this.shownUrl, timeoutMs)), timeoutMs);
     const connecting = setTimeout(() => {
       request.destroy(new Error(`no connection within ${connectTimeoutMs} ms`));
     }, connectTimeoutMs);

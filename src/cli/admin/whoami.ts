@@ -16,7 +16,7 @@ export function whoamiCommand(): Command {
     const version = await client.call<VersionReply>("/version");
     await client.fetch("/health");
     const facts = {
-      admin: client.url,
+      admin: client.shownUrl,
       ingress: version.ingress_endpoint ?? address.ingress,
       environment: address.environment,
       token: address.token === undefined ? "none" : "set",

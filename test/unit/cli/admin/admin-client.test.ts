@@ -68,3 +68,12 @@ test.each([
 
   await expect(client.call("/version")).rejects.toMatchObject({ message });
 });
+
+test.each(["http://", ""])("a message hides the password of %sme:…@host", async (scheme) => {
+  const client = await connect({}, { url: `${scheme}me:se@cret@127.0.0.1:1` });
+
+  const failure = await client.call("/version", { signal: AbortSignal.abort() }).catch(String);
+
+  expect(failure).toContain(`${scheme}127.0.0.1:1`);
+  expect(failure).not.toContain("cret");
+});
