@@ -5,10 +5,10 @@ import type { PauseView } from "#core/api-types/server";
 const NAMED_MAX = 20;
 
 /** Some names, and how many more there are. */
-export function listNames(names: readonly string[]): string {
+export function listNames(names: readonly string[], max = NAMED_MAX): string {
   if (names.length === 0) return "none";
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
-  return `${names.slice(0, NAMED_MAX).join(", ")}${more}`;
+  const more = names.length > max ? ` and ${names.length - max} more` : "";
+  return `${names.slice(0, max).join(", ")}${more}`;
 }
 
 /** A line each: what runs, what is held, and what ends the pause. */

@@ -1,8 +1,11 @@
 import type { Command } from "commander";
 import type { ReleaseFigures, ReleaseReply } from "#core/api-types/releases";
+import { listNames } from "#core/cluster-status/index";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { chooseAnyRelease, DEPLOYMENT, readReleases } from "./read-releases.ts";
 import { describeChange, summarize, warnOfSilence } from "./release-words.ts";
+
+const LISTED_SERVICES_MAX = 3;
 
 export function listReleasesCommand(): Command {
   const command = watchedCommand("list", "list the running releases, and the last that have ended");
@@ -16,7 +19,7 @@ export function listReleasesCommand(): Command {
           each.address,
           summarize(each),
           run.times.at(each.history.at(-1)?.at),
-          each.services.join(", "),
+          listNames(each.services, LISTED_SERVICES_MAX),
           each.waits_for,
         ]),
       ),
