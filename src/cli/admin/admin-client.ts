@@ -41,6 +41,8 @@ export interface AdminRequest {
   readonly body?: unknown;
   readonly accept?: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** A successful answer without this header comes from another server, and is refused. */
+  readonly expectedHeader?: string;
   /** In place of the time that every request may take. */
   readonly timeoutMs?: number;
   /** Where a payload is in the answer, which stays `JsonText`: a path as of `parseJsonAround`. */
@@ -189,6 +191,10 @@ export class AdminClient {
     const tookMs = Math.round(performance.now() - startedAt);
     onAnswer?.(`${method} ${target}: ${status}, ${bytes.length} bytes in ${tookMs} ms`);
     if (status < 200 || status > 299) throw refusalOf(answer, bytes.toString());
+    if (given.expectedHeader !== undefined && !(given.expectedHeader in answer.headers)) {
+      const words = `${this.shownUrl} answers without the header ${given.expectedHeader}`;
+      throw new OperatorError("REFUSED", words);
+    }
     return bytes;
   }
 

@@ -32,7 +32,7 @@ export type Part = keyof typeof PARTS;
 export type Counts = Readonly<Record<Part, number>>;
 
 const PART_NAMES = Object.keys(PARTS) as Part[];
-const BATCH_BYTES_MAX = 2 * 1024 * 1024;
+export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
 /** Keeps the entries of a batch below `IMPORT_ENTRIES_MAX`. */
 const ENTRY_WEIGHT = 128;
 

@@ -24,7 +24,7 @@ export function importCommand(): Command {
   )
     .requiredOption("--from <url>", "admin API of the Restate server")
     .option("--from-token <token>", "bearer token for it (also STET_IMPORT_TOKEN)")
-    .option("--from-ingress <url>", "its ingress, if not the one that it advertises")
+    .option("--from-ingress <url>", "its ingress, if it advertises another or needs the token")
     .option("--listen <host:port>", "where this command takes requests from Restate")
     .option("--advertise <url>", "how Restate reaches that port, if not directly")
     .option("--file <path>", "keeps what a repeat and --undo need", "stet-import.json")

@@ -2,7 +2,7 @@
 import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
 import { IMPORT_PATH, type ImportStatus } from "#core/api-types/import";
-import type { Counts } from "./copy-rows.ts";
+import { BATCH_BYTES_MAX, type Counts } from "./copy-rows.ts";
 import { listDeployments, listSubscriptions } from "./import-file.ts";
 import { counted } from "./progress.ts";
 import { ENDED_JOURNAL, fetchResult } from "./read-retained.ts";
@@ -162,6 +162,12 @@ async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) 
   const isOther = present && (present.id !== file.id || present.stage === "abandoned");
   const why = isOther ? "it holds the data of an earlier import" : obstacle;
   if (why !== undefined) obstacles.push(`The cluster must be new, but ${why}`);
+  // The cluster refuses rows of an unknown import with a code of its own, and a proxy has none.
+  const probe = { method: "POST", body: new Uint8Array(BATCH_BYTES_MAX) } as const;
+  await run.client.call(`${IMPORT_PATH}/size-check/rows`, probe).catch((error) => {
+    const text = "A proxy refuses large requests. Let it pass 32 MiB, or name a node with --admin";
+    if (error.code === "REFUSED") obstacles.push(`${text}. ${errorMessage(error)}`);
+  });
 
   const known = new Set([...file.deployments, ...file.subscriptions].map(({ id }) => id));
   for (const { id } of [...(await listDeployments(source)), ...(await listSubscriptions(source))]) {
@@ -180,10 +186,11 @@ async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) 
     if (obstacles.length > length) break;
   }
   const withoutJournal = await source.rows<StatusRow>(
-    `SELECT first_value(id ORDER BY completed_at DESC) AS id FROM sys_invocation_status
-    WHERE completion_result = 'success'
+    `SELECT first_value(id ORDER BY completed_at DESC) AS id,
+      min(completion_failure) AS completion_failure
+    FROM sys_invocation_status WHERE status = 'completed'
       AND (journal_size = 0 OR pinned_service_protocol_version < 4)
-    GROUP BY target_service_name, target_handler_name`,
+    GROUP BY target_service_name, target_handler_name, completion_result`,
   );
   for (const row of withoutJournal) {
     const text = `Only the ingress has results such as that of ${row.id}`;

@@ -19,6 +19,8 @@ import type { Move } from "./stop-source.ts";
 export const ENDED_JOURNAL = { entriesMax: 16_384, bytesMax: 15 * 1024 * 1024 };
 
 const FETCHES_MAX = 8;
+/** A result can be any bytes, so only a header tells it from a proxy's sign-in page. */
+const OF_INGRESS = { expectedHeader: "x-restate-id" };
 
 export async function readCompleted(move: Move & { ingress: Source }, emit: Emit): Promise<void> {
   const { run, source, ingress, file } = move;
@@ -57,7 +59,10 @@ export async function fetchResult(
   { id, completion_failure: text }: Pick<StatusRow, "id" | "completion_failure">,
 ): Promise<InvocationResult> {
   if (text === undefined)
-    return { kind: "success", value: await ingress.fetch(urlPath`/restate/output/${id}`) };
+    return {
+      kind: "success",
+      value: await ingress.fetch(urlPath`/restate/output/${id}`, OF_INGRESS),
+    };
   type Status = { error?: { metadata?: Record<string, string> } };
   const metadata = (await ingress.call<Status>(urlPath`/restate/status/${id}`)).error?.metadata;
   const failure = { ...failureIn(text), metadata: metadata && Object.entries(metadata).sort() };

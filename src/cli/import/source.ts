@@ -36,24 +36,27 @@ export class Source {
     const { options, environment } = run;
     const { variables } = environment;
     this.#run = run;
-    this.url = url.replace(/\/+$/, "");
+    const token = (options.fromToken ?? variables["STET_IMPORT_TOKEN"])?.trim();
+    // The ingress that Restate advertises may be on another host, and without TLS.
+    const isNamed = url === options.from || url === options.fromIngress;
     this.#client = new AdminClient({
       url,
       variables,
-      token: options.fromToken ?? variables["STET_IMPORT_TOKEN"],
+      token: isNamed ? token : undefined,
       connectTimeoutMs: parseTimeoutMs(options.connectTimeout),
       timeoutMs: parseTimeoutMs(options.requestTimeout),
       trustsAnyone: options.insecureSkipTlsVerify === true,
       ...(options.verbose && { onAnswer: (line) => run.note(`Restate: ${line}`) }),
     });
+    this.url = this.#client.shownUrl.replace(/\/+$/, "");
   }
 
   call<T>(path: string, request?: AdminRequest): Promise<T> {
     return this.#client.call<T>(path, request).catch(blameSource);
   }
 
-  fetch(path: string): Promise<Buffer> {
-    return this.#client.fetch(path).catch(blameSource);
+  fetch(path: string, request?: AdminRequest): Promise<Buffer> {
+    return this.#client.fetch(path, request).catch(blameSource);
   }
 
   /** Restate skips the invocations that have ended meanwhile. */
