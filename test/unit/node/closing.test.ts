@@ -44,7 +44,10 @@ test("events close although their service has failed to load", async () => {
     logger,
     cluster: { metadata: { watch }, membership: { watch } },
     conditions: { replace: () => undefined },
-    registry: { view: () => ({ latestRevisions: () => [] }), onChange: watch },
+    registry: {
+      view: () => ({ latestRevisions: () => [], callableServices: () => [] }),
+      onChange: watch,
+    },
     host: { rules: {}, updateRules: () => undefined },
     rules: { registry: { onChange: watch, view: () => ({ rules: [], pausedQueues: [] }) } },
   } as unknown as Parameters<typeof openEvents>[0]);

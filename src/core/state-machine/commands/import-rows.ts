@@ -77,6 +77,13 @@ function storePromise(turn: Turn, row: ImportedRow & { kind: "promise" }): void 
 
 const NO_LISTENERS = { listeners: [], listenerPage: undefined };
 
+/** A status in memory has the same members as one that is read from its row. */
+const NOT_IMPORTED = {
+  ...{ traceParent: undefined, submission: undefined, lineage: undefined, senderScope: undefined },
+  ...{ checkedCommands: undefined, flow: undefined, hasClaims: undefined, seat: undefined },
+  ...{ streams: undefined, isExpiry: undefined },
+};
+
 function create(turn: Turn, row: ImportedInvocation): void {
   const { id, entries, stage, pin, runningAtMs } = row;
   const { invocations, journals, objects, timers } = turn.state;
@@ -89,7 +96,7 @@ function create(turn: Turn, row: ImportedInvocation): void {
   for (const [index, entry] of entries.entries()) journals.append(id, index, entry);
   const metadata: InvocationMetadata = {
     ...row.metadata,
-    traceParent: undefined,
+    ...NOT_IMPORTED,
     restartedFrom: invokedBy.kind === "restart-as-new" ? invokedBy.invocationId : undefined,
     incarnation: turn.logIndex,
   };
@@ -105,8 +112,10 @@ function create(turn: Turn, row: ImportedInvocation): void {
       admit(turn, { id, metadata, sinks: [], resumed: undefined, inboxedAtMs: undefined });
       return;
     case "suspended":
-    case "paused":
       invocations.put(id, { ...stage, ...live, ...started });
+      return;
+    case "paused":
+      invocations.put(id, { ...stage, ...live, ...started, hasEnded: undefined });
       return;
     case "completed": {
       const { result, atMs: nowMs } = stage;

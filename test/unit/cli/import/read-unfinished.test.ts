@@ -8,6 +8,8 @@ import { entryOf, INPUT, imported, importRows, SUSPENDED } from "#fixtures/impor
 import { CRAMPED, TestPartition } from "#fixtures/partition";
 import { command, local } from "#fixtures/partition-commands";
 
+type Take = (page: object[]) => unknown;
+
 const id = local("sleeper");
 
 /** A Restate that holds one invocation. */
@@ -18,8 +20,8 @@ function holding(journal: readonly JournalEntry[]): Move {
   });
   const source = {
     rows: () => [{ id, future: JSON.stringify({ Unknown: [{ Single: { SignalName } }] }) }],
-    eachPage: (query: string, take: (page: object[]) => unknown) =>
-      take(query.includes("sys_journal") ? entries : [{ entry_id: id, id: "queue" }]),
+    eachPage: (_query: string, take: Take) => take([{ entry_id: id, id: "queue" }]),
+    stream: (_query: string, take: Take) => take(entries),
   };
   return { source } as unknown as Move;
 }
