@@ -107,6 +107,7 @@ async function refusedTo(clusterName: string): Promise<readonly string[]> {
     defer: (run) => void setImmediate(run),
     random: systemRandom,
     logger,
+    settings: { connectMs: 60_000 },
   });
   const refused: string[] = [];
   const address = node.addresses.node;

@@ -187,6 +187,7 @@ async function writeAsNode(address: string): Promise<string> {
       requiresCertificate: false,
       allowedNames: { nodes: [], tools: [] },
     }),
+    settings: { connectMs: 60_000 },
   });
   const target = { address, service: "metadata.write" };
   const written = transport.callAddress(target, new Uint8Array(), { timeoutMs: 10_000 });

@@ -38,6 +38,7 @@ test("three nodes are provisioned by a tool, serve, and survive the loss of any"
     },
     random: systemRandom,
     logger: silentLogger,
+    settings: { connectMs: 60_000 },
   });
   const payload = new TextEncoder().encode(JSON.stringify({ nodeCopies: 2 }));
   const target = { address: nodes[1].address, service: "cluster.provision" };
