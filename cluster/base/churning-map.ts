@@ -5,8 +5,7 @@
  * refers to the new one. Once one table has grown old, it keeps all later ones from being
  * collected, with every value that they have held, until the next full collection: whatever passes
  * through is copied twice and then promoted. Here the tables hold numbers, and the values are in a
- * list that forgets them at once. On a loaded node 7 KB of each call were promoted before, and
- * 2.4 KB now.
+ * list that forgets them at once.
  */
 export class ChurningMap<K, V> {
   readonly #places = new Map<K, number>();
@@ -60,6 +59,10 @@ export class ChurningMap<K, V> {
     this.#places.clear();
     this.#values.length = 0;
     this.#free.length = 0;
+  }
+
+  keys(): Iterable<K> {
+    return this.#places.keys();
   }
 
   /** A copy of all values, in the order in which their keys came. */

@@ -1,4 +1,5 @@
 import { Abandonable } from "#base/abandonable";
+import { ChurningMap } from "#base/churning-map";
 import { ClusterError } from "#base/cluster-error";
 import { CALL_BYTES_MAX } from "#base/size-limits";
 import type { CallLimits } from "./call-client.ts";
@@ -19,7 +20,7 @@ export interface CallServerOptions {
 /** An answer that waits for room on the stream. */
 interface WaitingAnswer {
   readonly payload: Uint8Array;
-  /** Told when it waits no longer. */
+  /** Called when the answer is sent or dropped. */
   readonly release: (() => void) | undefined;
 }
 
@@ -39,7 +40,7 @@ const TOOL_BATCH_CALLS_MAX = 1_024;
 export class CallServer {
   readonly #options: CallServerOptions;
   readonly #queue: FrameQueue;
-  readonly #calls = new Map<number, ServedCall>();
+  readonly #calls = new ChurningMap<number, ServedCall>();
   /** In the order in which they came. */
   readonly #waiting = new Map<number, WaitingAnswer>();
   #waitingBytes = 0;
@@ -111,10 +112,7 @@ export class CallServer {
 
   #abandon(id: number): void {
     this.#takeWaiting(id);
-    const call = this.#calls.get(id);
-    if (call === undefined) return;
-    this.#calls.delete(id);
-    call.abandon();
+    this.#calls.take(id)?.abandon();
   }
 
   #reply(id: number, payload: Uint8Array, call: ServedCall): void {
@@ -135,7 +133,7 @@ export class CallServer {
     return this.#waiting.size === 0 && this.#queue.hasRoomFor(bytes, callQueueBytesMax);
   }
 
-  /** Something has left: the longest waiting are next. */
+  /** Sends the answers that have waited longest, as far as the stream has room again. */
   #sendWaiting(): void {
     const { callQueueBytesMax } = this.#options.limits;
     for (const [id, { payload }] of this.#waiting) {

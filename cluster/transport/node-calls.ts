@@ -38,6 +38,8 @@ export interface NodeCallOptions {
   readonly timeoutMs?: number | undefined;
   /** Gives the call up: it fails with `CALL_ABANDONED` and the handler is told. */
   readonly signal?: AbortSignal | undefined;
+  /** Does the same when this caller leaves, and costs far less than a signal. */
+  readonly caller?: Pick<IncomingCall, "onAbandoned"> | undefined;
 }
 
 /** Request and reply between nodes, by service name. */

@@ -1,3 +1,4 @@
+import { ChurningMap } from "#base/churning-map";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import type { NodeCallOptions } from "./node-calls.ts";
@@ -25,7 +26,7 @@ export class PendingCalls {
   readonly #scheduler: Scheduler;
   /** Tells the other side that the caller does not wait any more. */
   readonly #onGivenUp: (id: number) => void;
-  readonly #calls = new Map<number, PendingCall>();
+  readonly #calls = new ChurningMap<number, PendingCall>();
   #lastId = 0;
 
   constructor(scheduler: Scheduler, onGivenUp: (id: number) => void) {
@@ -40,7 +41,7 @@ export class PendingCalls {
   /** Adds a call; `send` gets its id, at once. */
   add(
     target: CallTarget,
-    { timeoutMs, signal }: NodeCallOptions,
+    { timeoutMs, signal, caller }: NodeCallOptions,
     send: (id: number) => void,
   ): Promise<Uint8Array> {
     if (signal?.aborted) return Promise.reject(abandoned(target));
@@ -60,6 +61,7 @@ export class PendingCalls {
       call.stopListening = () => signal.removeEventListener("abort", abandon);
     }
     send(id);
+    caller?.onAbandoned(() => this.#giveUp(id, abandoned(target)));
     return result;
   }
 
@@ -86,9 +88,8 @@ export class PendingCalls {
   }
 
   #take(id: number): PendingCall | undefined {
-    const call = this.#calls.get(id);
+    const call = this.#calls.take(id);
     if (call === undefined) return undefined;
-    this.#calls.delete(id);
     call.timer?.cancel();
     call.stopListening?.();
     return call;

@@ -234,10 +234,8 @@ export class RelayedTransport implements NodeTransport {
       throw new ClusterError("CALLER_REFUSED", "A node passes on calls of its caller only");
     }
     if (!this.#inner.isAlive(targetNode)) throw unreachable(targetNode, this.identity.nodeId);
-    const caller = new AbortController();
-    call.onAbandoned(() => caller.abort());
     const target = { nodeId: targetNode, service: RELAYED_SERVICE };
-    return this.#inner.call(target, payload, { signal: caller.signal });
+    return this.#inner.call(target, payload, { caller: call });
   }
 
   /** Answers a call as if it had come from its caller directly. */

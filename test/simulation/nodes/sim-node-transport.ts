@@ -193,12 +193,13 @@ export class SimNodeTransport implements NodeTransport {
     { payload, options }: { readonly payload: Uint8Array; readonly options: NodeCallOptions },
   ): Promise<Uint8Array> {
     const answer = this.#inner.call({ nodeId: machine, service }, payload, options);
-    const { signal } = options;
-    if (signal === undefined) return answer;
+    const { signal, caller } = options;
+    if (signal === undefined && caller === undefined) return answer;
     return new Promise((resolve, reject) => {
       const abandon = (): void => reject(new ClusterError("CALL_ABANDONED", "Given up"));
-      if (signal.aborted) abandon();
-      signal.addEventListener("abort", abandon);
+      if (signal?.aborted) abandon();
+      signal?.addEventListener("abort", abandon);
+      caller?.onAbandoned(abandon);
       answer.then(resolve, reject);
     });
   }

@@ -29,7 +29,7 @@ export interface LeaderTask<T> {
   readonly patienceMs?: number | undefined;
   /** Gives it up: `run` then rejects with `REQUEST_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** The same, once a leader has taken it. */
+  /** Gives it up when this caller leaves, but only after a leader has taken it. */
   readonly caller?: Caller | undefined;
   /** Size of the payload if it is a new call: only those are given up when too much waits. */
   readonly callBytes?: number | undefined;
@@ -49,7 +49,7 @@ export interface LeaderRouteOptions {
 /** How long a task is tried while no node takes it. */
 const LEADER_WAIT_MS = 30_000;
 const RETRY_DELAY_MS = 50;
-/** Where a replica is, it says when to look again; elsewhere the nodes are asked, more often. */
+/** A local replica reports a new leader. Without one, the node has to poll more often. */
 const RETRY_DELAY_MAX_MS = 1_000;
 const POLL_DELAY_MAX_MS = 250;
 /** A try that lasted that long was taken by a leader, which has gone since. */
@@ -62,7 +62,6 @@ const LOST = Symbol("lost");
 type Missed = typeof UNANSWERED | typeof LOST;
 /** Refusals that say that nothing has happened. */
 const NOT_ACCEPTED = ["PARTITION_OVERLOADED", "STORAGE_FULL", "CLUSTER_PAUSED"] as const;
-const NO_OPTIONS = {};
 
 /**
  * Finds the leader of a partition and has a task done there, again while leaders come and go.
@@ -114,7 +113,7 @@ export class LeaderRoute {
       try {
         answer = await this.#tryNode(task, node);
       } catch (error) {
-        // It says nothing of the try before: only an answer does.
+        // A refusal does not tell whether the earlier try took effect, so try until it is answered.
         if (!isDoubtful || !NOT_ACCEPTED.some((code) => hasCode(error, code))) throw error;
         if (this.#options.isClosed() || clock.monotonicMs() > giveUpAtMs) {
           throw doubtful(partitionId, error as ServerError);
@@ -169,13 +168,13 @@ export class LeaderRoute {
 
   async #forward<T>(task: LeaderTask<T>, node: number): Promise<T | Missed> {
     const { calls, clock, directory, observer } = this.#options;
-    const { partitionId, service, codec } = task;
+    const { partitionId, service, codec, signal, caller } = task;
     const startedAtMs = clock.monotonicMs();
     observer.onForwarded();
     const finish = (outcome: Parameters<RoutingObserver["onForwardFinished"]>[0]) =>
       observer.onForwardFinished(outcome, clock.monotonicMs() - startedAtMs);
     try {
-      const bytes = await calls.call({ nodeId: node, service }, task.payload(), optionsOf(task));
+      const bytes = await calls.call({ nodeId: node, service }, task.payload(), { signal, caller });
       const answer = decodeAnswer(codec, bytes, partitionId);
       if ("value" in answer) {
         directory.learn(partitionId, node);
@@ -199,16 +198,6 @@ export class LeaderRoute {
       return error.code === "SERVICE_UNKNOWN" ? UNANSWERED : LOST;
     }
   }
-}
-
-function optionsOf({ signal, caller }: Pick<LeaderTask<unknown>, "signal" | "caller">): {
-  readonly signal?: AbortSignal;
-} {
-  if (signal !== undefined) return { signal };
-  if (caller === undefined) return NO_OPTIONS;
-  const left = new AbortController();
-  caller.onAbandoned(() => left.abort());
-  return { signal: left.signal };
 }
 
 function refusalOf(error: unknown, partitionId: number): ServerError {

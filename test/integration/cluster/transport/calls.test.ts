@@ -2,6 +2,7 @@
 // what happens to the connection meanwhile.
 import { Client, compressionAlgorithms, credentials, Metadata } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { Abandonable } from "#base/abandonable";
 import { ByteWriter } from "#base/byte-writer";
 import { ClusterError } from "#base/cluster-error";
 import { type IncomingCall, type LinkSecurity, RemoteCallError } from "#transport";
@@ -125,7 +126,7 @@ describe("calls", () => {
     expect(await unknownNode).toBe("NODE_UNREACHABLE");
   });
 
-  test("end at their deadline or by their signal, and the handler hears of it", async () => {
+  test("end at their deadline, by their signal or with their caller, and the handler hears of it", async () => {
     const abandoned = new Journal<string>();
     const started = new Journal<string>();
     second.transport.register("partition.watch", (payload, _fromNode, call: IncomingCall) => {
@@ -145,13 +146,19 @@ describe("calls", () => {
         signal: controller.signal,
       }),
     );
-    await started.until((items) => items.length === 2);
+    const caller = new Abandonable();
+    const left = codeOf(
+      first.transport.call({ nodeId: 2, service: "partition.watch" }, text("left"), { caller }),
+    );
+    await started.until((items) => items.length === 3);
     controller.abort();
+    caller.abandon();
 
     expect(await late).toBe("CALL_TIMED_OUT");
     expect(await given).toBe("CALL_ABANDONED");
-    await abandoned.until((items) => items.length === 2);
-    expect([...abandoned.items].sort()).toEqual(["given", "late"]);
+    expect(await left).toBe("CALL_ABANDONED");
+    await abandoned.until((items) => items.length === 3);
+    expect([...abandoned.items].sort()).toEqual(["given", "late", "left"]);
   });
 
   test("fail when the connection is lost, on both sides, and work again after", async () => {
