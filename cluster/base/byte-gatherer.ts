@@ -23,7 +23,11 @@ export class ByteGatherer {
   add(chunk: Uint8Array): void {
     const isFirst = this.#byteCount === 0;
     this.#byteCount += chunk.length;
-    if (isFirst || chunk.length >= BLOCK_BYTES) {
+    if (isFirst) {
+      this.#parts = [chunk];
+      return;
+    }
+    if (chunk.length >= BLOCK_BYTES) {
       this.#endBlock();
       this.#parts.push(chunk);
       return;

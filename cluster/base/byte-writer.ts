@@ -82,17 +82,20 @@ export class ByteWriter {
   /** Writes an unsigned safe integer as a varint. */
   writeVarint(value: number): void {
     if (value >>> 0 === value && value < 0x80) {
-      // Tags and short lengths: most there is.
+      // Most values are tags and short lengths.
       if (this.#position === this.#bytes.length) this.#reserve(1);
       this.#bytes[this.#position++] = value;
-      return;
-    }
+    } else this.#writeLongVarint(value);
+  }
+
+  /** A method of its own, so that V8 inlines only the short case into each codec. */
+  #writeLongVarint(value: number): void {
     assert(value >= 0 && Number.isSafeInteger(value), "a varint is a safe unsigned integer");
     this.#reserve(varintSize(value));
     const bytes = this.#bytes;
     let rest = value;
     while (rest >= LOW_BITS / 16) {
-      bytes[this.#position++] = (rest % 128) | 0x80;
+      bytes[this.#position++] = (rest & 0x7f) | 0x80;
       rest = Math.floor(rest / 128);
     }
     let small = rest >>> 0;
@@ -111,6 +114,16 @@ export class ByteWriter {
     const start = this.#position;
     if (length > LOOP_BYTES_MAX) bytes.set(value, start);
     else for (let i = 0; i < length; i++) bytes[start + i] = value[i] as number;
+    this.#position = start + length;
+  }
+
+  /** Writes one byte for each character, without a length. */
+  writeLatin1(text: string): void {
+    const { length } = text;
+    this.#reserve(length);
+    const bytes = this.#bytes;
+    const start = this.#position;
+    for (let i = 0; i < length; i++) bytes[start + i] = text.charCodeAt(i);
     this.#position = start + length;
   }
 
@@ -267,7 +280,10 @@ export class ByteWriter {
   }
 
   #reserve(count: number): void {
-    if (this.#position + count <= this.#bytes.length) return;
+    if (this.#position + count > this.#bytes.length) this.#grow(count);
+  }
+
+  #grow(count: number): void {
     const { length } = this;
     const grown = new Uint8Array(Math.max(length + count + SPARE_BYTES, this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(this.#start, this.#position));

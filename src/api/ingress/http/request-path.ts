@@ -31,11 +31,21 @@ export function parseRequestPath(target: string): RequestPath {
   const pathEnd = mark < 0 || mark > end ? end : mark;
   const path = trimSlashes(text, pathEnd);
   const query = pathEnd === end ? undefined : text.slice(pathEnd + 1, end);
-  const segments = path.split("/");
-  segments.shift();
+  const segments = segmentsOf(path);
   const slashes = segments.length;
   if (slashes < SLASHES_MIN || slashes > SLASHES_MAX) throw badPath(path);
   return { path, query, segments };
+}
+
+/** Returns what follows each slash. `split` calls into V8's runtime, which takes longer. */
+function segmentsOf(path: string): string[] {
+  const segments: string[] = [];
+  for (let slash = path.indexOf("/"); slash >= 0; ) {
+    const start = slash + 1;
+    slash = path.indexOf("/", start);
+    segments.push(path.slice(start, slash < 0 ? path.length : slash));
+  }
+  return segments;
 }
 
 function trimSlashes(text: string, pathEnd: number): string {

@@ -1,10 +1,11 @@
+import { ByteWriter } from "#base/byte-writer";
 import {
   type PartSink,
   type StreamedResponse,
   sendParts,
 } from "#platform/listener/streamed-response";
 import type { RequestHead } from "./request-head.ts";
-import { encodeResponseHead, mayHaveBody } from "./response-encoder.ts";
+import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
 
 /** Writes to the connection; false if the client has to read before there is more. */
 export type Write = (part: string | Uint8Array) => boolean;
@@ -53,7 +54,9 @@ export class AnswerStream implements PartSink {
     this.#write = write;
     const { method, minorVersion } = this.#head;
     const framing = { method, minorVersion, close, date, bodyLength: undefined };
-    write(encodeResponseHead(this.#response, framing).slice(earlyBytes));
+    const head = new ByteWriter();
+    writeResponseHead(head, this.#response, framing);
+    write(head.written.subarray(earlyBytes));
     const isBodiless = !mayHaveBody(this.#response.status, method);
     const sending = isBodiless ? Promise.resolve() : this.#sendBody();
     sending.then(this.#sent.resolve, this.#sent.reject);

@@ -19,7 +19,9 @@
  */
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
+import { ByteWriter } from "#base/byte-writer";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import { readDirectly, writeDirectly } from "#platform/listener/direct-socket";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { BodyLimits } from "../transport/body-collector.ts";
@@ -29,7 +31,7 @@ import { FramingError } from "./framing-error.ts";
 import { type ExchangeOwner, Http1Exchange } from "./http1-exchange.ts";
 import type { RequestHead } from "./request-head.ts";
 import { RequestParser, type RequestParserEvents } from "./request-parser.ts";
-import { encodeResponseHead, mayHaveBody } from "./response-encoder.ts";
+import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
 
 export interface ConnectionHost {
   readonly facts: ConnectionFacts;
@@ -49,16 +51,16 @@ export type WaitReason =
   | "body"
   | "drain"
   | "close"
-  /** It waits for an answer, and would not be heard if it left. */
+  /** The client waits for an answer, and we would not notice if it left. */
   | "presence";
 
 /** Requests of one connection that are under way at once; further ones wait unparsed. */
 const PIPELINE_MAX = 32;
 /** The rest of a body up to this size is read and dropped; a longer rest costs the connection. */
 const UNREAD_BODY_BYTES_MAX = 65_536;
-/** Bodies up to this size are copied behind their head, which is cheaper than a vectored write. */
+/** Bodies up to this size are copied behind their head, which is cheaper than another write. */
 const COPY_BYTES_MAX = 16_384;
-/** When a client that cannot be heard is sent a byte, in sweeps: one for each that is known. */
+/** The sweeps at which a client that may have left is sent the next byte of "HTTP/1.1 ". */
 const PROBE_SWEEPS = [0, 1, 2, 4, 16, 64, 256, 1_024, 2_048];
 /** Within that time clients have read their last answer, in sweeps: a reset does no harm then. */
 const READING_SWEEPS = 5;
@@ -67,6 +69,9 @@ const RESET_SWEEPS = 16;
 /** Methods whose pipelined requests may run side by side (RFC 9112, section 9.3.2). */
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
+
+/** Gathers the responses of one write. All connections share it. */
+const output = new ByteWriter(2 * COPY_BYTES_MAX);
 
 /** Speaks HTTP/1 on a socket. */
 export class Http1Connection implements RequestParserEvents, ExchangeOwner {
@@ -89,7 +94,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   /** The client has closed its sending side. */
   #isHalfClosed = false;
   #probeCount = 0;
-  /** Bytes of the next response that have left before it was there. */
+  /** Bytes of the next response that were already sent as probes. */
   #earlyBytes = 0;
   #flushScheduled = false;
   #isParsing = false;
@@ -100,7 +105,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#host = host;
     this.#parser = new RequestParser(this);
     this.#since = host.now();
-    socket.on("data", (bytes: Buffer) => this.receive(bytes));
+    readDirectly(socket, (bytes) => this.receive(bytes));
     socket.on("end", () => this.#onEnd());
     socket.on("drain", () => this.#onDrain());
     socket.on("close", () => this.#onClose());
@@ -158,7 +163,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#socket.destroySoon();
   }
 
-  /** Answers what is under way with the same response. */
+  /** Answers all open requests with this response. */
   abandon(response: IngressResponse): void {
     this.#state = this.#state === "open" ? "last" : this.#state;
     for (const exchange of [...this.#queue]) exchange.respond(response);
@@ -177,7 +182,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     }
   }
 
-  /** Sends a byte that belongs to what comes next, if it is time: a client that has gone resets. */
+  /** Sends the next byte early, if a probe is due. A client that has left answers with a reset. */
   probe(): void {
     const waitedSweeps = this.#host.now() - this.#since;
     if (waitedSweeps % RESET_SWEEPS === 0 && isReset(this.#socket)) {
@@ -312,8 +317,9 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
 
   /** Writes the responses that are next in order. */
   #flush(): void {
-    const ready: Http1Exchange[] = [];
-    while (this.#queue[0]?.response !== undefined) ready.push(this.#queue.shift() as Http1Exchange);
+    let count = 0;
+    while (this.#queue[count]?.response !== undefined) count++;
+    const ready = this.#queue.splice(0, count);
     if (this.#state === "closed" || this.#state === "lingering") return;
     if (ready.length > 0) this.#finishFlush(ready);
     const next = this.#queue[0]?.answerStream;
@@ -384,7 +390,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
 
   #writeResponses(ready: readonly Http1Exchange[], ends: boolean): void {
     const date = this.#host.date.text;
-    const parts: (string | Uint8Array)[] = [];
+    output.cutTo(0);
     for (const exchange of ready) {
       const { head, response } = exchange;
       const { method, minorVersion } = head;
@@ -392,28 +398,33 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
       const answer = response as IngressResponse;
       const { status, body } = answer;
       const framing = { method, minorVersion, close, date, bodyLength: body.length };
-      parts.push(encodeResponseHead(answer, framing).slice(this.#takeEarlyBytes()));
-      if (body.length > 0 && mayHaveBody(status, method)) parts.push(body);
+      writeResponseHead(output, answer, framing);
+      if (!mayHaveBody(status, method)) continue;
+      if (body.length <= COPY_BYTES_MAX) {
+        output.writeRaw(body);
+        continue;
+      }
+      this.#writeOutput();
+      this.#write(body);
     }
-    this.#writeParts(parts);
+    if (output.length > 0) this.#writeOutput();
   }
 
-  #writeParts(parts: readonly (string | Uint8Array)[]): void {
-    let length = 0;
-    for (const part of parts) length += part.length;
-    if (length <= COPY_BYTES_MAX) {
-      this.#write(joinParts(parts, length));
-      return;
-    }
-    this.#socket.cork();
-    for (const part of parts) this.#write(part);
-    this.#socket.uncork();
+  #writeOutput(): void {
+    const { written } = output;
+    const early = this.#takeEarlyBytes();
+    this.#noteFlow(writeDirectly(this.#socket, early === 0 ? written : written.subarray(early)));
+    output.cutTo(0);
   }
 
   /** False if the client has to read before there is more. */
   #write(part: string | Uint8Array): boolean {
-    const flows =
-      typeof part === "string" ? this.#socket.write(part, "latin1") : this.#socket.write(part);
+    return this.#noteFlow(
+      typeof part === "string" ? this.#socket.write(part, "latin1") : this.#socket.write(part),
+    );
+  }
+
+  #noteFlow(flows: boolean): boolean {
     if (flows) return true;
     this.#countUnread(this.#socket.writableLength);
     if (this.#needsDrain) return false;
@@ -509,15 +520,4 @@ function isReset(socket: Socket): boolean {
     readonly _handle?: { getpeername?(address: object): number };
   };
   return (handle?.getpeername?.({}) ?? 0) !== 0;
-}
-
-function joinParts(parts: readonly (string | Uint8Array)[], length: number): Buffer {
-  const joined = Buffer.allocUnsafe(length);
-  let offset = 0;
-  for (const part of parts) {
-    if (typeof part === "string") joined.write(part, offset, "latin1");
-    else joined.set(part, offset);
-    offset += part.length;
-  }
-  return joined;
 }

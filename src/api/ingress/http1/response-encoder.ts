@@ -1,4 +1,5 @@
 import { STATUS_CODES } from "node:http";
+import type { ByteWriter } from "#base/byte-writer";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 
 /** What the connection knows about a response. */
@@ -15,23 +16,33 @@ export interface ResponseFraming {
 
 const statusLines = new Map<number, string>();
 
-/** Head of a response as Latin-1 text, with the empty line at its end. */
-export function encodeResponseHead(
+/** Writes the head of a response, with the empty line at its end. */
+export function writeResponseHead(
+  writer: ByteWriter,
   { status, headers }: Pick<IngressResponse, "status" | "headers">,
   framing: ResponseFraming,
-): string {
-  let text = framing.minorVersion === 1 ? statusLine(status) : oldStatusLine(status);
+): void {
+  writer.writeLatin1(framing.minorVersion === 1 ? statusLine(status) : oldStatusLine(status));
   for (let i = 0; i + 1 < headers.length; i += 2) {
-    text += `${headers[i]}: ${headers[i + 1]}\r\n`;
+    writeField(writer, headers[i] as string, headers[i + 1] as string);
   }
-  if (framing.close) text += "connection: close\r\n";
-  else if (framing.minorVersion === 0) text += "connection: keep-alive\r\n";
+  if (framing.close) writeField(writer, "connection", "close");
+  else if (framing.minorVersion === 0) writeField(writer, "connection", "keep-alive");
   // RFC 9110: these two statuses never have a body, and a length would announce one.
   if (status !== 204 && status !== 304) {
-    if (framing.bodyLength !== undefined) text += `content-length: ${framing.bodyLength}\r\n`;
-    else if (framing.minorVersion === 1) text += "transfer-encoding: chunked\r\n";
+    const { bodyLength } = framing;
+    if (bodyLength !== undefined) writeField(writer, "content-length", `${bodyLength}`);
+    else if (framing.minorVersion === 1) writeField(writer, "transfer-encoding", "chunked");
   }
-  return `${text}date: ${framing.date}\r\n\r\n`;
+  writeField(writer, "date", framing.date);
+  writer.writeLatin1("\r\n");
+}
+
+function writeField(writer: ByteWriter, name: string, value: string): void {
+  writer.writeLatin1(name);
+  writer.writeLatin1(": ");
+  writer.writeLatin1(value);
+  writer.writeLatin1("\r\n");
 }
 
 /** True if a body follows the head, where there is one. */
