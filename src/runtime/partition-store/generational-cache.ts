@@ -1,6 +1,6 @@
 import { ChurningMap } from "#base/churning-map";
 
-/** What several caches may hold together: the one that is used most gets most of it. */
+/** A budget that several caches share. The busiest cache gets most of it. */
 export class CacheBudget {
   readonly #weightMax: number;
   #weight = 0;
@@ -39,7 +39,7 @@ export class GenerationalCache<V> {
   #young = new ChurningMap<string, V>();
   #old = new ChurningMap<string, V>();
   #generation: number;
-  /** What was asked for last, which is nearly always what is asked for next. */
+  /** The last key that was looked up, which is nearly always the next one too. */
   #recentKey: string | undefined;
   #recentValue: V | undefined;
 
@@ -58,7 +58,7 @@ export class GenerationalCache<V> {
   }
 
   #rejuvenate(key: string): V | undefined {
-    const aged = this.#old.get(key);
+    const aged = this.#old.size === 0 ? undefined : this.#old.get(key);
     if (aged !== undefined) this.set(key, aged);
     return aged;
   }
@@ -74,7 +74,7 @@ export class GenerationalCache<V> {
   /** Drops what was not used for a whole generation, if that is over; true if it did. */
   trim(): boolean {
     if (this.#room.turn() === this.#generation) return false;
-    // One at a time: what is not written yet is brought along after each.
+    // Advance by one generation only, so that the caller can keep its unwritten rows.
     this.#generation++;
     this.#old = this.#young;
     this.#young = new ChurningMap();
@@ -85,7 +85,7 @@ export class GenerationalCache<V> {
   delete(key: string): void {
     const removed = this.#young.take(key);
     if (removed !== undefined) this.grow(-this.#weigh(removed));
-    this.#old.delete(key);
+    if (this.#old.size > 0) this.#old.delete(key);
     this.#forgetRecent();
   }
 

@@ -15,6 +15,7 @@ import {
   scopePartitionKey,
   splitInstance,
   writeInvocationId,
+  writeKeyPartition,
 } from "#core/model/index";
 
 /** Tables by number; numbers are never reused. */
@@ -216,14 +217,16 @@ export function scopePrefix(prefix: Uint8Array, scope: string): Uint8Array {
   return key;
 }
 
+const partitionKeyBytes = new Uint8Array(8);
+
 /** Start of all keys of one instance in a table: partition key, length, name. */
 export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array {
   const length = utf8Length(instance);
   const key = allocateShared(TABLE_PREFIX_BYTES + 8 + 4 + length);
   key.set(prefix);
-  const partitionKey = instancePartitionKey(instance);
-  writeUint32(key, TABLE_PREFIX_BYTES, Number(partitionKey >> 32n));
-  writeUint32(key, TABLE_PREFIX_BYTES + 4, Number(partitionKey & 0xffff_ffffn));
+  const parts = splitInstance(instance);
+  writeKeyPartition(parts.scope ?? parts.key, partitionKeyBytes);
+  key.set(partitionKeyBytes, TABLE_PREFIX_BYTES);
   writeUint32(key, TABLE_PREFIX_BYTES + 8, length);
   writeUtf8(instance, key, TABLE_PREFIX_BYTES + 12);
   return key;

@@ -31,6 +31,9 @@ import type { RecordObservers, TableWatcher } from "./table-watcher.ts";
 import { TimerRows } from "./timer-rows.ts";
 import { UndoLog } from "./undo-log.ts";
 
+/** A visit to all caches costs a tenth of a record, and few records can add little to them. */
+const TRIM_RECORDS = 64;
+
 /**
  * All tables of one partition.
  *
@@ -73,6 +76,8 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly #setBacks: SetBacks;
   /** The applied index in the batch that is being written; undefined between writes. */
   #collectedIndex: number | undefined;
+  /** Each record changes it, so it enters the row of facts only when that is written. */
+  #appliedIndex = 0;
   #writtenIndex = 0;
   /** True from the rollback of a record until it is applied again with the rows that it missed. */
   #isRecordWaiting = false;
@@ -123,6 +128,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   async #load({ engine }: PartitionStoreOptions): Promise<void> {
     await this.#setBacks.load();
     this.#facts.row = await this.#factsRows.read(engine, this.partitionId);
+    this.#appliedIndex = this.#facts.row.appliedIndex;
     this.#writtenIndex = this.appliedIndex;
     this.begin(this.appliedIndex + 1);
     await this.#tables.load(engine);
@@ -132,7 +138,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
 
   /** Log index of the last applied record. */
   get appliedIndex(): number {
-    return this.#facts.row.appliedIndex;
+    return this.#appliedIndex;
   }
 
   /** Log index up to which the engine holds everything, though perhaps not durably. */
@@ -145,9 +151,10 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#assert(index > this.appliedIndex, "records are applied once and in their order", index);
     this.#undo.clear();
     this.invocations.retained.commitRecord();
+    const hasLoaded = this.#isRecordWaiting;
     this.#isRecordWaiting = false;
     this.#setAppliedIndex(index);
-    this.trim();
+    if (hasLoaded || index % TRIM_RECORDS === 0) this.trim();
   }
 
   /** Moves the applied index past log entries that do not change the tables. */
@@ -157,7 +164,8 @@ export class PartitionStore implements PartitionState, RecordObservers {
   }
 
   #setAppliedIndex(appliedIndex: number): void {
-    this.#facts.set({ appliedIndex });
+    this.#appliedIndex = appliedIndex;
+    this.#facts.isDirty = true;
     this.begin(appliedIndex + 1);
   }
 
@@ -202,15 +210,19 @@ export class PartitionStore implements PartitionState, RecordObservers {
 
   /** Like `read`, but the question sees contents as they are stored. */
   readStored<T>(question: (state: PartitionState) => T): T | Promise<T> {
+    return this.#answer(question, false);
+  }
+
+  #answer<T>(question: (state: PartitionState) => T, hasLoaded: boolean): T | Promise<T> {
     try {
       const answer = question(this);
       this.#assert(this.#undo.isEmpty, "only records change the tables", this.appliedIndex);
-      this.trim();
+      if (hasLoaded) this.trim();
       return answer;
     } catch (error) {
       const missing = this.missingOf(error);
       if (missing === undefined) throw error;
-      return missing.load().then(() => this.readStored(question));
+      return missing.load().then(() => this.#answer(question, true));
     }
   }
 
@@ -245,6 +257,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#assert(isAlone, "one write of a partition is under way at a time", appliedIndex);
     const format = this.#options.format();
     this.#tables.collect(batch, allows(format, "side-notes"));
+    this.#facts.set({ appliedIndex });
     this.#factsRows.write(batch, this.#facts.row, allows(format, "own-rules"));
     this.#facts.isDirty = false;
     this.#collectedIndex = appliedIndex;

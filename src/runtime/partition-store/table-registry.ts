@@ -17,7 +17,7 @@ export interface StoredTable {
   collect(batch: WriteBatch, mayNote: boolean): void;
   /** Called when the engine has written the batch that was collected last. */
   flushed?(): void;
-  /** Evicts rows that were not used lately. Called after every record, so it must be cheap. */
+  /** Evicts rows that were not used lately. Called between records, and after each load. */
   trim?(): void;
 }
 
@@ -40,10 +40,6 @@ function isCache(table: StoredTable): table is StoredTable & Cache {
 /** The tables of a partition. It loads and flushes them in the order in which they were added. */
 export class TableRegistry {
   readonly #tables: StoredTable[] = [];
-  /**
-   * Only `RowTable`, `GroupTable`, `QueueTable` and `JournalTable` are caches. V8 inlines a call
-   * for up to four classes, so build a new cache on one of these.
-   */
   readonly #caches: Cache[] = [];
 
   /** Registers a table, and returns it. */

@@ -1,24 +1,29 @@
-/** How to take back what the current record has changed, newest last. */
+interface Step {
+  readonly undo: () => void;
+  readonly earlier: Step | undefined;
+}
+
+/** How to take back what the current record has changed. */
 export class UndoLog {
-  readonly #steps: (() => void)[] = [];
+  #newest: Step | undefined;
 
   /** True between records. */
   get isEmpty(): boolean {
-    return this.#steps.length === 0;
+    return this.#newest === undefined;
   }
 
-  push(step: () => void): void {
-    this.#steps.push(step);
+  push(undo: () => void): void {
+    this.#newest = { undo, earlier: this.#newest };
   }
 
   /** The record is applied: its changes stay. */
   clear(): void {
-    this.#steps.length = 0;
+    this.#newest = undefined;
   }
 
-  /** Takes back all changes since the last `clear`. */
+  /** Takes back all changes since the last `clear`, newest first. */
   rollBack(): void {
-    for (let i = this.#steps.length - 1; i >= 0; i--) (this.#steps[i] as () => void)();
-    this.#steps.length = 0;
+    for (let step = this.#newest; step !== undefined; step = step.earlier) step.undo();
+    this.clear();
   }
 }

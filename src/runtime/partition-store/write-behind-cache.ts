@@ -1,7 +1,7 @@
 import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 
-/** What is in memory, or is not, as one: the known rows of an object, a queue, a journal. */
+/** A unit that is cached and evicted whole: the known rows of an object, a queue, a journal. */
 export interface Held {
   readonly name: string;
   /** Changed only by `grow`. */
@@ -16,7 +16,7 @@ export interface Held {
   readCount: number;
 }
 
-/** How whatever is held begins. */
+/** The flags of a unit that has just entered the cache. */
 export const NEWLY_HELD = { isDirty: false, isWriting: false, isRemoved: false, readCount: 0 };
 
 /**
@@ -78,7 +78,7 @@ export class WriteBehindCache<T extends Held> {
     this.#assert(isThere, "rows stay in memory until they are written", held.name);
   }
 
-  /** What the write that begins has to contain; `flushed` follows when it has ended. */
+  /** Returns the units for the next write. Call `flushed` when that has ended. */
   collect(): readonly T[] {
     this.#writing = this.#dirty.filter(({ isDirty, isRemoved }) => isDirty && !isRemoved);
     this.#dirty = [];
@@ -89,7 +89,7 @@ export class WriteBehindCache<T extends Held> {
     return this.#writing;
   }
 
-  /** What is written now. */
+  /** Returns the units of the write that has just ended. */
   flushed(): readonly T[] {
     const written = this.#writing;
     this.#writing = [];

@@ -70,11 +70,11 @@ interface BatchPosition {
   readonly from: number;
   /** Rows that were loaded for the record there. */
   readonly loads: number;
-  /** Of the whole batch. */
+  /** The last index and the size of the whole batch. */
   readonly end: { readonly lastIndex: number; readonly bytes: number };
 }
 
-/** Applies of one record before it is given up: each brings in another row that it needs. */
+/** How often a record is tried at most. Each try loads another row that it needs. */
 const LOADS_PER_RECORD_MAX = 100_000;
 /** Records whose rows are read together when one of them misses a row. */
 const READ_AHEAD_RECORDS = 256;
@@ -167,7 +167,7 @@ export class PartitionProcessor implements StateMachine {
     // A node that stops may still be elected; it leads no more.
     if (change.isLeader && !this.#isClosed) this.#lead(change.term);
     this.#options.services.onLeadership(this.partitionId);
-    // Attempts end and begin with it, and questions have to be asked elsewhere.
+    // A change of leader ends and starts attempts, so watchers have to ask again.
     this.#options.services.changes.tellUnknown();
   }
 
@@ -259,7 +259,7 @@ export class PartitionProcessor implements StateMachine {
     services.onQuarantined(this.partitionId);
   }
 
-  /** Passes leadership on, if this replica has it and should not; to one after the other. */
+  /** Offers the leadership of a quarantined replica to each other replica in turn. */
   #handOver(tries = 0): void {
     const { log, services } = this.#options;
     if (!this.#isQuarantined || !log.isLeader) return;
@@ -410,9 +410,8 @@ export class PartitionProcessor implements StateMachine {
     const nowMs = services.clock.monotonicMs();
     metrics.onApplied(kind, this.isLeader, nowMs - startMs);
     const { appendedTypes } = store;
-    if (appendedTypes.length > 0) {
-      if (this.isLeader) for (const type of appendedTypes) metrics.onJournalEntry(type);
-      appendedTypes.length = 0;
+    for (let type = appendedTypes.pop(); type !== undefined; type = appendedTypes.pop()) {
+      if (this.isLeader) metrics.onJournalEntry(type);
     }
     return nowMs;
   }

@@ -322,6 +322,7 @@ class Twins {
         const answers = record.map(({ run }) => run(store));
         expect(answers).toEqual(record.map(({ expected }) => expected));
         store.commitRecord(store.appliedIndex + 1);
+        store.trim();
         this.#model = after;
         return;
       } catch (error) {
