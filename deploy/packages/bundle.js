@@ -24,16 +24,18 @@ const OUTPUT = join(ROOT, ".build");
 const require = createRequire(import.meta.url);
 /** Native, with binaries of their own: installed beside the bundle. */
 const OUTSIDE = ["rocksdb-native", "@duckdb/node-api", "@duckdb/node-bindings"];
-/** Of the project whose services are tested. */
+/** These packages come from the user's project, whose services are tested. */
 const OF_USERS = ["@restatedev/restate-sdk", "@restatedev/restate-sdk-clients"];
 /** What `src/cli/load-build.js` gives a script, which is one function. */
 const PARAMETERS = "url, require, keepCompiled";
-/** Bundled packages of the older kind need the `require` that modules lack. */
+/** Node defines these with getters, which each use would call. */
+const GLOBALS = "Buffer, performance";
+/** Bundled CommonJS packages need `require`, which ES modules lack. */
 const REQUIRE =
   "import{createRequire as createRequireForBundle}from'node:module';" +
   "const require=createRequireForBundle(import.meta.url);";
 const COMMON = { absWorkingDir: ROOT, bundle: true, format: "esm", logLevel: "warning" };
-/** For the Node of the package. */
+/** Options for code that runs under the Node which the package brings along. */
 const PLACED = {
   platform: "node",
   target: "node24",
@@ -90,8 +92,8 @@ async function bundleServer() {
     minifySyntax: true,
     minifyWhitespace: true,
     define: { "import.meta.url": "url", "import.meta.keepCompiled": "keepCompiled" },
-    banner: { js: `(function(${PARAMETERS}){` },
-    footer: { js: "})" },
+    banner: { js: `((${GLOBALS})=>(function(${PARAMETERS}){` },
+    footer: { js: `}))(${GLOBALS})` },
     plugins: [PLATFORM],
     ...PLACED,
     outdir: folder,

@@ -1,6 +1,6 @@
 /**
  * Fixed-width base62 of little-endian integers, as textual resource ids use it. Works on 16-bit
- * limbs in doubles: no BigInt on the way.
+ * limbs, so that every step fits a small integer.
  */
 const ALPHABET = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const CODES = Array.from(ALPHABET, (character) => character.charCodeAt(0));
@@ -8,12 +8,11 @@ const NOT_A_DIGIT = 255;
 const DIGITS = new Uint8Array(128).fill(NOT_A_DIGIT);
 for (const [digit, code] of CODES.entries()) DIGITS[code] = digit;
 
-/** Digits handled per pass over the limbs: 62^5 times a limb stays a safe integer. */
-const DIGITS_PER_PASS = 5;
-const BASE_OF_PASS = 62 ** DIGITS_PER_PASS;
+/** Each pass over the limbs handles two digits. */
+const PAIR = 3844;
 
-const limbs = new Float64Array(8);
-const digits = new Uint8Array(25);
+/** Least significant first. */
+const limbs = new Uint16Array(8);
 
 /** The place of a number in a text, and the character codes of the text that is being made. */
 export interface Base62Field {
@@ -36,33 +35,22 @@ export function encodeBase62(bytes: Uint8Array, offset: number, byteCount: 8 | 1
 /** Writes the same digits into the codes of a field. */
 export function writeBase62(bytes: Uint8Array, offset: number, field: Base62Field): void {
   const { byteCount, start, codes } = field;
-  const limbCount = byteCount >> 1;
-  for (let i = 0; i < limbCount; i++) {
-    const low = offset + 2 * (limbCount - 1 - i);
-    limbs[i] = (bytes[low] as number) + (bytes[low + 1] as number) * 256;
+  let used = byteCount >> 1;
+  for (let i = 0; i < used; i++) {
+    limbs[i] = (bytes[offset + 2 * i] as number) | ((bytes[offset + 2 * i + 1] as number) << 8);
   }
-  let first = 0;
-  for (let position = byteCount === 8 ? 10 : 21; position >= 0; position -= DIGITS_PER_PASS) {
-    let remainder = divideLimbs(first, limbCount) | 0;
-    while (first < limbCount && limbs[first] === 0) first++;
-    for (let i = 0; i < DIGITS_PER_PASS && position - i >= 0; i++) {
-      const quotient = (remainder / 62) | 0;
-      codes[start + position - i] = CODES[remainder - quotient * 62] as number;
-      remainder = quotient;
+  for (let position = byteCount === 8 ? 10 : 21; position >= 0; position -= 2) {
+    let pair = 0;
+    for (let i = used - 1; i >= 0; i--) {
+      const value = (pair << 16) | (limbs[i] as number);
+      const quotient = (value / PAIR) | 0;
+      limbs[i] = quotient;
+      pair = value - quotient * PAIR;
     }
+    if (used > 0 && limbs[used - 1] === 0) used--;
+    codes[start + position] = CODES[pair % 62] as number;
+    if (position > 0) codes[start + position - 1] = CODES[(pair / 62) | 0] as number;
   }
-}
-
-/** Divides the limbs by 62^5 in place and returns the remainder. */
-function divideLimbs(first: number, limbCount: number): number {
-  let remainder = 0;
-  for (let i = first; i < limbCount; i++) {
-    const value = remainder * 65536 + (limbs[i] as number);
-    const quotient = Math.floor(value / BASE_OF_PASS);
-    limbs[i] = quotient;
-    remainder = value - quotient * BASE_OF_PASS;
-  }
-  return remainder;
 }
 
 /**
@@ -75,44 +63,34 @@ export function decodeBase62(
   start: number,
   output: { readonly target: Uint8Array; readonly offset: number; readonly byteCount: 8 | 16 },
 ): boolean {
-  const limbCount = output.byteCount >> 1;
-  const width = output.byteCount === 8 ? 11 : 22;
-  for (let i = 0; i < limbCount; i++) limbs[i] = 0;
-  for (let i = 0; i < width; i++) {
-    const digit = DIGITS[text.charCodeAt(start + i)] ?? NOT_A_DIGIT;
-    if (digit === NOT_A_DIGIT) return false;
-    digits[i] = digit;
+  const { target, offset, byteCount } = output;
+  const width = byteCount === 8 ? 11 : 22;
+  let used = 0;
+  // With an odd width, the first pair has one digit.
+  for (let position = 1 - (width & 1); position < width; position += 2) {
+    const high = position === 0 ? 0 : digitAt(text, start + position - 1);
+    const low = digitAt(text, start + position);
+    if (high === NOT_A_DIGIT || low === NOT_A_DIGIT) return false;
+    let carry = high * 62 + low;
+    for (let i = 0; i < used; i++) {
+      const value = (limbs[i] as number) * PAIR + carry;
+      limbs[i] = value;
+      carry = value >> 16;
+    }
+    if (carry === 0) continue;
+    if (2 * used === byteCount) return false;
+    limbs[used++] = carry;
   }
-  // The first pass takes what is left over, so that all others are full.
-  let position = width % DIGITS_PER_PASS;
-  multiplyLimbs(limbCount, 1, readDigits(0, position));
-  for (; position < width; position += DIGITS_PER_PASS) {
-    const chunk = readDigits(position, position + DIGITS_PER_PASS);
-    if (!multiplyLimbs(limbCount, BASE_OF_PASS, chunk)) return false;
-  }
-  for (let i = 0; i < limbCount; i++) {
-    const limb = limbs[limbCount - 1 - i] as number;
-    output.target[output.offset + 2 * i] = limb & 0xff;
-    output.target[output.offset + 2 * i + 1] = limb >>> 8;
+  for (let i = 0; 2 * i < byteCount; i++) {
+    const limb = i < used ? (limbs[i] as number) : 0;
+    target[offset + 2 * i] = limb;
+    target[offset + 2 * i + 1] = limb >> 8;
   }
   return true;
 }
 
-function readDigits(start: number, end: number): number {
-  let value = 0;
-  for (let i = start; i < end; i++) value = value * 62 + (digits[i] as number);
-  return value;
-}
-
-/** Computes limbs * factor + addend in place; false on overflow. */
-function multiplyLimbs(limbCount: number, factor: number, addend: number): boolean {
-  let carry = addend;
-  for (let i = limbCount - 1; i >= 0; i--) {
-    const value = (limbs[i] as number) * factor + carry;
-    carry = Math.floor(value / 65536);
-    limbs[i] = value - carry * 65536;
-  }
-  return carry === 0;
+function digitAt(text: string, index: number): number {
+  return DIGITS[text.charCodeAt(index)] ?? NOT_A_DIGIT;
 }
 
 /**

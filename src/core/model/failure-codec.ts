@@ -38,7 +38,7 @@ export function failureSize(failure: Failure): number {
   const messageBytes = utf8Length(failure.message);
   if (messageBytes > 0) size += lengthDelimitedSize(messageBytes);
   for (const [key, value] of failure.metadata ?? []) {
-    size += lengthDelimitedSize(stringPairSize(key, value));
+    size += lengthDelimitedSize(stringPairSize(utf8Length(key), utf8Length(value)));
   }
   return size;
 }
@@ -48,10 +48,7 @@ export function writeFailure(writer: ByteWriter, failure: Failure): void {
   if (failure.code !== 0) writer.varintField(0x08, failure.code);
   const messageBytes = utf8Length(failure.message);
   if (messageBytes > 0) writer.stringField(0x12, failure.message, messageBytes);
-  for (const [key, value] of failure.metadata ?? []) {
-    writer.varintField(0x1a, stringPairSize(key, value));
-    writeStringPair(writer, key, value);
-  }
+  for (const pair of failure.metadata ?? []) writeStringPair(writer, 0x1a, pair);
 }
 
 /** Reads a Failure message. */
@@ -78,22 +75,25 @@ export function clampFailureCode(code: number): number {
   return code > FAILURE_CODE_MAX ? 500 : code;
 }
 
-/** Size of a message with two strings, the fields 1 and 2: headers and metadata. */
-export function stringPairSize(first: string, second: string): number {
-  const firstBytes = utf8Length(first);
-  const secondBytes = utf8Length(second);
+/** Size of a message with two strings of these sizes, the fields 1 and 2: headers and metadata. */
+function stringPairSize(firstBytes: number, secondBytes: number): number {
   return (
     (firstBytes === 0 ? 0 : lengthDelimitedSize(firstBytes)) +
     (secondBytes === 0 ? 0 : lengthDelimitedSize(secondBytes))
   );
 }
 
-/** Writes the body of a message with two strings. */
-export function writeStringPair(writer: ByteWriter, first: string, second: string): void {
-  const firstBytes = utf8Length(first);
-  if (firstBytes > 0) writer.stringField(0x0a, first, firstBytes);
-  const secondBytes = utf8Length(second);
-  if (secondBytes > 0) writer.stringField(0x12, second, secondBytes);
+/** Writes a field that is a message with two strings. */
+export function writeStringPair(
+  writer: ByteWriter,
+  tag: number,
+  pair: readonly [string, string],
+): void {
+  const firstBytes = utf8Length(pair[0]);
+  const secondBytes = utf8Length(pair[1]);
+  writer.varintField(tag, stringPairSize(firstBytes, secondBytes));
+  if (firstBytes > 0) writer.stringField(0x0a, pair[0], firstBytes);
+  if (secondBytes > 0) writer.stringField(0x12, pair[1], secondBytes);
 }
 
 /** Reads a message with two strings. */

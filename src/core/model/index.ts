@@ -53,7 +53,6 @@ export {
   readFailure,
   readStringPair,
   readValue,
-  stringPairSize,
   valueSize,
   writeFailure,
   writeStringPair,

@@ -7,7 +7,6 @@ import {
   readFailure,
   readStringPair,
   readValue,
-  stringPairSize,
   valueSize,
   writeStringPair,
   writeValue,
@@ -27,15 +26,16 @@ const INVOCATION_ID_COMPLETION = 0x50;
 const RESULT_COMPLETION = 0x58;
 const EMPTY = new Uint8Array(0);
 
+/** Headers are encoded here first, since a copy costs less than measuring each text twice. */
+const inputHeaders = new ByteWriter();
+
 /** Encodes the body of the Input command, journal entry 0. A small one shares its memory. */
 export function encodeInput(headers: readonly Header[], payload: Uint8Array): Uint8Array {
-  let size = lengthDelimitedSize(valueSize(payload));
-  for (const header of headers) size += lengthDelimitedSize(stringPairSize(header[0], header[1]));
+  inputHeaders.cutTo(0);
+  for (const header of headers) writeStringPair(inputHeaders, HEADERS, header);
+  const size = inputHeaders.length + lengthDelimitedSize(valueSize(payload));
   const writer = new ByteWriter(briefBytes(size));
-  for (const header of headers) {
-    writer.varintField(HEADERS, stringPairSize(header[0], header[1]));
-    writeStringPair(writer, header[0], header[1]);
-  }
+  writer.writeRaw(inputHeaders.written);
   writer.varintField(VALUE, valueSize(payload));
   writeValue(writer, payload);
   return writer.finishFull();
@@ -58,7 +58,7 @@ export function decodeInput(body: Uint8Array): {
   return { headers, payload };
 }
 
-/** As `decodeInput`, for those who do not need the headers. */
+/** Decodes only the payload of the Input command. */
 export function decodeInputPayload(body: Uint8Array): Uint8Array {
   const reader = new ByteReader(body);
   let payload: Uint8Array = EMPTY;

@@ -70,14 +70,37 @@ export function decodeNotification(body: Uint8Array): DecodedNotification {
   let result: NotificationResult | undefined;
   while (reader.hasMore) {
     const tag = reader.readTag();
-    if (tag === COMPLETION_ID) id = { kind: "completion", completionId: reader.readUint32() };
-    else if (tag === SIGNAL_INDEX) id = { kind: "signal", signal: reader.readUint32() };
-    else if (tag === SIGNAL_NAME) id = { kind: "signal", signal: reader.readString() };
-    else result = readResult(reader, tag) ?? result;
+    const found = readId(reader, tag);
+    if (found === undefined) result = readResult(reader, tag) ?? result;
+    else id = found;
   }
   if (id === undefined) throw new WireFormatError("A notification lacks its id");
   if (result === undefined) throw new WireFormatError("A notification lacks its result");
   return { id, result };
+}
+
+/** Reads what a notification is about and whether it has failed, without copying its result. */
+export function peekNotification(
+  body: Uint8Array,
+): Pick<DecodedNotification, "id"> & { readonly hasFailed: boolean } {
+  const reader = new ByteReader(body);
+  let id: DecodedNotification["id"] | undefined;
+  let hasFailed = false;
+  while (reader.hasMore) {
+    const tag = reader.readTag();
+    const found = readId(reader, tag);
+    if (found === undefined) reader.skip(tag);
+    else id = found;
+    hasFailed ||= tag === FAILURE;
+  }
+  if (id === undefined) throw new WireFormatError("A notification lacks its id");
+  return { id, hasFailed };
+}
+
+function readId(reader: ByteReader, tag: number): DecodedNotification["id"] | undefined {
+  if (tag === COMPLETION_ID) return { kind: "completion", completionId: reader.readUint32() };
+  if (tag === SIGNAL_INDEX) return { kind: "signal", signal: reader.readUint32() };
+  return tag === SIGNAL_NAME ? { kind: "signal", signal: reader.readString() } : undefined;
 }
 
 function readResult(reader: ByteReader, tag: number): NotificationResult | undefined {

@@ -63,7 +63,7 @@ function hashString(value: string, target: Uint8Array): void {
 function hashServiceBucket(service: string, bucket: number, target: Uint8Array): void {
   const bytes = scratchFor(service.length + 32);
   const end = writeString("unscoped/service", bytes, writeString(service, bytes, 0));
-  bytes.fill(0, end, end + 8);
+  for (let i = 2; i < 8; i++) bytes[end + i] = 0;
   bytes[end] = bucket & 0xff;
   bytes[end + 1] = bucket >>> 8;
   xxh3Into(bytes, { start: 0, end: end + 8 }, { target, offset: 0 });

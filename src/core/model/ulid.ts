@@ -15,7 +15,7 @@ export function ulidFromParts(timeMs: number, random: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(16);
   let rest = timeMs;
   for (let i = 5; i >= 0; i--) {
-    bytes[i] = rest % 256;
+    bytes[i] = rest & 0xff;
     rest = Math.floor(rest / 256);
   }
   for (let i = 0; i < ULID_RANDOM_BYTES; i++) bytes[6 + i] = random[i] as number;

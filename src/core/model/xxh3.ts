@@ -1,8 +1,8 @@
 /**
  * XXH3-64 with seed 0, for any length (xxHash specification 0.2, "XXH3").
  *
- * 64-bit values are pairs of unsigned 32-bit halves; products go through 16-bit pieces. A result
- * of a helper is left in `r.high` and `r.low`, which avoids an allocation per step.
+ * 64-bit values are pairs of unsigned 32-bit halves. A helper leaves its result in `r.high` and
+ * `r.low`, which avoids an allocation per step.
  */
 const SECRET_HEX =
   "b8fe6c3923a44bbe7c01812cf721ad1cded46de9839097db7240a4a4b7b3671f" +
@@ -16,6 +16,9 @@ const SECRET = new Uint8Array(SECRET_BYTES);
 for (let i = 0; i < SECRET_BYTES; i++) {
   SECRET[i] = Number.parseInt(SECRET_HEX.slice(2 * i, 2 * i + 2), 16);
 }
+
+/** The 32 bits at each byte of the secret. They are signed, since they are only used in XOR. */
+const SECRET_WORDS = Int32Array.from({ length: SECRET_BYTES - 3 }, (_, at) => word(SECRET, at));
 
 const PRIME32_1 = 0x9e3779b1;
 const PRIME32_2 = 0x85ebca77;
@@ -270,14 +273,10 @@ function avalanche64(): void {
 
 /** Product of two unsigned 32-bit values. */
 function multiply32(a: number, b: number): void {
-  const aLow = a & 0xffff;
-  const aHigh = a >>> 16;
-  const bLow = b & 0xffff;
-  const bHigh = b >>> 16;
-  const lowProduct = aLow * bLow;
-  const middle = aLow * bHigh + aHigh * bLow + Math.floor(lowProduct / 65536);
-  r.low = (((middle & 0xffff) << 16) | (lowProduct & 0xffff)) >>> 0;
-  r.high = (aHigh * bHigh + Math.floor(middle / 65536)) >>> 0;
+  const low = Math.imul(a, b) >>> 0;
+  r.low = low;
+  // The double is off by at most 2^11, which the rounding removes.
+  r.high = ((a * b - low) / 0x100000000 + 0.5) >>> 0;
 }
 
 /** Lower 64 bits of a 64-bit product. */
@@ -300,7 +299,7 @@ function fold128(aHigh: number, aLow: number, bHigh: number, bLow: number): void
   const word1 = carry >>> 0;
   top += r.high + (carry > 0xffffffff ? 1 : 0);
   multiply32(aHigh, bHigh);
-  const word2 = r.low + (top % 0x100000000);
+  const word2 = r.low + (top >>> 0);
   const word3 = r.high + Math.floor(top / 0x100000000) + (word2 > 0xffffffff ? 1 : 0);
   r.low = (word0 ^ word2) >>> 0;
   r.high = (word1 ^ word3) >>> 0;
@@ -317,7 +316,7 @@ function word(bytes: Uint8Array, at: number): number {
 }
 
 function secretWord(at: number): number {
-  return word(SECRET, at);
+  return SECRET_WORDS[at] as number;
 }
 
 function swapBytes(value: number): number {

@@ -1,4 +1,4 @@
-import { decodeNotification } from "#core/model/index";
+import { peekNotification } from "#core/model/notification-codec";
 import type { NotificationKey, NotificationOutcome } from "./partition-state.ts";
 
 /** What a notification answers, and whether it counts as a failure when futures are resolved. */
@@ -9,10 +9,10 @@ export interface NotificationHead {
 
 /** Reads the head of a journaled notification; the body was checked when it entered. */
 export function readNotificationHead(body: Uint8Array): NotificationHead {
-  const { id, result } = decodeNotification(body);
+  const { id, hasFailed } = peekNotification(body);
   return {
     key: id.kind === "completion" ? id.completionId : signalKey(id.signal),
-    outcome: result.kind === "failure" ? "failure" : "success",
+    outcome: hasFailed ? "failure" : "success",
   };
 }
 

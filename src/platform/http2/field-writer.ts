@@ -41,7 +41,7 @@ export class FieldWriter {
     this.#length = 0;
     if (beginning === undefined) return;
     this.#reserve(beginning.length);
-    beginning.copy(this.#scratch, 0);
+    this.#scratch.set(beginning);
     this.#length = beginning.length;
   }
 
@@ -79,7 +79,8 @@ export class FieldWriter {
   #writeText(value: string): void {
     this.#reserve(INTEGER_BYTES_MAX + value.length);
     const at = writeInteger(this.#scratch, this.#length, 0x7f, value.length);
-    this.#length = at + this.#scratch.write(value, at, "latin1");
+    for (let i = 0; i < value.length; i++) this.#scratch[at + i] = value.charCodeAt(i);
+    this.#length = at + value.length;
   }
 
   #encodeName(name: string): Buffer {

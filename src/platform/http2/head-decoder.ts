@@ -38,6 +38,12 @@ interface CachedBlock<Head> {
   readonly head: Head;
 }
 
+/** Repeated blocks have few bytes, for which a loop is faster than `Buffer.compare`. */
+function isAt(bytes: Buffer, source: Buffer, start: number): boolean {
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== source[start + i]) return false;
+  return true;
+}
+
 /** One per connection, fed with every block in order. */
 export class HeadDecoder<Head> {
   readonly #decoder: HpackDecoder;
@@ -60,12 +66,7 @@ export class HeadDecoder<Head> {
     const isCacheable = end - start <= CACHED_BLOCK_BYTES_MAX && end > start;
     if (isCacheable) {
       for (const { bytes, head } of this.#cache) {
-        if (
-          bytes.length === end - start &&
-          bytes.compare(source, start, end, 0, bytes.length) === 0
-        ) {
-          return head;
-        }
+        if (bytes.length === end - start && isAt(bytes, source, start)) return head;
       }
     }
     const changesBefore = this.#decoder.changes;

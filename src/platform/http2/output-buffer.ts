@@ -73,7 +73,8 @@ export class OutputBuffer {
   writeHeaders(streamId: number, fields: Buffer, place: FramePlace): void {
     let end = Math.min(fields.length, FRAME_PAYLOAD_BYTES_MAX);
     let flags = end === fields.length ? FLAG.END_HEADERS : 0;
-    this.writeFrame(FRAME.HEADERS, flags, streamId, fields.subarray(0, end));
+    const first = end === fields.length ? fields : fields.subarray(0, end);
+    this.writeFrame(FRAME.HEADERS, flags, streamId, first);
     this.#setPlace(place, this.#position - end - FRAME_HEADER_BYTES);
     while (end < fields.length) {
       const start = end;

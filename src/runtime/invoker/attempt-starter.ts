@@ -156,12 +156,13 @@ export class AttemptStarter {
     const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
     stream.open(transport, timed ?? request, replay);
     relief.onOpened(transport);
+    if (stay.pendingCalls.length === 0) return;
     for (const repeat of stay.pendingCalls.splice(0)) repeat(stream);
   }
 
   #failRead(stay: ActiveInvocation, error: unknown): void {
     const message = errorMessage(error);
-    // Once, for the stack: what repeats itself is counted as any failure.
+    // Log the stack only the first time. Repetitions are counted like other failures.
     if (stay.lastFailure === undefined) {
       const { invocationId } = stay;
       this.#options.logger.warn("Attempt could not be started", { invocationId, error });

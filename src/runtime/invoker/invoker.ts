@@ -38,7 +38,7 @@ import { decideRetry } from "./retry-policy.ts";
 import { SlotRelief } from "./slot-relief.ts";
 import { windDown } from "./wind-down.ts";
 
-/** What one answer names of the handlers at work; the others are not waited for. */
+/** A new leader is told of this many running handlers, and does not wait for further ones. */
 const BUSY_HANDLERS_MAX = 10_000;
 
 /** Pause between two looks at whether a suspect can be tried by itself. */
@@ -172,7 +172,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (!limits.isAsking) limits.ask(this.#options.random);
   }
 
-  /** Lets a stay have a slot, as soon as nothing is left that it would run beside. */
+  /** Asks for a slot, once no abandoned handler of the same invocation or key may still run. */
   #makeReady(stay: ActiveInvocation): void {
     stay.phase = "following";
     const follow = () => {
@@ -204,7 +204,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     entryIndex: number,
     entry: JournalEntry,
   ): void {
-    // The journal has changed: what was held back for want of that is read again.
+    // A stay that was held back because its journal did not change can start now.
     if (this.#find(invocationId, token)?.isHeldBack === true) this.retryNow(invocationId);
     else this.#onStream(invocationId, token, (stream) => stream.notify(entryIndex, entry));
   }
@@ -358,7 +358,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return windDown(this.#busyStays(), this.#limits.drainTimeoutMs, this.#options);
   }
 
-  /** Those whose handlers do something, for all that is known. */
+  /** The stays whose handlers have not said that they wait. */
   #busyStays(): ActiveInvocation[] {
     return this.#stays.values().filter(({ stream }) => stream?.isAwaiting === false);
   }
@@ -510,7 +510,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     events: readonly AttemptEvent[],
     phase: "recording" | "over",
   ): void {
-    stay.pendingCalls.length = 0;
+    stay.pendingCalls = [];
     stay.limits?.endAttempt();
     this.#outages.remove(stay);
     if (phase === "over") {
@@ -540,7 +540,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     stay.stream = undefined;
     stream?.abandon();
     if (stream !== undefined) this.#departures.add(stay, stream);
-    stay.pendingCalls.length = 0;
+    stay.pendingCalls = [];
     if (phase === "ready") this.#quota.abandon(stay);
     if (holdsSlot) this.#releaseSlot(stay);
   }
@@ -556,7 +556,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#quota.release(service);
   }
 
-  /** The stay of an invocation, for one who acts on it: it is no longer parked then. */
+  /** Finds the stay of an invocation in order to change it, and unparks it if necessary. */
   #wake(invocationId: InvocationId): ActiveInvocation | undefined {
     return this.#stays.get(invocationId) ?? this.#outages.wake(invocationId);
   }

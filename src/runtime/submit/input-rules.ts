@@ -20,9 +20,11 @@ export function validateInput(rules: readonly InputRule[], input: HandlerInput):
     throw badHeader("content-type");
   }
   let complaint: string | undefined;
-  for (const rule of rules) {
-    complaint = complaintOf(rule, input);
-    if (complaint === undefined) return;
+  // The last rule usually passes, and wording the complaints of the others would be wasted.
+  for (let i = rules.length - 1; i >= 0; i--) {
+    const found = complaintOf(rules[i] as InputRule, input);
+    if (found === undefined) return;
+    complaint ??= found;
   }
   if (complaint === undefined) return;
   throw new IngressError("INPUT_REFUSED", `input validation error: ${complaint}`);

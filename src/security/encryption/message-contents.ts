@@ -10,7 +10,6 @@ import {
   readFailure,
   readStringPair,
   readValue,
-  stringPairSize,
   valueSize,
   writeFailure,
   writeStringPair,
@@ -66,10 +65,9 @@ export function changeContents(
       writer.varintField(tag, failureSize(failure));
       writeFailure(writer, failure);
     } else if (tag === places.header) {
-      const [name, text] = change.header(readStringPair(reader));
+      const header = change.header(readStringPair(reader));
       writer.writeRaw(body.subarray(copiedTo, start));
-      writer.varintField(tag, stringPairSize(name, text));
-      writeStringPair(writer, name, text);
+      writeStringPair(writer, tag, header);
     } else {
       reader.skip(tag);
       continue;
