@@ -16,7 +16,7 @@ import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from ".
 import type { PendingRow, TakenChanges } from "./pending-changes.ts";
 import { RowAppender } from "./row-appender.ts";
 import { withShownErrors } from "./shown-errors.ts";
-import { StateMarks } from "./state-marks.ts";
+import { SLICE_MS, StateMarks } from "./state-marks.ts";
 
 /** The index, in any statement. */
 export const SQL_INDEX_TABLE = `${SQL_INDEX}.invocation`;
@@ -30,8 +30,11 @@ const OWN_COLUMNS = [
   { name: "row_partition", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "awaits", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
+  // The bytes of the id have it, so it need not be parsed from the text.
+  { name: "partition_key", form: "uint64", sqlType: "UBIGINT", words: [] },
 ] as const;
-const COLUMNS = [...OWN_COLUMNS, ...SQL_INDEX_COLUMNS];
+const COMPUTED_COLUMNS = SQL_INDEX_COLUMNS.filter(({ name }) => name !== "partition_key");
+const COLUMNS = [...OWN_COLUMNS, ...COMPUTED_COLUMNS];
 /** Ids are random: compressing them saves little, and makes every list unpack all of them. */
 const DESCRIBED = COLUMNS.map(({ name, sqlType }) => {
   return `"${name}" ${sqlType}${name === "id" ? " USING COMPRESSION uncompressed" : ""}`;
@@ -42,7 +45,7 @@ const GONE = [
   { form: "micros", words: [] },
 ] as const;
 /** Raised when the same columns get other values of the same rows. */
-const FORMAT = 1;
+const FORMAT = 2;
 const ID_BYTES = 24;
 /** What follows them in an id is random, or a digest. */
 const PARTITION_KEY_BYTES = 8;
@@ -154,8 +157,8 @@ export class SqlIndexStore {
     const payloads = await this.#openPayloads();
     return {
       add: (change) => {
-        const { key, result } = addRow(appender, change, this.#facts);
-        payloads?.add(key, inputIn(change.status), result);
+        const { key, input, result } = this.#addRow(appender, change);
+        payloads?.add(key, input, result);
         this.#unwrittenRows++;
       },
       flush: () => appender.flush(),
@@ -309,11 +312,14 @@ export class SqlIndexStore {
     const isKnown = isTimed && rows.every(({ beforeMs }) => beforeMs > 0);
     const time = isKnown ? " AND old.created_at = gone.created_at" : "";
     const isGone = `old.row_key = gone.row_key${time}`;
-    const states = await this.#connection.read(
-      `SELECT DISTINCT state::VARCHAR FROM ${table} AS old JOIN gone ON ${isGone}`,
+    const removed = await this.#connection.read(
+      `SELECT DISTINCT state::VARCHAR, epoch_ms(completed_at) // ${SLICE_MS} * ${SLICE_MS}
+       FROM ${table} AS old JOIN gone ON ${isGone}`,
     );
-    // The index stores no other words.
-    for (const [state] of states) this.marks.noteRemoved(state as State);
+    for (const [state, endMs] of removed) {
+      // The index stores no other words.
+      this.marks.noteRemoved(state as State, endMs === null ? undefined : Number(endMs));
+    }
     await this.#connection.run(`DELETE FROM ${table} AS old USING gone WHERE ${isGone}`);
   }
 
@@ -323,9 +329,11 @@ export class SqlIndexStore {
     const dropped: bigint[] = [];
     this.#unwrittenRows += rows.length;
     for (const { change, beforeMs, withInput } of rows) {
-      const added = change.kind === "removed" ? undefined : addRow(appender, change, this.#facts);
-      if (added !== undefined) this.marks.noteAdded(added.state);
-      const input = added?.keepsInput && withInput ? inputIn(withInput.status) : undefined;
+      const added = change.kind === "removed" ? undefined : this.#addRow(appender, change);
+      if (added !== undefined) this.marks.noteAdded(added.state, added.completedAtMs);
+      const input = added?.keepsInput
+        ? (added.input ?? (withInput && inputIn(withInput.status)))
+        : undefined;
       if (added !== undefined) payloads?.add(added.key, input, added.result);
       const isSame = added?.createdAtMs === beforeMs;
       if (beforeMs === 0 || (isSame && added.keepsInput)) continue;
@@ -335,6 +343,10 @@ export class SqlIndexStore {
     appender.close();
     payloads?.close();
     if (payloads !== undefined) await this.payloads.drop(dropped);
+  }
+
+  #addRow(appender: RowAppender, change: RowChange) {
+    return addRow(appender, change, { facts: this.#facts, wantsInput: this.#keepsPayloads });
   }
 
   async #openPayloads(): Promise<PayloadWriter | undefined> {
@@ -353,7 +365,7 @@ export async function fillTable(
 ): Promise<void> {
   await connection.run(`CREATE OR REPLACE TEMP TABLE ${rows.name} (${DESCRIBED})`);
   const appender = new RowAppender(await connection.appendTo(rows.name, "temp"), COLUMNS);
-  readChanges(rows.bytes, (change) => void addRow(appender, change, rows.facts));
+  readChanges(rows.bytes, (change) => void addRow(appender, change, rows));
   appender.close();
 }
 
@@ -372,21 +384,32 @@ export async function fillKeys(
   appender.close();
 }
 
-function addRow(appender: RowAppender, change: RowChange, facts: TableFacts) {
-  const { status, result, keepsInput } = readToldRow(change.status);
-  const known = readInvocation(change, status);
-  const { createdAtMs } = known;
-  const rowKey = keyOf(change.id);
+function addRow(
+  appender: RowAppender,
+  change: RowChange,
+  { facts, wantsInput = false }: { readonly facts: TableFacts; readonly wantsInput?: boolean },
+) {
+  const { id, partitionId, attempt, awaits } = change;
+  const { status, input, result, keepsInput } = readToldRow(change.status, wantsInput);
+  const known = readInvocation({ id, partitionId, attempt, awaits }, status);
+  const { createdAtMs, completedAtMs, state } = known;
+  const rowKey = keyOf(id);
   const key = payloadKey(rowKey, createdAtMs, keepsInput);
   const row = facts.showError === undefined ? known : withShownErrors(known, facts.showError);
   appender.set(0, rowKey);
-  appender.set(1, change.partitionId);
-  appender.set(2, change.awaits);
+  appender.set(1, partitionId);
+  appender.set(2, awaits);
   appender.set(3, key);
+  appender.set(4, partitionKeyIn(id));
   let column = OWN_COLUMNS.length;
-  for (const { value } of SQL_INDEX_COLUMNS) appender.set(column++, value(row, facts));
+  for (const { value } of COMPUTED_COLUMNS) appender.set(column++, value(row, facts));
   appender.endRow();
-  return { key, result, keepsInput, createdAtMs, state: known.state };
+  return { key, input, result, keepsInput, createdAtMs, completedAtMs, state };
+}
+
+function partitionKeyIn(id: Uint8Array): bigint {
+  for (let i = 0; i < PARTITION_KEY_BYTES; i++) keyView.setUint8(i, id[i] as number);
+  return keyView.getBigUint64(0);
 }
 
 /** A number for an id; two invocations that were created in one millisecond never share one. */

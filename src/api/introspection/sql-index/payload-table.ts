@@ -1,6 +1,7 @@
 import { encryptedKindOf, searchedText } from "#core/model/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX } from "./index-paths.ts";
+import { lowerPlainText } from "./plain-text.ts";
 import { RowAppender } from "./row-appender.ts";
 import { OpenBlock, SIGNATURE_COLUMNS, SIGNATURE_TABLE, signatureRows } from "./signatures.ts";
 
@@ -108,8 +109,8 @@ export class PayloadTable {
         rows.set(0, key);
         rows.set(1, batch);
         rows.set(2, block.number);
-        rows.set(3, input || undefined);
-        rows.set(4, result || undefined);
+        rows.set(3, input.length > 0 ? input : undefined);
+        rows.set(4, result.length > 0 ? result : undefined);
         rows.endRow();
         block.add(input, result);
         if (block.isFull) {
@@ -171,7 +172,8 @@ export class PayloadTable {
   }
 }
 
-function textOf(payload: Uint8Array | undefined): string {
-  const isReadable = payload !== undefined && encryptedKindOf(payload) === undefined;
-  return isReadable ? inOneCase(searchedText(payload)) : "";
+/** Returns the text to search in. For plain ASCII, which most payloads are, it makes no string. */
+function textOf(payload: Uint8Array | undefined): string | Uint8Array {
+  if (payload === undefined || encryptedKindOf(payload) !== undefined) return "";
+  return lowerPlainText(payload) ?? inOneCase(searchedText(payload));
 }

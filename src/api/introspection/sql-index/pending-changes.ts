@@ -5,16 +5,17 @@ import {
   type RowChange,
   readChanges,
 } from "#runtime/partition/feed/sql-index-source";
+import { release } from "../results/release.ts";
 
 /** What a table has to do to follow a row. */
 export interface PendingRow {
   /** The newest change. */
-  readonly change: RowChange;
+  readonly change: BufferedChange;
   /** The table may hold an older form of the row. */
   readonly isStored: boolean;
   /** When that form says that the invocation was created; 0 if that is not known. */
   readonly beforeMs: number;
-  /** The change that has told the input, if one of those that wait has. */
+  /** The newest of the earlier changes that has the input. */
   readonly withInput: RowChange | undefined;
 }
 
@@ -27,24 +28,43 @@ export interface TakenChanges {
 
 /** Changes that wait to be merged, the newest of each row. */
 export class PendingChanges {
-  readonly #partitions = new Map<number, Map<string, PendingRow>>();
+  /** The keys come from `#slotOf`. Rows stay in the order of arrival, which is about that of time. */
+  #rows = new Map<number, PendingRow>();
+  #buffers: Uint8Array[] = [];
   #reached = new Map<number, NotedState>();
   #resets = new Set<number>();
   /** Bytes of all buffers since the last `take`. */
   byteCount = 0;
-  rowCount = 0;
+
+  get rowCount(): number {
+    return this.#rows.size;
+  }
 
   /**
-   * Adds a buffer, which is kept until its rows are taken.
+   * Adds a buffer, and owns its memory from then on.
    *
    * @param onFound is given the rows that are no changes
    */
   add(bytes: Uint8Array, onFound: (row: RowChange) => void): void {
     this.byteCount += bytes.length;
+    let hasFound = false;
     readChanges(bytes, (change) => {
-      if (change.kind === "found") onFound(change);
-      else this.#addChange(change);
+      if (change.kind !== "found") return this.#addChange(change);
+      hasFound = true;
+      onFound(change);
     });
+    // The receiver of found rows may keep views of them.
+    if (!hasFound) this.#buffers.push(bytes);
+  }
+
+  /**
+   * Returns a function that frees the buffers so far; call it when the taken rows are merged. While
+   * other rows still wait, the buffers are left to the garbage collector.
+   */
+  takeBuffers(): () => void {
+    const buffers = this.#rows.size === 0 ? this.#buffers : [];
+    this.#buffers = [];
+    return () => buffers.forEach(release);
   }
 
   /** Partitions whose rows were replaced since the last call. */
@@ -59,27 +79,32 @@ export class PendingChanges {
    * of the partition are read again, since that forgets all that was taken before.
    */
   take(isWanted: (partitionId: number) => boolean): TakenChanges {
-    const taken: PendingRow[] = [];
     const reached = new Map<number, NotedState>();
     for (const [partitionId, state] of this.#reached) {
       if (!isWanted(partitionId) || this.#resets.has(partitionId)) continue;
       this.#reached.delete(partitionId);
       reached.set(partitionId, state);
     }
-    for (const [partitionId, rows] of this.#partitions) {
-      if (!isWanted(partitionId) || this.#resets.has(partitionId)) continue;
-      this.#partitions.delete(partitionId);
-      this.rowCount -= rows.size;
-      for (const row of rows.values()) taken.push(row);
+    const rows = this.#takeRows((id) => isWanted(id) && !this.#resets.has(id));
+    return { rows, reached };
+  }
+
+  #takeRows(isWanted: (partitionId: number) => boolean): readonly PendingRow[] {
+    const rows = this.#rows;
+    const taken: PendingRow[] = [];
+    this.#rows = new Map();
+    for (const row of rows.values()) {
+      if (isVoid(row)) continue;
+      if (isWanted(row.change.partitionId)) taken.push(row);
+      else this.#rows.set(this.#slotOf(row.change), row);
     }
-    return { rows: taken, reached };
+    return taken;
   }
 
   #addChange(change: BufferedChange): void {
     const { partitionId, kind } = change;
     if (kind === "reset") {
-      this.rowCount -= this.#partitions.get(partitionId)?.size ?? 0;
-      this.#partitions.delete(partitionId);
+      this.#takeRows((id) => id === partitionId);
       this.#reached.delete(partitionId);
       this.#resets.add(partitionId);
       return;
@@ -89,31 +114,32 @@ export class PendingChanges {
       this.#reached.set(partitionId, { index: change.beforeMs, session });
       return;
     }
-    const rows = this.#rowsOf(partitionId);
-    const { name } = change;
-    const before = rows.get(name);
-    const isStored = before?.isStored ?? kind !== "new";
-    const beforeMs = before?.beforeMs ?? change.beforeMs;
-    if (kind === "removed" && !isStored) {
-      rows.delete(name);
-      this.rowCount--;
+    const slot = this.#slotOf(change);
+    const before = this.#rows.get(slot);
+    if (before === undefined || isVoid(before)) {
+      const { beforeMs } = change;
+      this.#rows.set(slot, { change, isStored: kind !== "new", beforeMs, withInput: undefined });
       return;
     }
-    if (before === undefined) this.rowCount++;
-    const told = kind !== "removed" && hasInput(change.status) ? change : before?.withInput;
-    rows.set(name, {
-      change,
-      isStored,
-      beforeMs,
-      withInput: kind === "removed" ? undefined : told,
-    });
+    const { isStored, beforeMs } = before;
+    const withInput = kind === "removed" ? undefined : newestWithInput(before);
+    this.#rows.set(slot, { change, isStored, beforeMs, withInput });
   }
 
-  #rowsOf(partitionId: number): Map<string, PendingRow> {
-    const known = this.#partitions.get(partitionId);
-    if (known !== undefined) return known;
-    const rows = new Map<string, PendingRow>();
-    this.#partitions.set(partitionId, rows);
-    return rows;
+  /** Returns the hash of the id, or the next number that no other row has. Texts would be slower. */
+  #slotOf(change: BufferedChange): number {
+    for (let slot = change.idHash; ; slot++) {
+      const row = this.#rows.get(slot);
+      if (row === undefined || row.change.isOfSameRow(change)) return slot;
+    }
   }
+}
+
+/** True if the row was added and removed again before the table got it. */
+function isVoid({ change, isStored }: PendingRow): boolean {
+  return !isStored && change.kind === "removed";
+}
+
+function newestWithInput({ change, withInput }: PendingRow): RowChange | undefined {
+  return change.kind !== "removed" && hasInput(change.status) ? change : withInput;
 }

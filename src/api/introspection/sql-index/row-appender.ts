@@ -7,25 +7,38 @@ import { type BufferedColumn, CHUNK_ROWS, ColumnBuffer } from "./column-buffer.t
 /** Texts and bytes after which `append` moves rows into the table, whose memory is bounded. */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 
+interface Memory {
+  readonly chunk: DuckDBDataChunk;
+  readonly buffers: readonly ColumnBuffer[];
+}
+
+/** A closed appender leaves its megabytes of memory to the next one with the same columns. */
+const spareMemory = new WeakMap<readonly BufferedColumn[], Memory>();
+
 /** Appends rows to a table of the engine, some thousands at a time. */
 export class RowAppender {
   readonly #appender: DuckDBAppender;
+  readonly #columns: readonly BufferedColumn[];
   readonly #chunk: DuckDBDataChunk;
   readonly #buffers: readonly ColumnBuffer[];
   #rowCount = 0;
-  #flushedBytes = 0;
 
   /** @param columns all columns of the table, in their order */
   constructor(appender: DuckDBAppender, columns: readonly BufferedColumn[]) {
     this.#appender = appender;
-    const types = columns.map((_column, index) => appender.columnType(index));
-    this.#chunk = DuckDBDataChunk.create(types);
-    this.#buffers = columns.map((column) => new ColumnBuffer(column));
+    this.#columns = columns;
+    const { chunk, buffers } = spareMemory.get(columns) ?? {
+      chunk: DuckDBDataChunk.create(columns.map((_column, index) => appender.columnType(index))),
+      buffers: columns.map((column) => new ColumnBuffer(column)),
+    };
+    spareMemory.delete(columns);
+    this.#chunk = chunk;
+    this.#buffers = buffers;
   }
 
   /** Sets a value of the row that `endRow` ends. */
   set(column: number, cell: Cell): void {
-    this.#buffers[column]?.set(this.#rowCount, cell);
+    if (cell !== undefined && cell !== null) this.#buffers[column]?.set(this.#rowCount, cell);
   }
 
   /** Appends whole rows, given by column. */
@@ -35,16 +48,17 @@ export class RowAppender {
       const taken = Math.min(count - from, CHUNK_ROWS - this.#rowCount);
       for (const [index, buffer] of this.#buffers.entries()) {
         const cells = columns[index] ?? [];
-        for (let row = 0; row < taken; row++) buffer.set(this.#rowCount + row, cells[from + row]);
+        for (let row = 0; row < taken; row++) {
+          const cell = cells[from + row];
+          if (cell !== undefined && cell !== null) buffer.set(this.#rowCount + row, cell);
+        }
       }
       from += taken;
       this.#rowCount += taken;
       if (this.#rowCount === CHUNK_ROWS) this.#appendChunk();
     }
     const bytes = this.#buffers.reduce((sum, { byteCount }) => sum + byteCount, 0);
-    if (bytes - this.#flushedBytes < HELD_BYTES_MAX) return;
-    this.#flushedBytes = bytes;
-    this.flush();
+    if (bytes >= HELD_BYTES_MAX) this.flush();
   }
 
   endRow(): void {
@@ -56,23 +70,26 @@ export class RowAppender {
   flush(): void {
     this.#appendChunk();
     this.#appender.flushSync();
+    for (const buffer of this.#buffers) buffer.byteCount = 0;
   }
 
   /** Everything is in the table when it returns. */
   close(): void {
     this.#appendChunk();
     this.#appender.closeSync();
+    for (const buffer of this.#buffers) buffer.byteCount = 0;
+    spareMemory.set(this.#columns, { chunk: this.#chunk, buffers: this.#buffers });
   }
 
   #appendChunk(): void {
     if (this.#rowCount === 0) return;
     const { chunk } = this.#chunk;
-    duckdb.data_chunk_reset(chunk);
     duckdb.data_chunk_set_size(chunk, this.#rowCount);
     for (const [index, buffer] of this.#buffers.entries()) {
       buffer.moveTo(duckdb.data_chunk_get_vector(chunk, index), this.#rowCount);
     }
     this.#appender.appendDataChunk(this.#chunk);
+    duckdb.data_chunk_reset(chunk);
     this.#rowCount = 0;
   }
 }

@@ -12,14 +12,12 @@ export const SIGNATURE_TABLE = `${SQL_INDEX}.signature`;
 const BLOCK_CHARACTERS = 768 * 1024;
 /** With fewer, an order number has candidates in nearly all blocks. */
 const GRAM = 5;
-const HASH_BITS = 20;
 /** A signature is spread over rows and columns, so a search reads only a small part of it. */
 const WORDS_PER_ROW = 32;
-const WORDS = 2 ** HASH_BITS / 32;
+/** There is a bit for each result of `bitOf`. */
+const WORDS = 2 ** 20 / 32;
 /** Bits of a text that are tested; more rule out little more. */
 const TESTED_MAX = 12;
-/** Each character is shifted out of the hash by the five that follow it. */
-const SHIFT = 7;
 
 const NAMES = ["block", "row_count", "slot"].concat(
   Array.from({ length: WORDS_PER_ROW }, (_, word) => `word_${word}`),
@@ -38,7 +36,7 @@ export function signatureRows(appender: DuckDBAppender): RowAppender {
 /** The block that takes payloads now. It has no signature yet, so every search reads it. */
 export class OpenBlock {
   number = 0;
-  readonly #words = new Uint32Array(WORDS);
+  readonly #words = new Int32Array(WORDS);
   #characterCount = 0;
   #rowCount = 0;
 
@@ -46,8 +44,8 @@ export class OpenBlock {
     return this.#characterCount >= BLOCK_CHARACTERS;
   }
 
-  /** Takes the texts of one row. */
-  add(input: string, result: string): void {
+  /** Takes the texts of one row, as strings or as ASCII. */
+  add(input: string | Uint8Array, result: string | Uint8Array): void {
     setBits(this.#words, input);
     setBits(this.#words, result);
     this.#characterCount += input.length + result.length;
@@ -111,20 +109,38 @@ function testedBits(texts: readonly string[]): readonly number[] {
   return [...bits].filter((_, index) => index % step === 0);
 }
 
-function setBits(words: Uint32Array, text: string): void {
-  let hash = 0;
-  for (let at = 0; at < text.length; at++) {
+function setBits(words: Int32Array, text: string | Uint8Array): void {
+  if (typeof text === "string") setBitsOfString(words, text);
+  else setBitsOfAscii(words, text);
+}
+
+function setBitsOfString(words: Int32Array, text: string): void {
+  for (let at = 0, hash = 0; at < text.length; at++) {
     hash = nextHash(hash, text.charCodeAt(at));
-    if (at < GRAM - 1) continue;
-    const bit = bitOf(hash);
-    words[bit >>> 5] = (words[bit >>> 5] as number) | (1 << (bit & 31));
+    setBit(words, bitOf(hash));
   }
 }
 
-function nextHash(hash: number, code: number): number {
-  return (hash << SHIFT) ^ Math.imul(code, 0x2c1b3c6d);
+function setBitsOfAscii(words: Int32Array, text: Uint8Array): void {
+  for (let at = 0, hash = 0, end = text.length; at < end; at++) {
+    hash = nextHash(hash, text[at] as number);
+    setBit(words, bitOf(hash));
+  }
 }
 
+function setBit(words: Int32Array, bit: number): void {
+  words[bit >>> 5] = (words[bit >>> 5] as number) | (1 << (bit & 31));
+}
+
+/**
+ * The five following characters shift each character out of the hash. This runs for every byte, so
+ * its numbers are literals: in the bundle, constants of a module are variables.
+ */
+function nextHash(hash: number, code: number): number {
+  return (hash << 7) ^ Math.imul(code, 0x2c1b3c6d);
+}
+
+/** Returns a number of 20 bits. */
 function bitOf(hash: number): number {
-  return Math.imul(hash ^ (hash >>> 15), 0x9e3779b1) >>> (32 - HASH_BITS);
+  return Math.imul(hash, 0x61c88647) >>> 12;
 }

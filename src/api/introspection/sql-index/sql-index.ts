@@ -21,7 +21,7 @@ import {
 } from "./index-protocol.ts";
 import { SqlIndexStore } from "./index-store.ts";
 import type { PayloadPlace } from "./payload-table.ts";
-import { PendingChanges } from "./pending-changes.ts";
+import { PendingChanges, type TakenChanges } from "./pending-changes.ts";
 import { hideError, type ShowError } from "./shown-errors.ts";
 import type { StateChange } from "./state-marks.ts";
 
@@ -80,6 +80,8 @@ const WAITING_ROWS_MAX = 25_000;
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 /** What waits in memory for the file, whatever the budget: a crash loses it. */
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
+/** Each column has two unfinished blocks in memory, so blocks are a quarter of the default size. */
+const BLOCK_BYTES = 64 * 1024;
 /** Between a use of the index and giving back the memory beyond its budget. */
 const TRIM_MS = 1_000;
 /** The file is written when nothing was merged for that long. */
@@ -89,6 +91,7 @@ const REST_MS = 30_000;
 const TURN_ROWS = 200;
 const NO_PARTITIONS: ReadonlySet<number> = new Set();
 const NO_STATES: ReadonlyMap<number, NotedState> = new Map();
+const NO_CHANGES: TakenChanges = { rows: [], reached: NO_STATES };
 const EMPTY = new Uint8Array(0);
 const TOO_LARGE = new Error("There are too many invocations for an SQL index in memory");
 /** What the engine says of a block that is not as it was written. */
@@ -261,7 +264,8 @@ export class SqlIndex {
 
   async #open(connection: EngineConnection, path: string): Promise<SqlIndexStore> {
     // The file is a cache: what was merged since it was written may be lost.
-    await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX} (RECOVERY_MODE no_wal_writes)`);
+    const options = `RECOVERY_MODE no_wal_writes, BLOCK_SIZE ${BLOCK_BYTES}`;
+    await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX} (${options})`);
     const { facts, memoryRowsMax, keepsPayloads } = this.#options;
     return new SqlIndexStore(
       connection,
@@ -384,10 +388,15 @@ export class SqlIndex {
   async #merge(store: SqlIndexStore, reading = NO_PARTITIONS) {
     const { byteCount } = this.#pending;
     this.#pending.byteCount = 0;
-    const recent = this.#pending.take((partitionId) => reading.has(partitionId));
+    const recent =
+      reading.size === 0
+        ? NO_CHANGES
+        : this.#pending.take((partitionId) => reading.has(partitionId));
     const changes = this.#pending.take((partitionId) => this.#complete.has(partitionId));
+    const freeBuffers = this.#pending.takeBuffers();
     await store.mergeRecent(recent.rows);
     await store.merge(changes);
+    freeBuffers();
     this.#options.send({ kind: "index-merged", byteCount });
     if (this.#isCheckpointDue(store)) await this.#checkpoint(store);
     this.#trimSoon();

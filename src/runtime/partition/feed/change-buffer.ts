@@ -33,7 +33,6 @@ const ID_END = 3 + ID_BYTES;
 const HEAD_BYTES = 1 + 2 + ID_BYTES + 8 + 4 + 4 + 1;
 const INITIAL_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array(0);
-const nameCodes = new Array<number>(ID_BYTES / 2).fill(0);
 
 /** Collects changes, and hands them over in buffers that can be sent without a copy. */
 export class ChangeWriter {
@@ -109,12 +108,21 @@ export class BufferedChange implements RowChange {
     return this.#bytes.subarray(this.#start + 3, this.#start + ID_END);
   }
 
-  /** The id as a text that is quick to make, for keys of maps. */
-  get name(): string {
-    const view = this.#view;
-    const at = this.#start + 3;
-    for (let i = 0; i < nameCodes.length; i++) nameCodes[i] = view.getUint16(at + 2 * i);
-    return String.fromCharCode(...nameCodes);
+  /** A hash of the id in 30 bits, which V8 stores without an allocation. */
+  get idHash(): number {
+    let hash = 0;
+    for (let at = 3; at < ID_END; at += 4) {
+      hash = Math.imul(hash ^ (hash >>> 15) ^ this.#view.getInt32(this.#start + at), 0x9e3779b1);
+    }
+    return hash >>> 2;
+  }
+
+  /** True if both have the same partition and id. */
+  isOfSameRow(other: BufferedChange): boolean {
+    for (let at = 1; at < ID_END; at++) {
+      if (this.#bytes[this.#start + at] !== other.#bytes[other.#start + at]) return false;
+    }
+    return true;
   }
 
   get beforeMs(): number {
@@ -147,8 +155,10 @@ export class BufferedChange implements RowChange {
 /** Calls back for each change in a buffer. */
 export function readChanges(bytes: Uint8Array, onChange: (change: BufferedChange) => void): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  // Views of a Node.js Buffer are slower to make than those of a plain array.
+  const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   for (let start = 0; start < bytes.length; ) {
-    const change = new BufferedChange(bytes, view, start);
+    const change = new BufferedChange(plain, view, start);
     onChange(change);
     start = change.end;
   }

@@ -2,15 +2,16 @@
  * The SQL index gets an invocation in the form of an ended row: the status, and behind it the
  * beginning of the journal. Builds that do not search inputs read the status alone.
  */
-import { decode, encodeShared } from "#base/wire-codec";
+import { encodeShared } from "#base/wire-codec";
 import {
   decodeInputPayload,
   encodeInput,
   type InvocationStatus,
   type JournalEntry,
 } from "#core/model/index";
-import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
-import { encodeEndedRow, entriesIn, keepsJournal } from "#runtime/partition-store/index";
+import { journalChunkCodec, journalEntryCodec, statusCodec } from "#core/records/row-codec";
+import { encodeEndedRow, keepsJournal } from "#runtime/partition-store/index";
+import { RowReader } from "./row-reader.ts";
 
 /** Of each input and each result, a search looks at so many bytes. */
 export const SEARCHED_BYTES_MAX = 4 * 1024;
@@ -47,23 +48,36 @@ export interface ToldPayloads {
   readonly status: InvocationStatus;
   /** Undefined if it has not succeeded. */
   readonly result: Uint8Array | undefined;
+  /** Undefined if the row comes without it, or if it was not asked for. */
+  readonly input: Uint8Array | undefined;
   readonly keepsInput: boolean;
 }
 
-export function readToldRow(row: Uint8Array): ToldPayloads {
-  const status = decode(statusCodec, row);
+export function readToldRow(row: Uint8Array, wantsInput = false): ToldPayloads {
+  const reader = new RowReader(row);
+  const status = statusCodec.read(reader);
   const result = status.kind === "completed" ? status.result : undefined;
   return {
     status,
     result: result?.kind === "success" ? searchedPart(result.value) : undefined,
+    input: wantsInput ? readInput(reader) : undefined,
     keepsInput: keepsJournal(status),
   };
 }
 
 /** The input in a row; undefined if it is told without. */
 export function inputIn(row: Uint8Array): Uint8Array | undefined {
-  const [entry] = entriesIn(row);
-  return entry && searchedPart(decodeInputPayload(entry.body));
+  const reader = new RowReader(row);
+  reader.readBytes();
+  return readInput(reader);
+}
+
+/** Reads only the first entry of the journal behind a status. */
+function readInput(reader: RowReader): Uint8Array | undefined {
+  if (reader.hasMore) reader.enter();
+  if (!reader.hasMore) return undefined;
+  reader.readTag();
+  return searchedPart(decodeInputPayload(journalEntryCodec.read(reader).body));
 }
 
 function searchedPart(payload: Uint8Array): Uint8Array {
