@@ -1,6 +1,7 @@
 /** What has ended and what is due, in steps that begin at round times, so that bars stay put. */
 import type { Due, Ended, OverTime } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
+import { SLICE_MS, sliceOf } from "../sql-index/state-marks.ts";
 import { type Row, type RowSource, readByState, timeAt } from "./row-source.ts";
 
 export const MINUTE_MS = 60_000;
@@ -9,6 +10,8 @@ export const MINUTES = 60;
 const MINUTES_AHEAD = 30;
 /** These are counted for every answer; earlier ones no longer change. */
 const FRESH_MINUTES = 2;
+/** With fewer runs in these minutes, one statement costs less than several. */
+const BUSY_RUNS = 20_000;
 const HALF_HOUR_MS = 30 * MINUTE_MS;
 const HALF_HOURS = 48;
 
@@ -38,16 +41,33 @@ const COUNTS = "count(*) AS count, count(*) FILTER (completion_result = 'failure
 
 /** Ended invocations by `service`, `handler` and `step`. */
 export async function readMinutes(source: RowSource, { first, length }: Steps): Promise<Row[]> {
-  const since = (minute: number) => `
-    SELECT target_service_name AS service, target_handler_name AS handler, ${COUNTS},
-      epoch_ms(completed_at) // ${MINUTE_MS} AS step
-    FROM ${source.table} WHERE completed_at >= ${timeAt(minute * MINUTE_MS)} GROUP BY ALL`;
   const fresh = first + length - FRESH_MINUTES;
-  const earlier = await source.recall(`minutes from ${first}`, since(first));
-  return [
-    ...earlier.filter(({ step }) => Number(step) >= first && Number(step) < fresh),
-    ...(await source.read(since(fresh))),
-  ];
+  const all = await source.recall(`minutes from ${first}`, countEnded(source, first * MINUTE_MS));
+  const earlier = all.filter(({ step }) => Number(step) >= first && Number(step) < fresh);
+  const lately = all.filter(({ step }) => Number(step) >= fresh);
+  const isBusy = lately.reduce((sum, { count }) => sum + Number(count), 0) > BUSY_RUNS;
+  return [...earlier, ...(await readFresh(source, fresh * MINUTE_MS, isBusy))];
+}
+
+/** On a busy node it counts in slices of time, and repeats only those that have changed. */
+async function readFresh(source: RowSource, startMs: number, isBusy: boolean): Promise<Row[]> {
+  const parts: (readonly Row[])[] = [];
+  let fromMs = startMs;
+  for (const nowMs = Date.now(); isBusy && fromMs + SLICE_MS <= nowMs; fromMs += SLICE_MS) {
+    const name = `ended from ${fromMs % (FRESH_MINUTES * MINUTE_MS)}`;
+    const sql = countEnded(source, fromMs, fromMs + SLICE_MS);
+    parts.push(await source.readAfter(sliceOf(fromMs), name, sql));
+  }
+  parts.push(await source.read(countEnded(source, fromMs)));
+  return parts.flat();
+}
+
+function countEnded({ table }: RowSource, fromMs: number, untilMs?: number): string {
+  const isBefore = untilMs === undefined ? "true" : `completed_at < ${timeAt(untilMs)}`;
+  return `
+    SELECT target_service_name AS service, target_handler_name AS handler, ${COUNTS},
+      epoch_us(completed_at) // ${MINUTE_MS * 1_000} AS step
+    FROM ${table} WHERE completed_at >= ${timeAt(fromMs)} AND ${isBefore} GROUP BY ALL`;
 }
 
 /** @param minutes of `readMinutes` for `hour` */
