@@ -38,6 +38,8 @@ export class QueryEngine {
       allocator_background_threads: "true",
       // The SQL index decides when its file is written, since that packs the newest rows again.
       checkpoint_threshold: "1TB",
+      // A large insert writes each group of rows at once, instead of holding five in memory.
+      write_buffer_row_group_count: "1",
       autoinstall_known_extensions: "false",
       autoload_known_extensions: "false",
       // As in the original: nulls come first when descending.

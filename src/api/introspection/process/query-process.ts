@@ -36,11 +36,13 @@ const NEEDED_VARIABLES =
   /^(?:(?:DY)?LD_\w+|NIX_LD\w*|GLIBC_TUNABLES|MALLOC_\w+|NODE_ICU_DATA|TMPDIR|TE?MP)$/;
 /** JavaScript heap of the process, in MiB; when it is full, the process ends. */
 const HEAP_MIB_MAX = 512;
+/** Below this size V8 does not collect the whole heap; otherwise it would for most merges. */
+const HEAP_MIB_MIN = 40;
 /** Each half of the young generation. V8 would take 64 MiB, which gains the index nothing. */
 const YOUNG_MIB = 8;
 /** One for each statement and list that may run at a time, and some for the index. */
 const POOL_THREADS = 16;
-/** Of 19: each thread gets a third of what the node gets where there is not enough for both. */
+/** When CPU is short, each thread gets a third of what a thread of the node gets. */
 const NICENESS = 5;
 const NICENESS_MAX = 19;
 /** The end of what the process has printed. */
@@ -58,6 +60,7 @@ export class QueryProcess {
   constructor({ url, settings, environment, onMessage, onEnd }: QueryProcessOptions) {
     const flags = [
       `--max-old-space-size=${HEAP_MIB_MAX}`,
+      `--initial-old-space-size=${HEAP_MIB_MIN}`,
       `--max-semi-space-size=${YOUNG_MIB}`,
       "--disable-sigusr1",
     ];

@@ -16,12 +16,13 @@ import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from ".
 import type { PendingRow, TakenChanges } from "./pending-changes.ts";
 import { RowAppender } from "./row-appender.ts";
 import { withShownErrors } from "./shown-errors.ts";
+import { insertSorted, type SortMemory } from "./sorted-insert.ts";
 import { SLICE_MS, StateMarks } from "./state-marks.ts";
 
 /** The index, in any statement. */
 export const SQL_INDEX_TABLE = `${SQL_INDEX}.invocation`;
 
-/** Up to which place of which log the index has each partition; the largest counts. */
+/** Holds the log positions that the index has reached; the largest of each partition counts. */
 const STATES = `${SQL_INDEX}.states`;
 
 /** The row's part of the invocation's id, its partition, bits of `AWAITED`, and its payloads. */
@@ -47,7 +48,7 @@ const GONE = [
 /** Raised when the same columns get other values of the same rows. */
 const FORMAT = 2;
 const ID_BYTES = 24;
-/** What follows them in an id is random, or a digest. */
+/** An id begins with its partition key; the rest is random, or a digest. */
 const PARTITION_KEY_BYTES = 8;
 /** Rows that were created further apart are removed by different statements. */
 const GROUP_SPAN_MS = 10 * 60_000;
@@ -121,7 +122,7 @@ export class SqlIndexStore {
     });
   }
 
-  /** Ids of invocations that ran when the database was written: who knows what became of them. */
+  /** Returns the ids of invocations that were running when the file was written. */
   async idsInvoked(partitionId: number): Promise<readonly string[]> {
     const rows = await this.#connection.read(
       `SELECT id FROM ${SQL_INDEX_TABLE}
@@ -195,8 +196,8 @@ export class SqlIndexStore {
       readonly keptIds: ReadonlySet<number>;
       readonly states: ReadonlyMap<number, NotedState>;
     },
+    memory: SortMemory,
   ): Promise<void> {
-    const names = COLUMNS.map(({ name }) => `"${name}"`).join(", ");
     const read = partitionIds.join(", ");
     const replaced = partitionIds.filter((id) => !keptIds.has(id)).join(", ") || "NULL";
     await this.#transact(async () => {
@@ -218,12 +219,9 @@ export class SqlIndexStore {
       }
       await this.#connection.run(`DELETE FROM ${STATES} WHERE id IN (${read})`);
       await this.#noteStates(states);
-      await this.#connection.run(
-        `INSERT INTO ${SQL_INDEX_TABLE} SELECT ${names} FROM (
-           SELECT * FROM ${SQL_INDEX}.found ANTI JOIN ${SQL_INDEX}.touched USING (row_key)
-           UNION ALL SELECT * FROM ${SQL_INDEX}.recent
-         ) ORDER BY created_at`,
-      );
+      const rows = `FROM ${SQL_INDEX}.found ANTI JOIN ${SQL_INDEX}.touched USING (row_key)
+        UNION ALL FROM ${SQL_INDEX}.recent`;
+      await insertSorted(this.#connection, { table: SQL_INDEX_TABLE, rows }, memory);
     });
     this.#beforeReading = undefined;
     this.payloads.publish(Symbol());
@@ -271,13 +269,13 @@ export class SqlIndexStore {
     );
   }
 
-  /** A literal that is another one whenever rows would look different. */
+  /** Returns a literal that changes whenever rows would be stored differently. */
   #format(): string {
     const payloads = this.#keepsPayloads ? PAYLOAD_COLUMNS : "";
     return quote(`${FORMAT}, ${this.#facts.serverVersion}: ${DESCRIBED}; ${payloads}`);
   }
 
-  /** Together with the rows, so that no file ever says more of itself than it has. */
+  /** Runs in the transaction of the rows, so a file never claims more than it has. */
   async #noteStates(states: ReadonlyMap<number, NotedState>): Promise<void> {
     if (states.size === 0) return;
     const rows = [...states].map(
@@ -299,7 +297,7 @@ export class SqlIndexStore {
     }
   }
 
-  /** By number alone, or with the time, which spares looking at all other blocks of the table. */
+  /** Removes rows by key. With their times of creation, the engine can skip most blocks. */
   async #remove(table: string, rows: readonly PendingRow[], isTimed = true): Promise<void> {
     await this.#connection.run("DELETE FROM gone");
     const gone = new RowAppender(await this.#connection.appendTo("gone", "temp"), GONE);

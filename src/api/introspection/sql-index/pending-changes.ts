@@ -28,7 +28,7 @@ export interface TakenChanges {
 
 /** Changes that wait to be merged, the newest of each row. */
 export class PendingChanges {
-  /** The keys come from `#slotOf`. Rows stay in the order of arrival, which is about that of time. */
+  /** The keys come from `#slotOf`. Rows stay in the order of their arrival. */
   #rows = new Map<number, PendingRow>();
   #buffers: Uint8Array[] = [];
   #reached = new Map<number, NotedState>();
@@ -126,7 +126,7 @@ export class PendingChanges {
     this.#rows.set(slot, { change, isStored, beforeMs, withInput });
   }
 
-  /** Returns the hash of the id, or the next number that no other row has. Texts would be slower. */
+  /** Returns the hash of the id, or the next number that no other row has. */
   #slotOf(change: BufferedChange): number {
     for (let slot = change.idHash; ; slot++) {
       const row = this.#rows.get(slot);

@@ -80,8 +80,13 @@ const WAITING_ROWS_MAX = 25_000;
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 /** What waits in memory for the file, whatever the budget: a crash loses it. */
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
-/** Each column has two unfinished blocks in memory, so blocks are a quarter of the default size. */
-const BLOCK_BYTES = 64 * 1024;
+/**
+ * The engine keeps two unfinished blocks of each column in memory, and unpacks whole groups of rows
+ * to merge them. With its defaults, which are three to four times larger, that exceeds the budget.
+ */
+const FILE_LAYOUT = "BLOCK_SIZE 65536, ROW_GROUP_SIZE 40960";
+/** An idle index leaves the rest of its budget to the heap and the buffers of the process. */
+const IDLE_SHARE = 1 / 3;
 /** Between a use of the index and giving back the memory beyond its budget. */
 const TRIM_MS = 1_000;
 /** The file is written when nothing was merged for that long. */
@@ -168,7 +173,7 @@ export class SqlIndex {
    */
   refresh(): Promise<boolean> {
     if (performance.now() < this.#restsUntilMs) return Promise.resolve(false);
-    // One that has not begun serves all who ask until then.
+    // All callers share a refresh that has not started yet.
     this.#refresh ??= this.#guarded(async () => {
       this.#refresh = undefined;
       return this.#catchUp();
@@ -222,7 +227,7 @@ export class SqlIndex {
       for (const partitionId of this.#pending.takeResets()) this.#complete.delete(partitionId);
       const missing = answer.partitionIds.filter((id) => !this.#complete.has(id));
       if (missing.length === 0) break;
-      // Some may be others again when they are read.
+      // A partition may be reset while it is read, so the loop checks again.
       await this.#read(store, new Set(missing), answer);
     }
     await this.#merge(store);
@@ -264,7 +269,7 @@ export class SqlIndex {
 
   async #open(connection: EngineConnection, path: string): Promise<SqlIndexStore> {
     // The file is a cache: what was merged since it was written may be lost.
-    const options = `RECOVERY_MODE no_wal_writes, BLOCK_SIZE ${BLOCK_BYTES}`;
+    const options = `RECOVERY_MODE no_wal_writes, ${FILE_LAYOUT}`;
     await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX} (${options})`);
     const { facts, memoryRowsMax, keepsPayloads } = this.#options;
     return new SqlIndexStore(
@@ -325,7 +330,8 @@ export class SqlIndex {
     }
     await this.#mergeWhileReading(store, result);
     this.#saved = NO_STATES;
-    await store.endReading([...partitionIds], result);
+    const memory = { bytesMax: this.#options.bytesMax, trim: () => this.#trim() };
+    await store.endReading([...partitionIds], result, memory);
     for (const partitionId of partitionIds) this.#complete.add(partitionId);
     await this.#checkpoint(store);
   }
@@ -400,14 +406,18 @@ export class SqlIndex {
     this.#options.send({ kind: "index-merged", byteCount });
     if (this.#isCheckpointDue(store)) await this.#checkpoint(store);
     this.#trimSoon();
-    this.#idleTimer ??= setTimeout(() => this.#checkpointIdle(store), IDLE_MS).unref();
+    this.#idleTimer ??= setTimeout(() => this.#becomeIdle(store), IDLE_MS).unref();
     this.#idleTimer.refresh();
     return recent.reached;
   }
 
-  #checkpointIdle(store: SqlIndexStore): void {
-    if (store.unwrittenBytes === 0 || this.#store !== store) return;
-    this.#guarded(() => this.#checkpoint(store)).catch(() => undefined);
+  #becomeIdle(store: SqlIndexStore): void {
+    const shrink = async (): Promise<void> => {
+      if (this.#store !== store) return;
+      if (store.unwrittenBytes > 0) await this.#checkpoint(store);
+      await this.#trim(IDLE_SHARE);
+    };
+    this.#guarded(shrink).catch(() => undefined);
   }
 
   async #checkpoint(store: SqlIndexStore): Promise<void> {
@@ -429,13 +439,13 @@ export class SqlIndex {
     ).unref();
   }
 
-  /** Within a turn, so that nothing of the index needs memory meanwhile. */
-  async #trim(): Promise<void> {
+  /** Call this within a turn, so that the index needs no memory meanwhile. */
+  async #trim(share = 1): Promise<void> {
     const { engine, bytesMax, isQuerying } = this.#options;
     if (!this.#isFile) return;
     const opened = await engine();
     if (isQuerying()) this.#trimSoon();
-    else await opened.trim(bytesMax);
+    else await opened.trim(Math.ceil(bytesMax * share));
   }
 
   #isCheckpointDue({ unwrittenBytes }: SqlIndexStore): boolean {
@@ -502,14 +512,14 @@ export class SqlIndex {
   }
 }
 
-/** What was told while rows were read may be older than these. */
+/** Keeps the newest state of each partition, since changes may be older than the rows read. */
 function reach({ states }: ReadResult, reached: ReadonlyMap<number, NotedState>): void {
   for (const [partitionId, state] of reached) {
     if (state.index >= (states.get(partitionId)?.index ?? 0)) states.set(partitionId, state);
   }
 }
 
-/** In the order of the store. */
+/** Returns each id once, in the order of the store. */
 function unique(ids: readonly Uint8Array[]): readonly Uint8Array[] {
   const names = new Set(ids.map((id) => Buffer.from(id).toString("latin1")));
   return [...names].sort().map((name) => Buffer.from(name, "latin1"));

@@ -1,0 +1,188 @@
+// Rows reach the engine in bulk and in pieces, and counts of them stay exact.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import type { EngineConnection } from "#api/introspection/engine/engine-connection";
+import { QueryEngine } from "#api/introspection/engine/query-engine";
+import { KeptRows } from "#api/introspection/lists/kept-rows";
+import { type RowSource, timeAt } from "#api/introspection/lists/row-source";
+import { readMinutes, spread, stepsUntil } from "#api/introspection/lists/timeline";
+import { sqlIndexPaths, withCompanions } from "#api/introspection/sql-index/index-paths";
+import { SQL_INDEX_TABLE } from "#api/introspection/sql-index/index-store";
+import { RowAppender } from "#api/introspection/sql-index/row-appender";
+import { insertSorted } from "#api/introspection/sql-index/sorted-insert";
+import { SqlIndex } from "#api/introspection/sql-index/sql-index";
+import { encode } from "#base/wire-codec";
+import { statusCodec } from "#core/records/row-codec";
+import { objectTarget } from "#fixtures/partition-commands";
+import { ChangeWriter } from "#runtime/partition/feed/change-buffer";
+
+const MIB = 1024 * 1024;
+const EMPTY = new Uint8Array(0);
+const MINUTE_START_MS = Date.UTC(2026, 0, 1);
+let folder: string;
+let engine: QueryEngine;
+let connection: EngineConnection;
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), "loading-"));
+  const databasePaths = sqlIndexPaths(folder).flatMap(withCompanions);
+  engine = await QueryEngine.open({
+    memoryBytesMax: 256 * MIB,
+    spillFolder: undefined,
+    databasePaths,
+  });
+  connection = await engine.connect();
+});
+
+afterAll(() => {
+  connection.close();
+  engine.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+test("texts of all lengths arrive whole, also in buffers that were used before", async () => {
+  const columns = [{ form: "text", words: [] }] as const;
+  const texts = [1_025, 1_024, 65, 64, 13, 12, 4, 3, 1, 0].flatMap((length) =>
+    ["a", "a", "ä", "😀", "\0", null].map((letter) => letter?.repeat(length) ?? null),
+  );
+  const many = Array.from({ length: 40 }, () => texts).flat();
+  for (const batch of [many, ["no null in this batch"], texts.toReversed()]) {
+    await connection.run("CREATE OR REPLACE TABLE texts (text VARCHAR)");
+    const rows = new RowAppender(await connection.appendTo("texts", "memory"), columns);
+    rows.append([
+      batch.map((text, n) => (text && n % 7 === 0 ? Buffer.from(text) : (text ?? undefined))),
+    ]);
+    rows.close();
+
+    expect((await connection.read("FROM texts")).flat()).toEqual(batch);
+  }
+});
+
+test.each([1, 50, 5_000])(
+  "a sort in pieces keeps all rows of %i times, in order",
+  async (times) => {
+    await connection.run(`
+    CREATE OR REPLACE TABLE mixed AS
+      SELECT make_timestamptz(range * 7919 % ${times}) AS created_at FROM range(5000);
+    CREATE OR REPLACE TABLE sorted AS FROM mixed LIMIT 0`);
+    const trim = vi.fn(async () => undefined);
+
+    await insertSorted(
+      connection,
+      { table: "sorted", rows: "FROM mixed" },
+      { bytesMax: MIB, trim },
+    );
+
+    const read = async (from: string) =>
+      (await connection.read(`SELECT epoch_us(created_at) FROM ${from}`)).join();
+    expect(await read("sorted")).toBe(await read("mixed ORDER BY 1"));
+    expect(trim).toHaveBeenCalledTimes(times === 1 ? 2 : 5);
+  },
+);
+
+/** Opens an empty index of one partition, 50 s after the start of a minute. */
+async function openIndex(): Promise<SqlIndex> {
+  vi.useFakeTimers({
+    now: MINUTE_START_MS + 50_000,
+    toFake: ["Date", "setTimeout", "clearTimeout"],
+  });
+  const answer = { directory: undefined, storedIds: [], partitionIds: [0], isWhole: true };
+  const index: SqlIndex = new SqlIndex({
+    engine: async () => engine,
+    paths: sqlIndexPaths(folder),
+    facts: { serverVersion: "1" },
+    bytesMax: 96 * MIB,
+    isQuerying: () => false,
+    keepsPayloads: false,
+    onMemoryFull: () => undefined,
+    send: (message) => {
+      if (message.kind !== "index-request") return;
+      index.accept({
+        kind: "index-answer",
+        requestId: message.requestId,
+        answer,
+        failure: undefined,
+      });
+    },
+  });
+  onTestFinished(async () => {
+    vi.useRealTimers();
+    await engine.drop("mirror");
+  });
+  await index.refresh();
+  return index;
+}
+
+/** Adds or removes an invocation that began and ended at this time. */
+async function change(index: SqlIndex, kind: "new" | "removed", atMs: number): Promise<void> {
+  const status = encode(statusCodec, {
+    kind: "completed",
+    metadata: {
+      target: objectTarget("k"),
+      idempotencyKey: undefined,
+      limitKey: undefined,
+      traceParent: undefined,
+      restartedFrom: undefined,
+      randomSeed: undefined,
+      executionTimeMs: undefined,
+      retention: { completionMs: 1, journalMs: 1 },
+      invokedBy: { kind: "ingress" },
+      createdAtMs: atMs,
+      incarnation: 0,
+    },
+    modifiedAtMs: atMs,
+    completedAtMs: atMs,
+    runningAtMs: atMs,
+    inboxedAtMs: undefined,
+    pin: undefined,
+    result: { kind: "success", value: EMPTY },
+    journalLength: 0,
+    commandCount: 0,
+    eventCount: 0,
+  });
+  const writer = new ChangeWriter();
+  const id = Buffer.from(`${atMs}`.padStart(24));
+  const beforeMs = kind === "new" ? 0 : atMs;
+  writer.add({ kind, partitionId: 0, id, beforeMs, awaits: 0, status, attempt: EMPTY });
+  index.accept({ kind: "index-changes", bytes: writer.take() });
+  await index.refresh();
+}
+
+test("a busy node counts only those parts of the last minutes again that have changed", async () => {
+  const index = await openIndex();
+  await connection.run(`INSERT INTO ${SQL_INDEX_TABLE} (completed_at)
+    SELECT ${timeAt(MINUTE_START_MS)} + to_milliseconds(range) FROM range(-60000, 50000, 5)`);
+  const kept = new KeptRows();
+  const read = vi.fn((sql: string) => connection.readRows(sql));
+  const source: RowSource = {
+    table: SQL_INDEX_TABLE,
+    isWhole: true,
+    read,
+    readAfter: (what, name, sql) => kept.whileSame(name, { sql, read }, index.markOf(what)),
+    recall: (_name, sql) => connection.readRows(sql),
+  };
+  const hour = stepsUntil(Date.now());
+  const count = async () => spread(await readMinutes(source, hour), hour).slice(-2);
+  expect(await count()).toEqual([12_000, 10_000]);
+
+  await change(index, "new", MINUTE_START_MS - 1);
+  await change(index, "new", MINUTE_START_MS + 49_000);
+  read.mockClear();
+  expect(await count()).toEqual([12_001, 10_001]);
+  expect(read).toHaveBeenCalledTimes(2);
+
+  await change(index, "removed", MINUTE_START_MS - 1);
+  expect(await count()).toEqual([12_000, 10_001]);
+});
+
+test("an idle index keeps a third of its budget", async () => {
+  const index = await openIndex();
+  const trim = vi.spyOn(engine, "trim");
+
+  vi.advanceTimersByTime(30_000);
+  await index.refresh();
+
+  expect(trim).toHaveBeenLastCalledWith(32 * MIB);
+});
