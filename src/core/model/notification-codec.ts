@@ -26,6 +26,7 @@ const VALUE = 0x2a;
 const FAILURE = 0x32;
 const INVOCATION_ID = 0x82;
 const STATE_KEYS = 0x8a;
+const SUCCESSES = [VOID, VALUE, INVOCATION_ID, STATE_KEYS];
 
 /** What a notification is about, and its result. */
 export interface DecodedNotification {
@@ -91,7 +92,8 @@ export function peekNotification(
     const found = readId(reader, tag);
     if (found === undefined) reader.skip(tag);
     else id = found;
-    hasFailed ||= tag === FAILURE;
+    // An imported entry may have several results. In protobuf, the last one counts.
+    hasFailed = tag === FAILURE || (hasFailed && !SUCCESSES.includes(tag));
   }
   if (id === undefined) throw new WireFormatError("A notification lacks its id");
   return { id, hasFailed };

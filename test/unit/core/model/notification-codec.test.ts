@@ -16,6 +16,7 @@ import {
   type NotificationResult,
   nameOfCommand,
 } from "#core/model/index";
+import { peekNotification } from "#core/model/notification-codec";
 import { type Fields, restate } from "#fixtures/restate-protocol";
 
 const VALUE = Uint8Array.of(1, 2, 3);
@@ -174,4 +175,17 @@ test("entry types are printed as introspection prints them", () => {
   expect(entryTypeName(COMMAND_TYPES.oneWayCall)).toBe("Command: OneWayCall");
   expect(entryTypeName(NOTIFICATION_TYPES.callInvocationId)).toBe("Notification: CallInvocationId");
   expect(entryTypeName(NOTIFICATION_TYPES.signal)).toBe("Notification: Signal");
+});
+
+test("a peek agrees with the decoder that the last of two results counts", () => {
+  const results = [[0x22], [0x2a], [0x32], [0x82, 1], [0x8a, 1]];
+  const unknownField = [0x3a, 0];
+  for (const first of results) {
+    for (const last of results) {
+      const body = Uint8Array.of(...first, 0, ...last, 0, 0x08, 1, ...unknownField);
+      const { id, result } = decodeNotification(body);
+
+      expect(peekNotification(body)).toEqual({ id, hasFailed: result.kind === "failure" });
+    }
+  }
 });
