@@ -1,20 +1,15 @@
 // Schedules as their users meet them: by command, file and API, on a node that is killed meanwhile.
-import { execFile } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer, type Http2Server } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-
-const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
+import { runBuilt } from "#fixtures/run-built";
 
 interface Seen {
   readonly due: string | undefined;
@@ -76,16 +71,9 @@ async function request(method: string, path: string, body?: unknown) {
 
 /** Runs `stet schedules`. */
 async function schedules(...words: readonly string[]) {
-  const run = promisify(execFile)(STET, ["schedules", ...words], {
-    env: { ...process.env, RESTATE_ADMIN_URL: node.admin },
-  });
-  return run.then(
-    ({ stdout }) => ({ code: 0, said: stdout }),
-    ({ code, stderr }: { readonly code: number; readonly stderr: string }) => ({
-      code,
-      said: stderr,
-    }),
-  );
+  const env = { RESTATE_ADMIN_URL: node.admin };
+  const { exitCode, stdout, stderr } = await runBuilt(["schedules", ...words], { env });
+  return { code: exitCode, said: exitCode === 0 ? stdout : stderr };
 }
 
 async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {

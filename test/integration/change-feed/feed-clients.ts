@@ -1,5 +1,3 @@
-/** Services that change state, and clients of the change feed that know nothing of our code. */
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -9,6 +7,7 @@ import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import * as restate from "@restatedev/restate-sdk";
 import protobuf from "protobufjs";
 import type { NodeProcess } from "#fixtures/node-process";
+import { runBuilt } from "#fixtures/run-built";
 
 const ROOT = join(import.meta.dirname, "..", "..", "..");
 
@@ -75,21 +74,13 @@ export function send(
   return fetch(url, { method, headers, body: body === undefined ? null : JSON.stringify(body) });
 }
 
-export function stet(
+export async function stet(
   node: NodeProcess,
   ...words: string[]
 ): Promise<{ readonly exitCode: number; readonly out: string; readonly err: string }> {
-  const env = { PATH: process.env["PATH"] ?? "", HOME: node.folder, RESTATE_ADMIN_URL: node.admin };
-  return new Promise((resolve) => {
-    execFile(
-      join(ROOT, "src/cli/launcher.js"),
-      words,
-      { env, maxBuffer: 2 ** 28 },
-      (error, out, err) => {
-        resolve({ exitCode: Number(error?.code ?? 0), out, err });
-      },
-    );
-  });
+  const env = { HOME: node.folder, RESTATE_ADMIN_URL: node.admin };
+  const { exitCode, stdout, stderr } = await runBuilt(words, { env });
+  return { exitCode, out: stdout, err: stderr };
 }
 
 export function linesOf(text: string): Line[] {

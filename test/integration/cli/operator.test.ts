@@ -1,30 +1,20 @@
 // The operators' commands as people run them, against three nodes that are processes of their own:
 // from nothing over a drained and removed node to one that was killed.
-import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
+import { type Ended, runBuilt } from "#fixtures/run-built";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 
-const launcher = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
-const PATH = process.env["PATH"] ?? "";
 const NODES = ["n1", "n2", "n3"] as const;
 type NodeName = (typeof NODES)[number];
 const DEADLINE_MS = 40_000;
-/** Each look starts a process, which takes a quarter of a second from the nodes. */
-const LOOK_MS = 750;
-
-interface Result {
-  readonly exitCode: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
+const LOOK_MS = 500;
 
 /** Three nodes, and the command line that talks to them. */
 class ThreeNodes {
@@ -64,13 +54,8 @@ class ThreeNodes {
   }
 
   /** Runs a command line of `stet`. */
-  run(words: string, address = this.addresses.join(",")): Promise<Result> {
-    const options = { env: { PATH, STET_ADDRESS: address }, timeout: DEADLINE_MS };
-    return new Promise((resolve) => {
-      execFile(launcher, words.split(" "), options, (error, stdout, stderr) => {
-        resolve({ exitCode: error === null ? 0 : Number(error.code ?? -1), stdout, stderr });
-      });
-    });
+  run(words: string, address = this.addresses.join(",")): Promise<Ended> {
+    return runBuilt(words.split(" "), { env: { STET_ADDRESS: address } });
   }
 
   async json<T>(words: string): Promise<T> {
@@ -80,7 +65,7 @@ class ThreeNodes {
   }
 
   /** Repeats a command until its outcome is as wanted. */
-  async until(words: string, isWanted: (result: Result) => boolean): Promise<Result> {
+  async until(words: string, isWanted: (result: Ended) => boolean): Promise<Ended> {
     const endMs = performance.now() + DEADLINE_MS;
     for (;;) {
       const result = await this.run(words);
@@ -93,7 +78,7 @@ class ThreeNodes {
 
 let cluster: ThreeNodes;
 const stet = (words: string, address?: string) => cluster.run(words, address);
-const isFine = ({ exitCode }: Result) => exitCode === 0;
+const isFine = ({ exitCode }: Ended) => exitCode === 0;
 
 beforeAll(async () => {
   cluster = await ThreeNodes.start();

@@ -6,15 +6,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { outputOf } from "#fixtures/run-built";
 import { ingest } from "#libraries/client/index";
 import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices, waiting } from "./services.ts";
 
-const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 const NODES = 3;
 const SCOPES = {
   EXPERIMENTAL_ENABLE_VQUEUES: "true",
@@ -62,10 +61,9 @@ afterAll(async () => {
 
 const node = (index: number): NodeProcess => nodes[index] as NodeProcess;
 
-function stet(...parameters: string[]): string {
-  const { PATH = "" } = process.env;
-  const env = { PATH, RESTATE_ADMIN_URL: node(0).admin, HOME: folder };
-  return execFileSync(STET, parameters, { encoding: "utf8", env });
+function stet(...parameters: string[]): Promise<string> {
+  const env = { RESTATE_ADMIN_URL: node(0).admin, HOME: folder };
+  return outputOf(parameters, { env });
 }
 
 const inScope = (scope: string, path: string) => `restate/scope/${scope}/call/${path}`;
@@ -75,28 +73,28 @@ async function until(isMet: () => Promise<boolean>): Promise<void> {
 }
 
 test("calls of scopes work as others, with a new key as well", async () => {
-  await until(async () => stet("keys", "list").includes("is encrypted, under"));
+  await until(async () => (await stet("keys", "list")).includes("is encrypted, under"));
   for (const [scope, secret] of [
     ["acme", ACME],
     ["other", OTHER],
   ] as const) {
     const first = await callNode(node(0), inScope(scope, "Vault/a/put"), `${secret}-1`);
     expect(first.answer).toMatchObject({ before: "nothing", step: `${secret}-1-step` });
-    stet("keys", "rotate", scope);
+    await stet("keys", "rotate", scope);
     const second = await callNode(node(1), inScope(scope, "Vault/a/put"), `${secret}-2`);
     expect(second.answer).toMatchObject({ before: `${secret}-1-state` });
   }
-  expect(stet("keys", "list")).toContain("rotated 1 times");
+  expect(await stet("keys", "list")).toContain("rotated 1 times");
 });
 
 test("with its key, the data of a scope is lost on all nodes and in snapshots", async () => {
   // Waits until the key is gone, and continues without what it has stored.
   const held = callNode(node(0), inScope("acme", "Echo/wait"), ACME);
   await until(async () => waiting.length > 0);
-  stet("snapshots", "create");
+  await stet("snapshots", "create");
 
   const receipt = join(folder, "receipt.json");
-  const said = stet("keys", "destroy", "acme", "--yes", "--receipt", receipt);
+  const said = await stet("keys", "destroy", "acme", "--yes", "--receipt", receipt);
   expect(said).toContain("The key of acme is destroyed");
   expect(said).not.toContain("These nodes");
   const checked = execFileSync(
@@ -156,9 +154,8 @@ test("the cluster starts again, and goes on with all other scopes", async () => 
     const answer = await callNode(node(1), inScope("other", "Vault/b/put"), OTHER);
     return answer.status === 200;
   });
-  const { PATH = "" } = process.env;
-  const env = { PATH, RESTATE_ADMIN_URL: node(1).admin, HOME: folder };
-  execFileSync(STET, ["snapshots", "create"], { encoding: "utf8", env });
+  const env = { RESTATE_ADMIN_URL: node(1).admin, HOME: folder };
+  await outputOf(["snapshots", "create"], { env });
   expect(filesWith(join(folder, "snapshots"), OTHER)).toEqual([]);
 });
 

@@ -1,19 +1,17 @@
 // Encryption begins in a cluster that the released build has left, and changes its master key,
 // without a moment in which data cannot be read.
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
+import { outputOf } from "#fixtures/run-built";
 import { unpackDirectory } from "../../simulation/stored-data/packed-directory.ts";
 import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices } from "./services.ts";
 
-const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 const RELEASED = new URL(
   "../../simulation/stored-data/fixtures/v3/directory.json.gz",
   import.meta.url,
@@ -52,10 +50,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-function stet(...parameters: string[]): string {
-  const { PATH = "" } = process.env;
-  const env = { PATH, RESTATE_ADMIN_URL: node.admin, HOME: folder };
-  return execFileSync(STET, parameters, { encoding: "utf8", env });
+function stet(...parameters: string[]): Promise<string> {
+  const env = { RESTATE_ADMIN_URL: node.admin, HOME: folder };
+  return outputOf(parameters, { env });
 }
 
 async function restart(settings: Readonly<Record<string, string>>): Promise<void> {
@@ -65,7 +62,7 @@ async function restart(settings: Readonly<Record<string, string>>): Promise<void
 }
 
 async function untilKeys(text: string): Promise<void> {
-  while (!stet("keys", "list").includes(text)) await sleep(100);
+  while (!(await stet("keys", "list")).includes(text)) await sleep(100);
 }
 
 const read = async () => (await callNode(node, "Vault/old/read")).answer;
@@ -74,7 +71,7 @@ test("new data is encrypted from then on, and earlier data stays readable", asyn
   await callNode(node, "Vault/old/put", "early");
   const state = { object_key: "marked", new_state: { marked: [...MARKED] } };
   await sendAdmin(node, "/services/Vault/state", state);
-  expect(stet("keys", "list")).toContain("Nothing is encrypted");
+  expect(await stet("keys", "list")).toContain("Nothing is encrypted");
 
   await restart({ ENCRYPTION__MASTER_KEY_FILE: keyFile });
   await untilKeys("is encrypted, under");
@@ -82,8 +79,8 @@ test("new data is encrypted from then on, and earlier data stays readable", asyn
   const readMarked = () => queryNode(node, "SELECT value FROM state WHERE key = 'marked'");
   expect(await readMarked()).toEqual([{ value: MARKED.toString("hex") }]);
   await callNode(node, "Vault/other/put", SECRET);
-  expect(stet("keys", "encrypt")).toMatch(/The state of [1-9]\d* objects is encrypted now/);
-  expect(stet("keys", "encrypt")).toContain("The state of 0 objects");
+  expect(await stet("keys", "encrypt")).toMatch(/The state of [1-9]\d* objects is encrypted now/);
+  expect(await stet("keys", "encrypt")).toContain("The state of 0 objects");
   expect(await readMarked()).toEqual([{ value: MARKED.toString("hex") }]);
   expect(await read()).toBe("early-state");
   await callNode(node, "Vault/old/put", SECRET);
@@ -94,13 +91,13 @@ test("new data is encrypted from then on, and earlier data stays readable", asyn
 test("a new master key takes over, be it in a file or a key service", async () => {
   const next = join(folder, "next.key");
   writeFileSync(next, randomBytes(32).toString("hex"));
-  const before = stet("keys", "list");
+  const before = await stet("keys", "list");
   await restart({
     ENCRYPTION__MASTER_KEY_FILE: next,
     ENCRYPTION__PREVIOUS_MASTER_KEY_FILE: keyFile,
   });
   expect(await read()).toBe(`${SECRET}-state`);
-  while (stet("keys", "list") === before) await sleep(100);
+  while ((await stet("keys", "list")) === before) await sleep(100);
   await restart({ ENCRYPTION__MASTER_KEY_FILE: next });
   expect(await read()).toBe(`${SECRET}-state`);
 

@@ -1,21 +1,18 @@
 // Webhooks as users meet them, on a node that encrypts: sent by handlers of the official SDK and by
 // rules, and verified by the library of Standard Webhooks.
-import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { Webhook } from "standardwebhooks";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
+import { outputOf } from "#fixtures/run-built";
 import { exchange, PATIENTLY, type Received, Receiver, serveOrders } from "#fixtures/webhooks";
 import { filesWith, queryNode } from "../encryption/encrypted.ts";
 
-const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 const DESTINATIONS = "/stet/events/destinations";
 const SLOTS = 16;
 const receiver = new Receiver();
@@ -55,7 +52,7 @@ function call(path: string, body?: unknown) {
 /** Runs `stet events`, and returns what it prints. */
 async function events(...words: readonly string[]): Promise<string> {
   const line = ["events", ...words, "--admin", node.admin];
-  return (await promisify(execFile)(STET, line)).stdout;
+  return await outputOf(line);
 }
 
 /** Creates a destination at the path of its name; returns its secret. */

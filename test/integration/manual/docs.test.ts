@@ -13,6 +13,7 @@ import protobuf from "protobufjs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { outputOf } from "#fixtures/run-built";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
 import { Receiver } from "#fixtures/webhooks";
@@ -37,6 +38,9 @@ const inShell = blocks.filter(({ language }) => ["", "sh"].includes(language));
 
 /** Stands for an id that only its owner knows. */
 const SOME_AWAKEABLE = "sign_1…";
+
+/** One command that needs the shell only to split its words, and no process of its own. */
+const PLAIN_COMMAND = /^stet (?!server|new)[^|&;<>$`]+$/;
 
 let tellAwakeable: (id: string) => void = () => {};
 
@@ -113,6 +117,12 @@ async function run(command: string): Promise<void> {
   const path = [join(ROOT, "node_modules", ".bin"), process.env["PATH"]].join(delimiter);
   const addresses = { STET_ADDRESS: node.node, RESTATE_ADMIN_URL: node.admin };
   const options = { cwd: folder, env: { ...process.env, ...addresses, PATH: path } };
+  if (PLAIN_COMMAND.test(line)) {
+    const split = `stet() { printf '%s\\0' "$@"; }; ${line}`;
+    const { stdout } = await promisify(execFile)("sh", ["-c", split], options);
+    await outputOf(stdout.split("\0").slice(0, -1), options);
+    return;
+  }
   await promisify(execFile)("sh", ["-c", line], options).catch((error: { stdout?: string }) => {
     throw new Error(`${line}\n${error.stdout}\n${error}`);
   });

@@ -6,11 +6,12 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { runBuilt } from "#fixtures/run-built";
 
 const LAUNCHER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "launcher.js");
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 180_000;
-const POLL = { timeout: TIMEOUT_MS };
+const POLL = { timeout: TIMEOUT_MS, interval: 300 };
 /** 127.0.0.1 as a number. The node takes it for a host name that other machines may reach. */
 const SEEMS_OPEN = "2130706433";
 
@@ -55,9 +56,9 @@ test("open nodes start with --production, say so, and become protected under the
   );
   for (const node of nodes) onTestFinished(() => node.dispose());
   const [first, second] = nodes as [NodeProcess, NodeProcess];
-  const env: Record<string, string> = { PATH: process.env["PATH"] ?? "" };
-  const stet = (...words: string[]) =>
-    spawnSync(LAUNCHER, [...words, "--admin", first.admin], { env, encoding: "utf8" }).stdout;
+  const env: Record<string, string> = {};
+  const stet = async (...words: string[]) =>
+    (await runBuilt([...words, "--admin", first.admin], { env })).stdout;
   const health = () => stet("cluster", "health");
   const restart = async (node: NodeProcess, settings = {}) => {
     await node.end();
@@ -68,13 +69,13 @@ test("open nodes start with --production, say so, and become protected under the
   for (const node of nodes) await node.whenListening();
   await expect.poll(health, POLL).toMatch(/(?:can use it without proof: port \d+.*){2}/s);
 
-  env["RESTATE_AUTH_TOKEN"] = stet("access", "init", "--yes").trim();
+  env["RESTATE_AUTH_TOKEN"] = (await stet("access", "init", "--yes")).trim();
   await restart(first);
   await expect.poll(health, POLL).toMatch(/no certificate yet on node-2.*"node-2"\): The node/s);
   await expect
     .poll(() => existsSync(join(`${second.dataFolder}.access`, "open-peers")), POLL)
     .toBe(false);
-  await restart(second, { JOIN_TOKEN: stet("access", "invite", second.name).trim() });
+  await restart(second, { JOIN_TOKEN: (await stet("access", "invite", second.name)).trim() });
   await expect.poll(health, POLL).toContain("all nodes have a certificate: restart this one");
   expect([await isClosed(first), await isClosed(second)]).toEqual([false, true]);
 
@@ -92,18 +93,17 @@ test("a node with tokens points out its open ingress, and counts as healthy", {
   };
   const node = await NodeProcess.start({ name: "node", ...(ports && { ports }), settings });
   onTestFinished(() => node.dispose());
-  const env: Record<string, string> = { PATH: process.env["PATH"] ?? "" };
-  const stet = (...words: string[]) =>
-    spawnSync(LAUNCHER, [...words, "--admin", node.admin], { env, encoding: "utf8" });
+  const env: Record<string, string> = {};
+  const stet = (...words: string[]) => runBuilt([...words, "--admin", node.admin], { env });
   const page = async () => (await fetch(`${node.node}/health`)).json();
   expect(await page()).not.toHaveProperty("notices");
 
-  env["RESTATE_AUTH_TOKEN"] = stet("access", "init", "--token-only", "--yes").stdout.trim();
+  env["RESTATE_AUTH_TOKEN"] = (await stet("access", "init", "--token-only", "--yes")).stdout.trim();
 
   await expect
     .poll(() => stet("cluster", "health"), POLL)
     .toMatchObject({
-      status: 0,
+      exitCode: 0,
       stdout: "healthy\n",
       stderr: expect.stringMatching(/read any result by its id: port \d+.*require-token/s),
     });

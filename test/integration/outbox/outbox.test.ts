@@ -1,25 +1,22 @@
 // An outbox as its users meet it: a real PostgreSQL, a node, and the official SDK.
-import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { defineTable } from "#connectors/postgres-outbox/table-definition";
 import { NodeProcess } from "#fixtures/node-process";
 import { OtlpCollector } from "#fixtures/otlp-collector";
 import { printTree } from "#fixtures/otlp-spans";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
+import { outputOf } from "#fixtures/run-built";
 import { Receiver } from "#fixtures/webhooks";
 import { askAdmin, startShop, tallyOf } from "../../fixtures/outbox-shop.ts";
 import { readCodeBlocks } from "../../product/examples/code-blocks.ts";
 import { readAll } from "../change-feed/feed-clients.ts";
 import { filesWith, queryNode } from "../encryption/encrypted.ts";
 
-const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 const PATIENT = { timeout: 40_000, interval: 50 };
 const ROW_BYTES_MAX = 2_000_000;
 
@@ -120,7 +117,7 @@ function callsOf(id: string, columns = "id") {
 
 async function stet(...words: readonly string[]): Promise<string> {
   const command = ["subscriptions", ...words, "--admin", node.admin];
-  return (await promisify(execFile)(STET, command)).stdout;
+  return await outputOf(command);
 }
 
 test("a committed row becomes a call with its headers and trace, and stays encrypted", async () => {

@@ -1,5 +1,4 @@
 // Who did what, on a real cluster of three nodes. Needs the built server.
-import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,11 +7,11 @@ import type { AuditRow } from "#core/api-types/audit";
 import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { runBuilt } from "#fixtures/run-built";
 
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 60_000;
 const NODES = 3;
-const LAUNCHER = join(import.meta.dirname, "../../../src/cli/launcher.js");
 const TOKENS = "/stet/access/tokens";
 
 const nodes: NodeProcess[] = [];
@@ -85,17 +84,13 @@ interface Ended {
 }
 
 /** Runs a command against a node, as the admin. */
-function stet(words: readonly string[], node = 0): Promise<Ended> {
+async function stet(words: readonly string[], node = 0): Promise<Ended> {
   const env = {
-    PATH: process.env["PATH"] ?? "",
     RESTATE_ADMIN_URL: nodes[node]?.admin ?? "",
     RESTATE_AUTH_TOKEN: secrets.get("admin") ?? "",
   };
-  return new Promise((resolve) => {
-    execFile(LAUNCHER, words, { env }, (error, stdout, stderr) => {
-      resolve({ exitCode: error === null ? 0 : Number(error.code), output: stdout + stderr });
-    });
-  });
+  const { exitCode, stdout, stderr } = await runBuilt(words, { env });
+  return { exitCode, output: stdout + stderr };
 }
 
 async function readLog(node = 0): Promise<readonly AuditRow[]> {

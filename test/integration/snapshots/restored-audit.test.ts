@@ -1,23 +1,18 @@
 // What the audit log says of restores, and what becomes of the places that an operator has kept.
-import { execFile } from "node:child_process";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { AuditRow } from "#core/api-types/audit";
+import { runBuilt } from "#fixtures/run-built";
 import { ask, SnapshotLab, type TestNode } from "./snapshot-nodes.ts";
 
-const LAUNCHER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "launcher.js");
 const PATIENT = { timeout: 60_000, interval: 50 };
 const lab = SnapshotLab.use();
 
 const verify = (node: TestNode, ...words: readonly string[]) => runAudit(node, "verify", ...words);
 
-function runAudit({ addresses }: TestNode, ...words: readonly string[]) {
-  const env = { PATH: process.env["PATH"] ?? "", RESTATE_ADMIN_URL: addresses.admin };
-  return new Promise<{ readonly exitCode: number; readonly output: string }>((resolve) => {
-    execFile(LAUNCHER, ["audit", ...words], { env }, (error, stdout, stderr) => {
-      resolve({ exitCode: error === null ? 0 : Number(error.code), output: stdout + stderr });
-    });
-  });
+async function runAudit({ addresses }: TestNode, ...words: readonly string[]) {
+  const env = { RESTATE_ADMIN_URL: addresses.admin };
+  const { exitCode, stdout, stderr } = await runBuilt(["audit", ...words], { env });
+  return { exitCode, output: stdout + stderr };
 }
 
 async function readLog({ addresses }: TestNode): Promise<readonly AuditRow[]> {

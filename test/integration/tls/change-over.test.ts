@@ -1,7 +1,6 @@
 // An open cluster becomes a protected one while clients call it, by commands alone; then strangers,
 // tools and a revoked node try what nodes may, and the cluster renews its authority.
 // Needs the built server.
-import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -9,13 +8,13 @@ import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { systemClock, systemRandom } from "#cluster";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { Pace } from "#fixtures/pace";
+import { runBuilt } from "#fixtures/run-built";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
 import { readCredentials } from "#security/tls/credentials";
@@ -25,10 +24,8 @@ import { NodesClient } from "../../faults/upgrade/nodes-client.ts";
 import { commandsFor } from "../../product/examples/page-commands.ts";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
 
-const LAUNCHER = join(import.meta.dirname, "..", "..", "..", "src", "cli", "launcher.js");
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 240_000;
-/** Most looks start a process, which takes a quarter of a second from the nodes. */
 const POLL = { timeout: 60_000, interval: 750 };
 const CLIENTS = 4;
 /** As docs/security.md has them. */
@@ -57,7 +54,7 @@ beforeAll(async () => {
   const sample = ports[9] ?? 0;
   stopGreeter = await startGreeter(sample, () => {});
   expect(await registerSample(first().admin, sample)).toBeUndefined();
-  variables = { PATH: process.env["PATH"] ?? "", RESTATE_ADMIN_URL: first().admin };
+  variables = { RESTATE_ADMIN_URL: first().admin };
 }, TIMEOUT_MS);
 
 afterAll(async () => {
@@ -72,12 +69,8 @@ function first(): NodeProcess {
 
 /** Runs a command; resolves with what it prints, errors too. */
 async function stet(...words: string[]): Promise<string> {
-  const options = { cwd: folder, env: variables };
-  try {
-    return (await promisify(execFile)(LAUNCHER, words, options)).stdout.trim();
-  } catch (error) {
-    return (error as { stderr: string }).stderr;
-  }
+  const { exitCode, stdout, stderr } = await runBuilt(words, { cwd: folder, env: variables });
+  return exitCode === 0 ? stdout.trim() : stderr;
 }
 
 async function restart(node: NodeProcess, settings: Record<string, string>, ...flags: string[]) {

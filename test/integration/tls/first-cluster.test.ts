@@ -9,6 +9,7 @@ import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
 import { findServerPorts, type ServerPorts } from "#fixtures/free-ports";
+import { outputOf, type Place, runBuilt } from "#fixtures/run-built";
 import { commandsFor } from "../../product/examples/page-commands.ts";
 
 const COMMANDS = join(import.meta.dirname, "..", "..", "..", "node_modules", ".bin");
@@ -93,6 +94,11 @@ async function follow(steps: readonly string[]): Promise<void> {
   }
 }
 
+/** Commands that are repeated until something has happened run there without a shell. */
+function terminal(): Place {
+  return { cwd: folder, env: variables };
+}
+
 /** What a command prints, also if it fails. */
 function attempt(command: string): string {
   return type(`${command} 2>&1 || true`);
@@ -107,7 +113,9 @@ async function loseFirstDisk(): Promise<void> {
 
 /** Waits until each partition has its three replicas, and nothing else is wrong. */
 async function whenWhole(): Promise<void> {
-  const look = () => attempt("stet cluster health && stet partitions list");
+  const look = async () =>
+    (await outputOf(["cluster", "health"], terminal())) +
+    (await outputOf(["partitions", "list"], terminal()));
   await expect.poll(look, POLL).toMatch(/^healthy(?:.*(?:Leader|Voter) +Active){6}/s);
 }
 
@@ -120,8 +128,8 @@ test("an open node becomes a protected cluster of three by the commands of the m
 
   await follow(commands.slice(0, 9));
 
-  const list = () => type("stet nodes list");
-  await expect.poll(list, { timeout: TIMEOUT_MS }).toMatch(/(?:https:\S+ +Alive.*){3}/s);
+  const list = () => outputOf(["nodes", "list"], terminal());
+  await expect.poll(list, POLL).toMatch(/(?:https:\S+ +Alive.*){3}/s);
   for (const [, admin, node] of ports) {
     expect((await fetch(`http://localhost:${admin}/health`)).status).toBe(400);
     expect((await fetch(`http://localhost:${node}/metrics`)).status).toBe(403);
@@ -135,7 +143,8 @@ test("the first node loses its disk, creates no second cluster, and rejoins by a
   copyFileSync(join(folder, "stet-data/stet-1.access/ca.key"), join(folder, "ca.key"));
   await loseFirstDisk();
   await follow(commands.slice(9, 10));
-  await expect.poll(() => attempt("stet cluster health"), POLL).toContain("No running node has");
+  const health = async () => (await runBuilt(["cluster", "health"], terminal())).stdout;
+  await expect.poll(health, POLL).toContain("No running node has");
 
   await serve("stet server --node-name stet-1 --production", "CERTIFICATE_MISSING");
   const address = `http://127.0.0.1:${ports[0]?.[2]}`;
