@@ -41,10 +41,12 @@ async function untilRest({ transport }: TestNode): Promise<void> {
 
 describe("peers", () => {
   test("are up when both directions work, and everybody hears of it", async () => {
+    // The first connection of a process is slow, which must not look like silence.
+    const settings = { silenceMs: 60_000 };
     const [first, second, third] = [
-      await start({ nodeId: 1 }),
-      await start({ nodeId: 2 }),
-      await start({ nodeId: 3 }),
+      await start({ nodeId: 1 }, { settings }),
+      await start({ nodeId: 2 }, { settings }),
+      await start({ nodeId: 3 }, { settings }),
     ];
 
     await first.meet(second, third);
