@@ -1,7 +1,9 @@
 // Vitest runs this before each file. It tells `../shared-workers.ts` if the worker may run another.
+import { flushCompileCache } from "node:module";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, vi } from "vitest";
+import { afterAll, beforeAll, vi } from "vitest";
+import { endIdleHosts } from "#fixtures/run-built";
 import "./built-query-process.ts";
 import { cancelNodeTimers } from "./node-timers.ts";
 
@@ -17,10 +19,14 @@ function isAtRest(): boolean {
   return active.length <= OWN_PIPES && active.every((kind) => kind === "PipeWrap");
 }
 
+// Node writes its cache only when a worker ends. Until then, other workers would compile it all.
+beforeAll(() => flushCompileCache());
+
 // Hooks run in reverse order, so this one follows those of the file.
 afterAll(async () => {
   vi.useRealTimers().unstubAllEnvs().unstubAllGlobals().restoreAllMocks();
   cancelNodeTimers();
+  endIdleHosts();
   for (let look = 0; look < LOOKS && !isAtRest(); look++) await sleep(LOOK_MS);
   if (isAtRest()) process.send?.({ said: "left nothing" });
 });

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   createIntrospection,
   type Introspection,
@@ -22,6 +23,7 @@ import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 
 /** In the keys of rows. */
 const INVOCATION_TABLE = 2;
+const LOOK_MS = 50;
 
 /** Ids of the invocations that filter words find, in the order of the alphabet. */
 export async function idsFound(introspection: Introspection, words: string): Promise<string[]> {
@@ -33,6 +35,7 @@ export async function idsFound(introspection: Introspection, words: string): Pro
     const answer = Buffer.from(await introspection.ask(question));
     const { indexing, invocations } = JSON.parse(answer.toString()) as InvocationList;
     if (indexing === null) return invocations.map(({ id }) => id).sort();
+    await sleep(LOOK_MS);
   }
 }
 

@@ -53,13 +53,15 @@ async function wait(context: restate.Context): Promise<void> {
 const receiver = new Receiver();
 let node: NodeProcess;
 let folder: string;
+let stopGreeter: () => void;
+let overGrpc: Awaited<ReturnType<typeof serveGrpc>>;
 let sample: number;
 let sampleOverGrpc: number;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "stet-docs-"));
   [sample = 0, sampleOverGrpc = 0] = await findFreePorts(2);
-  await startGreeter(sample, () => {});
+  stopGreeter = await startGreeter(sample, () => {});
   const reports = restate.object({ name: "Reports", handlers: { run: async () => 1 } });
   const approval = restate.service({ name: "Approval", handlers: { wait } });
   const sales = restate.object({ name: "Sales", handlers: { report: async () => 1 } });
@@ -69,7 +71,7 @@ beforeAll(async () => {
   const services = [reports, sales, chat, approval, restate.service({ name: "Orders", handlers })];
   const options = { bidirectional: true, logger: () => {} };
   const handler = restate.createEndpointHandler({ services, ...options });
-  await serveGrpc(handler, { port: sampleOverGrpc });
+  overGrpc = await serveGrpc(handler, { host: "127.0.0.1", port: sampleOverGrpc });
   await receiver.listen();
   node = await NodeProcess.start();
   await registerSample(node.admin, sample);
@@ -83,6 +85,8 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await node?.dispose();
+  stopGreeter?.();
+  await overGrpc?.close();
   receiver.close();
   rmSync(folder, { recursive: true });
 });

@@ -1,6 +1,6 @@
 // Signed links and tokens, with the SDK and a protected node. The tests build on each other.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { StetProcess } from "#fixtures/stet-process";
+import { outputOf } from "#fixtures/run-built";
 import { PATIENTLY } from "#fixtures/webhooks";
 import { type Asked, startLinkedNode } from "./linked-node.ts";
 
@@ -204,10 +204,8 @@ test("a token signs no more than it may do itself", async () => {
 
 test("a rotation revokes links, and not even an admin can read the keys", async () => {
   const stet = async (...words: string[]) => {
-    const environment = { RESTATE_AUTH_TOKEN: secret };
-    const command = new StetProcess([...words, "--admin", cluster.node.admin], { environment });
-    expect([await command.whenEnded(), command.errors]).toEqual([0, expect.any(String)]);
-    return command.results.trim();
+    const env = { RESTATE_AUTH_TOKEN: secret };
+    return (await outputOf([...words, "--admin", cluster.node.admin], { env })).trim();
   };
   const path = await stet("links", "resolve", "Approval/wrong/p", '"yes"');
   expect(await use(path, "GET")).toBe("200 open");

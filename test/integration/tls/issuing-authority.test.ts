@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type Issued, issueCertificate } from "#fixtures/company-certificates";
 import { NodeProcess } from "#fixtures/node-process";
-import { StetProcess } from "#fixtures/stet-process";
+import { runBuilt } from "#fixtures/run-built";
 
 test("a node trusts the issuing authority, and says that its certificate is for servers only", async () => {
   const folder = mkdtempSync(join(tmpdir(), "stet-issuing-"));
@@ -34,12 +34,13 @@ test("a node trusts the issuing authority, and says that its certificate is for 
   onTestFinished(() => node.dispose());
 
   const words = ["cluster", "health", "--address", node.node.replace("http:", "https:")];
-  const environment = filesOf(tool);
+  const env = filesOf(tool);
   const health = async () => {
-    const command = new StetProcess(words, { environment });
-    await command.whenEnded();
-    return command.output;
+    const { stdout, stderr } = await runBuilt(words, { env });
+    return stdout + stderr;
   };
 
-  await expect.poll(health).toMatch(/will not accept the certificate.*INVALID_PURPOSE/s);
+  await expect
+    .poll(health, { interval: 300 })
+    .toMatch(/will not accept the certificate.*INVALID_PURPOSE/s);
 });
