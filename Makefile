@@ -2,7 +2,7 @@
 
 NODE    = $(shell [ -x node_modules/.bin/node ] && echo node_modules/.bin/node || echo node)
 VITEST  = $(NODE) node_modules/vitest/vitest.mjs run --config test/vitest.config.ts
-TSC     = $(NODE) node_modules/typescript/bin/tsc
+TSC     = $(NODE) node_modules/typescript/bin/tsc $(TSC_FLAGS)
 BIOME   = $(NODE) node_modules/@biomejs/biome/bin/biome
 PROTOC  = $(NODE) node_modules/protobufjs-cli/bin
 
@@ -149,12 +149,6 @@ connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL en
 integration-all: setup ## integration and connectors in one run, which takes less time than both
 	@INTEGRATION=all $(VITEST) --project 'integration*'
 
-integration-idle: setup ## the files of integration-all that mostly wait; CI runs them beside other targets
-	@INTEGRATION=idle $(VITEST) --project 'integration*'
-
-integration-busy: setup ## the other files of integration-all
-	@INTEGRATION=busy $(VITEST) --project 'integration*'
-
 ##@ Compatibility: the original server, SDKs and standards
 
 conformance: setup $(ORACLE) test/compat/conformance/run.ts ## the same suite against the original server and against Stet
@@ -185,6 +179,9 @@ keycloak: setup ## people and programs sign in at a real Keycloak; needs Java wi
 kafka: setup $(ORACLE) ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
 	@$(VITEST) --project kafka
 	@$(NODE) test/faults/everything/run.ts --mode kafka $(ARGS)
+
+kafka-short: setup ## subscriptions to a real broker, as CI runs them; needs Java with Maven
+	@$(VITEST) --project kafka consumer.test -t '^(?!the official command)'
 
 ##@ Faults: crashes, failover and upgrades under load
 

@@ -13,6 +13,7 @@ const LONG_FILES: readonly string[] = [
   "deployments/dial-in-cluster",
   "ui/console",
   "faults/ordinary-2",
+  "streams/protocol-three-nodes",
   "outbox/outbox",
   "upgrade/rolling-restart",
   "marks/marks",
@@ -44,6 +45,7 @@ const LONG_FILES: readonly string[] = [
   "events/webhooks",
   "snapshots/restore",
   "encryption/scope-keys",
+  "streams/protocol-one-node",
 ].map((name) => `test/integration/${name}.test.ts`);
 
 /** The files of `make test` that take five seconds or more, the longest first. */

@@ -1,7 +1,10 @@
 import { ForksPoolWorker, type PoolRunnerInitializer, type WorkerRequest } from "vitest/node";
+import { FileSlots } from "./file-slots.ts";
 
 /** What `integration/setup.ts` sends when a file has left nothing running in its worker. */
 const LEFT_NOTHING = "left nothing";
+
+const slots = new FileSlots();
 
 /** A process that runs a further file only if the one before has left nothing running. */
 class SharedWorker extends ForksPoolWorker {
@@ -10,14 +13,21 @@ class SharedWorker extends ForksPoolWorker {
 
   override async start(): Promise<void> {
     await super.start();
-    this.on("message", (message: { readonly said?: string } | undefined) => {
-      if (message?.said === LEFT_NOTHING) this.#isClean = true;
-    });
+    this.on("exit", () => slots.release(this));
+    this.on(
+      "message",
+      (message: { readonly said?: string; readonly type?: string } | undefined) => {
+        if (message?.said === LEFT_NOTHING) this.#isClean = true;
+        if (message?.type === "testfileFinished") slots.release(this);
+      },
+    );
   }
 
   override send(request: WorkerRequest): void {
-    if (request.type === "run") this.#isClean = false;
-    super.send(request);
+    if (request.type === "run") {
+      this.#isClean = false;
+      slots.take(this, () => super.send(request));
+    } else super.send(request);
   }
 
   canReuse(): boolean {

@@ -3,6 +3,7 @@ import { availableParallelism } from "node:os";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
+import { SLOTS_MAX } from "./file-slots.ts";
 import { LongFirst } from "./long-first.ts";
 import { SHARED_WORKERS } from "./shared-workers.ts";
 import { SummaryReporter } from "./summary-reporter.ts";
@@ -18,23 +19,14 @@ const CONNECTORS = [
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
-/** These wait for real timers and use about half a core at most, for `make integration-idle`. */
-const IDLE = [
-  "test/integration/cluster/nodes/{formation,machines,membership,operations,seed}.test.ts",
-  "test/integration/{cluster/transport/peers,listener/waiting-room,testing/mistakes}.test.ts",
-  "test/integration/{change-feed/one-node,snapshots/{beside-original,store-troubles}}.test.ts",
-  "test/integration/streams/protocol-*.test.ts",
-];
 /** The files that each value of `INTEGRATION` takes, and those of them that it leaves out. */
 const CHOICES: Readonly<Record<string, readonly [include: string[], exclude: string[]]>> = {
   core: [ALL, CONNECTORS],
   connectors: [CONNECTORS, []],
-  idle: [IDLE, []],
-  busy: [ALL, IDLE],
 };
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */
 const ALONE = [
-  "test/integration/{deploy,hardening}/*.test.ts",
+  "test/integration/{deploy/local-cluster,hardening/*}.test.ts",
   "test/integration/cluster/calls-at-home.test.ts",
   "test/integration/invoker-transport/own-http2-load.test.ts",
 ];
@@ -80,7 +72,7 @@ function find(patterns: string[], exclude: string[] = []): string[] {
 
 /**
  * The projects of `integration/`. The Makefile names its choice of files in `INTEGRATION`. Nodes
- * wait more than they work, so four of those run at once; without a choice, one runs at a time.
+ * wait more than they work, so several files run at once; without a choice, one runs at a time.
  */
 function integrationProjects(choice: string | undefined) {
   const [include, exclude] = CHOICES[choice ?? "all"] ?? [ALL, []];
@@ -90,7 +82,8 @@ function integrationProjects(choice: string | undefined) {
   const apart = others.filter(needsOwnProcess);
   // Projects with the same `groupOrder` run together, and groups run in turn.
   const beside = {
-    maxWorkers: choice === undefined ? 1 : 4,
+    maxWorkers: choice === undefined ? 1 : SLOTS_MAX,
+    pool: SHARED_WORKERS,
     // Each concurrent test starts a node, and the files beside it need the processor too.
     maxConcurrency: 3,
     sequence: { groupOrder: 1 },
@@ -101,7 +94,6 @@ function integrationProjects(choice: string | undefined) {
       include: others.filter((file) => !apart.includes(file)),
       ...beside,
       ...withoutVite,
-      pool: SHARED_WORKERS,
       // A single worker would get all files at once, whatever they leave running.
       isolate: choice === undefined,
     },
@@ -173,6 +165,7 @@ export default defineConfig({
         test: {
           ...timeouts,
           fileParallelism: false,
+          ...withoutVite,
           name: "kafka",
           include: ["test/compat/kafka/*.test.ts"],
           testTimeout: 180_000,

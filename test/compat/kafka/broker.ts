@@ -59,7 +59,8 @@ async function fetchJars(): Promise<string> {
   if (existsSync(folder)) return folder;
   const partial = `${folder}.${process.pid}`;
   const goal = ["dependency:copy-dependencies", `-DoutputDirectory=${partial}`];
-  await run("mvn", ["--batch-mode", "--quiet", "--file", POM, ...goal]);
+  const env = { ...process.env, MAVEN_OPTS: [...JAVA, process.env["MAVEN_OPTS"]].join(" ") };
+  await run("mvn", ["--batch-mode", "--quiet", "--file", POM, ...goal], { env });
   // Another run may have been faster.
   await rename(partial, folder).catch(() => rm(partial, { recursive: true }));
   return folder;

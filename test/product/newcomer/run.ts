@@ -6,7 +6,8 @@ import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
-import { removeParts } from "../../../deploy/packages/places.ts";
+import { packForNpm } from "../../../deploy/packages/npm-package.ts";
+import { OUTPUT, removeParts, VERSION } from "../../../deploy/packages/places.ts";
 import { runCommand } from "../../../deploy/packages/run-command.ts";
 import { CELLS, type Cell, JAVASCRIPT, programFolders } from "./cells.ts";
 import { prepareMachine, whyNotPrepared } from "./machine.ts";
@@ -26,10 +27,12 @@ ${LIST.join("\n")}
 
 Options:
   --only A,B   newcomers (default: all)
+  --packed     take the package for npm that "make packages" has left
   --help       print this text
 
 Exit code: 0 when all succeed, 1 otherwise, 2 on wrong usage.
 `;
+const PACKED = join(OUTPUT, `stet-${VERSION}.tgz`);
 const REASON_CHARACTERS_MAX = 6_000;
 
 /** Such as of a Node that is too old, or of scripts that were not run. */
@@ -111,6 +114,7 @@ async function main(): Promise<number> {
 function readCells(): readonly Cell[] {
   const options = {
     only: { type: "string", default: NAMES },
+    packed: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   } as const;
   const { values } = readFlags(() => parseArgs({ options }));
@@ -120,6 +124,7 @@ function readCells(): readonly Cell[] {
   }
   return values.only.split(",").map((name) => {
     const cell = CELLS.find((each) => each.name === name);
+    if (values.packed && cell?.from === packForNpm) return { ...cell, from: async () => PACKED };
     if (cell !== undefined) return cell;
     throw new UsageError(`--only knows ${NAMES}, and not "${name}"`);
   });
