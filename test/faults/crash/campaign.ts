@@ -1,20 +1,14 @@
-/** One run: load, crashes, and then the question whether everything is there exactly once. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { OperatorReplies } from "#cluster";
-import { copyBuild } from "../../fixtures/build-copy.ts";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { nodePids, signalProcess } from "../../fixtures/machine-nodes.ts";
-import { NodeProcess } from "../../fixtures/node-process.ts";
-import { Aftermath } from "./aftermath.ts";
-import type { CheckResult } from "./checks.ts";
-import { type DeploymentProcess, prepareDeployment } from "./deployment-process.ts";
-import { Ledger } from "./ledger.ts";
+import type { NodeProcess } from "../../fixtures/node-process.ts";
+import { type ClusterNode, TestCluster } from "../failover/cluster.ts";
+import { LoopbackNetwork } from "../failover/network.ts";
+import { poll, until } from "../harness.ts";
+import { type LoadReport, MixedLoad } from "./mixed-load.ts";
 import { RetryingClient } from "./retrying-client.ts";
 import { SeededRandom } from "./seeded-random.ts";
-import { Workload } from "./workload.ts";
 
 /** What to do in one run. */
 export interface CampaignOptions {
@@ -32,29 +26,23 @@ export interface CampaignOptions {
 }
 
 /** How a run went. */
-export interface CampaignReport {
+export interface CampaignReport extends LoadReport {
   readonly seed: number;
   readonly serverKills: number;
   /** How many of them ended one node of several. */
   readonly nodeKills: number;
   readonly deploymentKills: number;
-  readonly operations: Readonly<Record<string, number>>;
   readonly brokenRequests: number;
-  readonly durationMs: number;
-  readonly checks: readonly CheckResult[];
-  /** Logs and data, kept when a check failed. */
-  readonly folder: string | undefined;
 }
 
-const READY_TIMEOUT_MS = 30_000;
-const RESIZE_TIMEOUT_MS = 90_000;
-const POLL_MS = 25;
+const READY = { timeoutMs: 30_000, pauseMs: 25 };
+const RESIZE = { timeoutMs: 90_000, pauseMs: 25 };
 const UPTIME_MS_MAX = 3_500;
 const OPERATIONS_PER_KILL = 12;
 const OPERATIONS_PER_KILL_MIN = 5;
-const LOG_TAIL_CHARACTERS = 3_000;
 const SETTINGS = {
-  DEFAULT_NUM_PARTITIONS: "4",
+  // A single server is configured without peers.
+  METADATA_CLIENT__ADDRESSES: "[]",
   // A killed deployment must not make its callers wait for minutes.
   DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "50ms",
   DEFAULT_RETRY_POLICY__MAX_INTERVAL: "1s",
@@ -67,99 +55,66 @@ const SERVICES = [
 
 /** Runs a campaign; rejects only if the run itself could not go on. */
 export async function runCampaign(options: CampaignOptions): Promise<CampaignReport> {
-  const campaign = await Campaign.open(options);
-  try {
-    return await campaign.run();
-  } finally {
-    await campaign.close();
-  }
-}
-
-/** What a run is made of. */
-interface CampaignPlace {
-  readonly server: NodeProcess;
-  /** The copy of the program. */
-  readonly build: string;
-  readonly deploymentPort: number;
+  const { portBase, threads = [1] } = options;
+  // Further nodes of the machine take the ports after the third. The deployment takes the last.
+  const portCount = 3 + Math.max(...threads);
+  const [first = 0] = portBase === undefined ? await findFreePorts(portCount) : [portBase];
+  await using cluster = await TestCluster.start({
+    target: "stet",
+    network: new LoopbackNetwork([[first, first + 1, first + 2]]),
+    nodeCount: 1,
+    partitionCount: 4,
+    threads,
+    environment: SETTINGS,
+    startsUnready: true,
+  });
+  return await new Campaign(options, cluster, first + portCount - 1).run();
 }
 
 class Campaign {
   readonly #options: CampaignOptions;
-  readonly #folder: string;
-  readonly #build: string;
+  readonly #cluster: TestCluster;
   readonly #server: NodeProcess;
-  readonly #deployment: DeploymentProcess;
   readonly #deploymentPort: number;
-  readonly #ingress: RetryingClient;
-  readonly #admin: RetryingClient;
-  readonly #ledger = new Ledger();
-  readonly #workload: Workload;
-  readonly #aftermath: Aftermath;
-  readonly #random: SeededRandom;
-  #starts = 1;
-  readonly #startedAtMs = performance.now();
+  readonly #load: MixedLoad<RetryingClient>;
   #serverKills = 0;
   #nodeKills = 0;
   #deploymentKills = 0;
-  #keepsFolder = true;
 
-  private constructor(options: CampaignOptions, { server, build, deploymentPort }: CampaignPlace) {
+  constructor(options: CampaignOptions, cluster: TestCluster, deploymentPort: number) {
     this.#options = options;
-    this.#folder = server.folder;
-    this.#build = build;
-    this.#server = server;
+    this.#cluster = cluster;
+    this.#server = (cluster.nodes[0] as ClusterNode).process;
     this.#deploymentPort = deploymentPort;
-    this.#deployment = prepareDeployment((report) => this.#ledger.report(report));
-    this.#ingress = new RetryingClient(portOf(server.ingress));
-    this.#admin = new RetryingClient(portOf(server.admin));
-    this.#workload = new Workload(this.#ingress, this.#ledger);
-    this.#aftermath = new Aftermath(this.#ledger, { ingress: this.#ingress, admin: this.#admin });
-    this.#random = new SeededRandom(options.seed);
-  }
-
-  static async open(options: CampaignOptions): Promise<Campaign> {
-    const { portBase, threads = [1] } = options;
-    // Further nodes of the machine listen behind the third port.
-    const portCount = 3 + Math.max(...threads);
-    const [first = 0] = portBase === undefined ? await findFreePorts(portCount) : [portBase];
-    const build = copyBuild();
-    const server = await NodeProcess.start({
-      name: "crash",
-      folder: mkdtempSync(join(tmpdir(), "stet-crash-")),
-      ports: [first, first + 1, first + 2],
-      build,
-      settings: { ...SETTINGS, WORKER__THREADS: `${threads[0]}` },
-      startsUnready: true,
-    });
-    return new Campaign(options, { server, build, deploymentPort: first + portCount - 1 });
+    this.#load = new MixedLoad(
+      cluster,
+      ([only]) => new RetryingClient(Number(only?.split(":")[1])),
+    );
   }
 
   async run(): Promise<CampaignReport> {
-    await this.#deployment.start(String(this.#deploymentPort));
+    const { seed, clients, kills } = this.#options;
+    const random = new SeededRandom(seed);
+    await this.#load.deployment.start(String(this.#deploymentPort));
     await this.#untilReady();
     await this.#register();
-    const clients = this.#workload.start(this.#options.clients, this.#random);
-    await this.#crashAgainAndAgain();
-    this.#workload.stop();
+    this.#load.start(clients, random);
+    await this.#crashAgainAndAgain(random.fork());
     this.#progress("no more crashes, waiting for all operations to end");
-    await this.#aftermath.checkEnds(clients);
-    await this.#aftermath.checkEffects();
+    await this.#load.finish();
     await this.#checkGracefulRestart();
     await this.#checkNodes();
-    return this.#report();
+    return {
+      seed,
+      serverKills: this.#serverKills,
+      nodeKills: this.#nodeKills,
+      deploymentKills: this.#deploymentKills,
+      brokenRequests: this.#load.ingress.brokenRequests,
+      ...this.#load.report(OPERATIONS_PER_KILL_MIN * kills),
+    };
   }
 
-  async close(): Promise<void> {
-    this.#ingress.close();
-    this.#admin.close();
-    await this.#server.dispose();
-    rmSync(this.#build, { recursive: true, force: true });
-    await this.#deployment.kill();
-    if (!this.#keepsFolder) rmSync(this.#folder, { recursive: true, force: true });
-  }
-
-  async #crashAgainAndAgain(): Promise<void> {
-    const random = this.#random.fork();
+  async #crashAgainAndAgain(random: SeededRandom): Promise<void> {
     while (this.#serverKills < this.#options.kills) {
       // Most crashes hit a working server, some one that has not finished starting.
       const isEarly = random.chance(0.15) && this.#serverKills < this.#options.kills - 1;
@@ -171,14 +126,9 @@ class Campaign {
       if (this.#serverKills % 2 === 0 && this.#killNode(random)) continue;
       await this.#server.end("SIGKILL");
       if (random.chance(0.3)) await sleep(random.between(1, 500));
-      this.#start();
+      this.#cluster.startNode(0);
     }
     await this.#untilReady();
-  }
-
-  #start(): void {
-    const { threads = [1] } = this.#options;
-    this.#server.spawn({ WORKER__THREADS: `${threads[this.#starts++ % threads.length]}` });
   }
 
   /** Kills one node of several, which the machine starts again; false if there is only one. */
@@ -190,40 +140,34 @@ class Campaign {
     return true;
   }
 
-  /** Kills the services, and the server too before they are back, or not. */
+  /** Kills the deployment, and starts it again after a pause. */
   async #crashDeployment(random: SeededRandom): Promise<void> {
-    await this.#deployment.kill();
+    await this.#load.deployment.kill();
     this.#deploymentKills++;
     await sleep(random.between(1, 800));
-    await this.#deployment.start(String(this.#deploymentPort));
+    await this.#load.deployment.start(String(this.#deploymentPort));
     await sleep(random.between(1, 500));
   }
 
-  /** Waits for a server at work: short lives, or a slow machine, may have left too little done. */
+  /** Waits for enough operations, since early crashes or a slow machine may leave too few. */
   async #untilAtWork(): Promise<void> {
     await this.#untilReady();
     const wanted = OPERATIONS_PER_KILL * (this.#serverKills + 1);
-    const giveUpAtMs = performance.now() + READY_TIMEOUT_MS;
-    while (this.#workload.finishedCount < wanted && performance.now() < giveUpAtMs) {
-      await sleep(POLL_MS);
-    }
+    await poll(() => this.#load.workload.finishedCount < wanted && "too few operations", READY);
   }
 
-  async #untilReady(): Promise<void> {
-    const giveUpAtMs = performance.now() + READY_TIMEOUT_MS;
-    while (!(await this.#isReady())) {
-      if (!this.#server.isRunning) throw new Error(`The server ended\n${this.#logTail}`);
-      if (performance.now() > giveUpAtMs) {
-        throw new Error(`The server is not ready\n${this.#logTail}`);
-      }
-      await sleep(POLL_MS);
-    }
+  #untilReady(): Promise<void> {
+    return until(async () => {
+      if (await this.#isReady()) return false;
+      if (!this.#server.isRunning) throw new Error(`The server ended\n${this.#cluster.logTail(0)}`);
+      return `the server is not ready\n${this.#cluster.logTail(0)}`;
+    }, READY);
   }
 
   async #isReady(): Promise<boolean> {
     try {
-      const ingress = await this.#ingress.askOnce({ method: "GET", path: "/restate/health" });
-      const admin = await this.#admin.askOnce({ method: "GET", path: "/health" });
+      const ingress = await this.#load.ingress.askOnce({ method: "GET", path: "/restate/health" });
+      const admin = await this.#load.admin.askOnce({ method: "GET", path: "/health" });
       return ingress.status === 200 && admin.status === 200;
     } catch {
       return false; // Not listening yet.
@@ -232,85 +176,49 @@ class Campaign {
 
   async #register(): Promise<void> {
     const body = { uri: `http://127.0.0.1:${this.#deploymentPort}` };
-    const { status, text } = await this.#admin.ask({ path: "/deployments", body });
+    const { status, text } = await this.#load.admin.ask({ path: "/deployments", body });
     if (status >= 300) throw new Error(`Cannot register: ${status} ${text}`);
     for (const service of SERVICES) {
       const path = `/services/${service}`;
-      const found = await this.#admin.ask({ method: "GET", path });
+      const found = await this.#load.admin.ask({ method: "GET", path });
       if (found.status !== 200) throw new Error(`${service} is not registered: ${found.text}`);
     }
   }
 
   /** A stop without a crash loses nothing either. */
   async #checkGracefulRestart(): Promise<void> {
-    const counters = this.#ledger.counters();
-    const before = await Promise.all(counters.map((counter) => this.#aftermath.dump(counter)));
+    const counters = this.#load.ledger.counters();
+    const before = await Promise.all(counters.map((counter) => this.#load.dump(counter)));
     await this.#server.end("SIGTERM");
     const isClean = this.#server.exitCode === 0;
-    this.#ledger.check("the server stops gracefully", isClean, () => this.#logTail);
-    this.#start();
+    this.#load.ledger.check("the server stops gracefully", isClean, () => this.#cluster.logTail(0));
+    this.#cluster.startNode(0);
     await this.#untilReady();
-    const after = await Promise.all(counters.map((counter) => this.#aftermath.dump(counter)));
+    const after = await Promise.all(counters.map((counter) => this.#load.dump(counter)));
     for (const [i, { service, key }] of counters.entries()) {
       const isSame = JSON.stringify(before[i]) === JSON.stringify(after[i]);
       const name = "state is the same after a graceful restart";
-      this.#ledger.check(name, isSame, () => `${service}/${key} changed`);
+      this.#load.ledger.check(name, isSame, () => `${service}/${key} changed`);
     }
   }
 
   /** However often the machine died while their number changed, it has the nodes that it should. */
   async #checkNodes(): Promise<void> {
-    const { threads = [1] } = this.#options;
-    const wanted = threads[(this.#starts - 1) % threads.length];
-    const giveUpAtMs = performance.now() + RESIZE_TIMEOUT_MS;
-    let found = "";
-    let areWanted = false;
-    while (!areWanted && performance.now() < giveUpAtMs) {
-      await sleep(POLL_MS);
-      const { text } = await this.#admin.ask({ path: "/stet/cluster/nodes.list", body: {} });
+    const wanted = this.#cluster.threadCount;
+    const found = await poll(async () => {
+      const { text } = await this.#load.admin.ask({ path: "/stet/cluster/nodes.list", body: {} });
       const { nodes } = JSON.parse(text) as OperatorReplies["nodes.list"];
-      found = nodes.map(({ nodeName, workerState }) => `${nodeName} is ${workerState}`).join(", ");
-      areWanted = nodes.length === wanted && nodes.every((node) => node.workerState === "active");
-    }
-    this.#ledger.check("the machine has as many nodes as it should", areWanted, () => {
+      const states = nodes.map(({ nodeName, workerState }) => `${nodeName} is ${workerState}`);
+      const areActive = nodes.every(({ workerState }) => workerState === "active");
+      return (nodes.length !== wanted || !areActive) && states.join(", ");
+    }, RESIZE);
+    this.#load.ledger.check("the machine has as many nodes as it should", found === false, () => {
       return `${found}, instead of ${wanted}`;
     });
   }
 
-  #report(): CampaignReport {
-    const done = this.#workload.finishedCount;
-    const wanted = OPERATIONS_PER_KILL_MIN * this.#options.kills;
-    this.#ledger.check("enough happened for the rest to mean something", done >= wanted, () => {
-      return `${done} operations are fewer than ${wanted}`;
-    });
-    const checks = this.#ledger.results();
-    this.#keepsFolder = checks.some((check) => check.violations.length > 0);
-    return {
-      seed: this.#options.seed,
-      serverKills: this.#serverKills,
-      nodeKills: this.#nodeKills,
-      deploymentKills: this.#deploymentKills,
-      operations: Object.fromEntries(this.#workload.finished),
-      brokenRequests: this.#ingress.brokenRequests,
-      durationMs: Math.round(performance.now() - this.#startedAtMs),
-      checks,
-      folder: this.#keepsFolder ? this.#folder : undefined,
-    };
-  }
-
-  /** What the server logged last. */
-  get #logTail(): string {
-    return this.#server.log.slice(-LOG_TAIL_CHARACTERS);
-  }
-
   #progress(what: string): void {
-    const seconds = Math.round((performance.now() - this.#startedAtMs) / 1_000);
-    const operations = `${this.#workload.finishedCount} operations`;
-    const broken = `${this.#ingress.brokenRequests} broken requests`;
-    this.#options.onProgress(`${seconds} s: ${what}, ${operations}, ${broken}`);
+    const broken = `${this.#load.ingress.brokenRequests} broken requests`;
+    this.#options.onProgress(`${this.#load.progress(what)}, ${broken}`);
   }
-}
-
-function portOf(url: string): number {
-  return Number(new URL(url).port);
 }

@@ -2,12 +2,11 @@
 // with a ledger that the server never saw.
 import { writeFileSync } from "node:fs";
 import process from "node:process";
-import { parseArgs } from "node:util";
-import { readFlags, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
-import { print, runMain, SEED_OPTION, sumUp } from "../command.ts";
-import type { CampaignOptions, CampaignReport } from "./campaign.ts";
+import { wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
+import { print, readCommand, runMain, SEED_OPTION } from "../command.ts";
+import type { CampaignOptions } from "./campaign.ts";
 import { runCampaign } from "./campaign.ts";
-import { formatChecks } from "./checks.ts";
+import { printReport } from "./mixed-load.ts";
 
 const HELP = `Usage: node test/faults/crash/run.ts [options]
 
@@ -33,29 +32,22 @@ async function main(): Promise<number> {
   const { seed, kills, clients } = options;
   print(`crash: ${kills} crashes under ${clients} clients; again with --seed ${seed}`);
   const report = await runCampaign(options);
-  printReport(report);
   if (jsonFile !== undefined) writeFileSync(jsonFile, `${JSON.stringify(report, null, 2)}\n`);
-  return sumUp(report.checks);
+  const { serverKills, nodeKills, deploymentKills } = report;
+  const ofOne = nodeKills === 0 ? "" : ` (${nodeKills} of one node)`;
+  const faults = `${serverKills} crashes of the server${ofOne}, ${deploymentKills} of the services`;
+  return printReport(report, faults);
 }
 
 function readOptions(): { options: CampaignOptions; jsonFile: string | undefined } {
-  const { values } = readFlags(() =>
-    parseArgs({
-      options: {
-        kills: { type: "string", default: "50" },
-        clients: { type: "string", default: "24" },
-        threads: { type: "string", default: "1" },
-        seed: SEED_OPTION,
-        "port-base": { type: "string" },
-        json: { type: "string" },
-        help: { type: "boolean", default: false },
-      },
-    }),
-  );
-  if (values.help) {
-    process.stdout.write(HELP);
-    process.exit(0);
-  }
+  const values = readCommand(HELP, {
+    kills: { type: "string", default: "50" },
+    clients: { type: "string", default: "24" },
+    threads: { type: "string", default: "1" },
+    seed: SEED_OPTION,
+    "port-base": { type: "string" },
+    json: { type: "string" },
+  });
   const portBase = values["port-base"];
   return {
     options: {
@@ -68,20 +60,6 @@ function readOptions(): { options: CampaignOptions; jsonFile: string | undefined
     },
     jsonFile: values.json,
   };
-}
-
-function printReport(report: CampaignReport): void {
-  print("");
-  for (const line of formatChecks(report.checks)) print(line);
-  const operations = Object.entries(report.operations).map(([kind, count]) => `${count} ${kind}`);
-  print(`\noperations: ${operations.join(", ")}`);
-  const { serverKills, nodeKills, deploymentKills, durationMs, seed, folder } = report;
-  const seconds = Math.round(durationMs / 1_000);
-  const ofOne = nodeKills === 0 ? "" : ` (${nodeKills} of one node)`;
-  print(
-    `${serverKills} crashes of the server${ofOne}, ${deploymentKills} of the services, ${seconds} s`,
-  );
-  if (folder !== undefined) print(`data and log of the server: ${folder}; seed ${seed}`);
 }
 
 process.exitCode = await runMain(main);

@@ -6,11 +6,12 @@ import type { BackupList } from "#core/api-types/backups";
 import type { Moto } from "#fixtures/moto";
 import type { SeededRandom } from "../crash/seeded-random.ts";
 import type { DeploymentProcess } from "../failover/deployment-process.ts";
+import { PATIENCE_MS, until } from "../harness.ts";
 import { NodesClient } from "../soak/nodes-client.ts";
 import type { Runs } from "./bank.ts";
 import type { Books, Ledger } from "./ledger.ts";
 import { FeedReader, type Webhooks } from "./listeners.ts";
-import { type Machines, until } from "./machines.ts";
+import type { Machines } from "./machines.ts";
 import { HttpSource, type KafkaSource, type OutboxSource, type Source } from "./sources.ts";
 
 /** Then a client takes a node for frozen, and asks the next one. */
@@ -95,7 +96,7 @@ export class Campaign {
         const idle = this.sources.find((source) => !isWorking(source));
         return idle !== undefined && `no order of ${idle.name} has gone through`;
       },
-      { pauseMs: 100, extraMs: backlog * ORDER_MS_MAX },
+      { pauseMs: 100, timeoutMs: PATIENCE_MS + backlog * ORDER_MS_MAX },
     );
   }
 

@@ -6,12 +6,12 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SubscriptionStatus } from "#core/api-types/subscriptions";
+import { until } from "../harness.ts";
 import { type Runs, TICK_SECONDS, withNumber } from "./bank.ts";
 import type { Campaign } from "./campaign.ts";
 import { FAULTS, newScope, newToken, type Withdrawal } from "./faults.ts";
 import type { Books } from "./ledger.ts";
 import type { FeedReader } from "./listeners.ts";
-import { until } from "./machines.ts";
 import { hasKeys } from "./sources.ts";
 
 const CONTRACT = join(import.meta.dirname, "../../fixtures/contracts/all.binpb");

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BackupList } from "#core/api-types/backups";
 import type { SubscriptionStatus } from "#core/api-types/subscriptions";
+import { until } from "../harness.ts";
 import type { Campaign } from "./campaign.ts";
-import { type Machine, until } from "./machines.ts";
+import type { Machine } from "./machines.ts";
 
 const OUTAGE_MS = 3_000;
 

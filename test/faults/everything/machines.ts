@@ -2,35 +2,20 @@
 import { randomBytes } from "node:crypto";
 import { chmodSync, copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { setDefaultCACertificates } from "node:tls";
 import { signalMachine } from "#fixtures/machine-nodes";
-import { NodeProcess } from "#fixtures/node-process";
+import type { NodeProcess } from "#fixtures/node-process";
 import { StetProcess } from "#fixtures/stet-process";
+import { type Harness, until } from "../harness.ts";
 
 const MACHINES = 3;
-/** A bound for hangs, not for speed. */
-const PATIENCE_MS = 180_000;
-
-/** Repeats a look until it finds nothing wrong. @throws Error with the last finding */
-export async function until(
-  findProblem: () => Promise<string | false>,
-  { pauseMs = 500, extraMs = 0 } = {},
-) {
-  for (const giveUpAtMs = Date.now() + PATIENCE_MS + extraMs; ; await sleep(pauseMs)) {
-    const problem = await findProblem();
-    if (problem === false) return;
-    if (Date.now() > giveUpAtMs)
-      throw new Error(`It has waited for minutes, and still: ${problem}`);
-  }
-}
 
 export interface Machine {
   readonly server: NodeProcess;
   threads: number;
   /** What follows `stet` at its next start. */
   words: readonly string[];
-  /** Commands do not ask it. */
+  /** The machine is stopped or frozen, so commands go to another one. */
   isAway: boolean;
 }
 
@@ -39,18 +24,20 @@ export class Machines {
   /** Has the configuration, the keys, and the data and log of each machine. */
   readonly folder: string;
   readonly configuration: string;
-  /** Of the admin. */
+  /** The administrator's token. */
   token = "";
   /** The machine that has the key of the authority. */
   #authority: Machine | undefined;
   #isProtected = false;
+  readonly #harness: Harness;
   readonly #backup: Readonly<Record<string, string | boolean>>;
   readonly #masterKeys: string[] = [];
 
   /** @param backup the section `[backup]` of the configuration */
-  constructor(folder: string, backup: Readonly<Record<string, string | boolean>>) {
-    this.folder = folder;
-    this.configuration = join(folder, "stet.toml");
+  constructor(harness: Harness, backup: Readonly<Record<string, string | boolean>>) {
+    this.#harness = harness;
+    this.folder = harness.folder;
+    this.configuration = join(this.folder, "stet.toml");
     this.#backup = backup;
     this.addMasterKey();
   }
@@ -61,7 +48,7 @@ export class Machines {
       // A `NodeProcess` begins with a start, and the machine is not to run yet.
       const machine = { threads, words: ["--version"], isAway: true };
       const name = `stet-${index + 1}`;
-      const server = await NodeProcess.start({
+      const server = await this.#harness.node({
         name,
         folder: join(this.folder, name),
         wrap: ([program]) => [program, ...machine.words],
@@ -96,7 +83,7 @@ export class Machines {
     return this.all[0] as Machine;
   }
 
-  /** With https. */
+  /** Returns the HTTPS URL of this port on each machine. */
   urls(port: "ingress" | "admin"): readonly string[] {
     return this.all.map(({ server }) => server[port].replace("http:", "https:"));
   }
@@ -199,10 +186,6 @@ export class Machines {
   removePreviousMasterKey(): void {
     rmSync(this.#masterKeys.pop() as string);
     this.#configure();
-  }
-
-  async dispose(): Promise<void> {
-    await Promise.all(this.all.map(({ server }) => server.dispose()));
   }
 
   /** From `stet access init` on the first machine to a cluster of three. */

@@ -1,7 +1,5 @@
 /** One run: starts everything, strikes with the faults of a plan, and closes the books. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 import { type Moto, startMoto } from "#fixtures/moto";
@@ -11,12 +9,13 @@ import { startBroker } from "../../compat/kafka/broker.ts";
 import type { CheckResult } from "../crash/checks.ts";
 import { SeededRandom } from "../crash/seeded-random.ts";
 import { DeploymentProcess } from "../failover/deployment-process.ts";
+import { Harness, until } from "../harness.ts";
 import { Campaign } from "./campaign.ts";
 import { Disaster } from "./disaster.ts";
 import { chooseVictim, FAULTS, type FaultName } from "./faults.ts";
 import { Ledger } from "./ledger.ts";
 import { Webhooks } from "./listeners.ts";
-import { Machines, until } from "./machines.ts";
+import { Machines } from "./machines.ts";
 import { KafkaSource, OutboxSource } from "./sources.ts";
 
 export interface Plan {
@@ -54,16 +53,15 @@ export async function play(
   options: Options,
   interruption = new Promise<never>(() => {}),
 ): Promise<readonly CheckResult[]> {
-  const folder = mkdtempSync(join(tmpdir(), "stet-everything-"));
+  const harness = new Harness("stet-everything");
   const random = new SeededRandom(options.seed);
   const receiver = new Receiver();
   await receiver.listen();
   const ledger = new Ledger(random.fork(), receiver.urlOf("steps"));
-  const opened = new AsyncDisposableStack();
-  opened.defer(() => receiver.close());
+  harness.onClose(() => receiver.close());
   const run = async () => {
     const webhooks = new Webhooks(receiver, ledger);
-    const others = await startSystems(options, { folder, ledger, opened });
+    const others = await startSystems(options, harness, ledger);
     const campaign = new Campaign({
       ...others,
       ledger,
@@ -71,34 +69,34 @@ export async function play(
       random,
       onProgress: options.onProgress,
     });
-    opened.defer(() => campaign.stop(false).catch(() => {}));
+    harness.onClose(() => campaign.stop(false).catch(() => {}));
     await Promise.race([work(campaign, options), campaign.failure.promise]);
   };
   const running = Promise.race([run(), interruption]);
   const error = await running.catch((thrown: Error) => thrown);
   ledger.check("the run reaches its end", error === undefined, () => `${error?.stack}`);
-  await opened.disposeAsync();
+  // Checks can still fail while the sources stop, so the folder goes in a second step.
+  await harness.dispose({ keepsFolder: true });
   const results = ledger.results();
-  if (results.every(({ violations }) => violations.length === 0))
-    rmSync(folder, { recursive: true });
-  else options.onProgress(`the logs and data of the machines are in ${folder}`);
+  if (results.every(({ violations }) => violations.length === 0)) await harness.dispose();
+  else options.onProgress(`the logs and data of the machines are in ${harness.folder}`);
   return results;
 }
 
 async function startSystems(
   { systems, tellers, threads }: Options,
-  { folder, ledger, opened }: { folder: string; ledger: Ledger; opened: AsyncDisposableStack },
+  harness: Harness,
+  ledger: Ledger,
 ) {
   const moto = systems.includes("s3") ? await startMoto("backups") : undefined;
-  opened.defer(() => moto?.signal("SIGKILL"));
-  const machines = new Machines(folder, { continuous: true, ...storeOf(moto, folder) });
-  opened.defer(() => machines.dispose());
+  harness.onClose(() => moto?.signal("SIGKILL"));
+  const machines = new Machines(harness, { continuous: true, ...storeOf(moto, harness.folder) });
   const postgres = systems.includes("outbox") ? await Postgres.start() : undefined;
-  opened.defer(() => postgres?.dispose());
+  harness.onClose(() => postgres?.dispose());
   const deployment = await DeploymentProcess.start("127.0.0.1", "0", BANK);
-  opened.defer(() => deployment.stop());
+  harness.onClose(() => deployment.stop());
   const starting = systems.includes("kafka") ? startBroker() : undefined;
-  opened.defer(async () => (await starting?.catch(() => undefined))?.stop());
+  harness.onClose(async () => (await starting?.catch(() => undefined))?.stop());
   const [broker] = await Promise.all([starting, machines.create(threads)]);
   const kafka = broker && new KafkaSource(ledger, tellers, broker);
   const outbox = postgres && new OutboxSource(ledger, tellers, postgres);
@@ -183,7 +181,7 @@ async function closeBooks(campaign: Campaign, disaster: Disaster | undefined): P
   await disaster?.checkEnd();
   await checkArchive(campaign);
   await machines.stet(`backup verify --start -c ${machines.configuration}`);
-  // It knows nothing of a partition whose leader changes meanwhile.
+  // The command reports "unknown" for a partition whose leader changes meanwhile.
   await until(async () => {
     const { code, output } = await machines.attempt("partitions verify");
     if (code !== 0 && output.includes("unknown")) return output;

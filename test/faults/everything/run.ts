@@ -1,9 +1,6 @@
-// `make everything`, and the targets that are modes of it: see --help.
-import { randomInt } from "node:crypto";
 import process from "node:process";
-import { parseArgs } from "node:util";
-import { readFlags, UsageError, wholeNumber } from "#fixtures/usage-error";
-import { runMain, sumUp } from "../command.ts";
+import { wholeNumber } from "#fixtures/usage-error";
+import { oneOf, print, readCommand, runMain, SEED_OPTION, sumUp } from "../command.ts";
 import { formatChecks } from "../crash/checks.ts";
 import { FAULTS, type FaultName } from "./faults.ts";
 import { type Plan, play } from "./play.ts";
@@ -51,22 +48,15 @@ const MODES: Readonly<Record<string, Plan>> = {
   drill: { ...PART, systems: ["s3"], faults: ["kill", "drill"], burst: 0, rounds: 50 },
 };
 
-const print = (line: string) => void process.stdout.write(`${line}\n`);
-
 async function main(): Promise<number> {
   const text = { type: "string" } as const;
-  const options = {
-    ...{ mode: text, rounds: text, faults: text, burst: text, threads: text, seed: text },
+  const values = readCommand(HELP, {
+    ...{ mode: text, rounds: text, faults: text, burst: text, threads: text },
+    seed: SEED_OPTION,
     pgbouncer: { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const;
-  const { values } = readFlags(() => parseArgs({ options }));
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  });
   const plan = MODES[oneOf("--mode", values.mode ?? "everything", Object.keys(MODES))] as Plan;
-  const seed = wholeNumber("--seed", values.seed ?? `${randomInt(2 ** 32)}`);
+  const seed = wholeNumber("--seed", values.seed);
   const possible = plan.hasDisaster ? ALL_FAULTS : plan.faults;
   const chosen = {
     rounds: wholeNumber("--rounds", values.rounds ?? `${plan.rounds}`),
@@ -83,12 +73,6 @@ async function main(): Promise<number> {
   const checks = await play({ ...plan, ...chosen, seed, isPooled, onProgress }, interruption);
   for (const line of formatChecks(checks)) print(line);
   return sumUp(checks);
-}
-
-function oneOf<Name extends string>(flag: string, text: string, names: readonly Name[]): Name {
-  const found = names.find((name) => name === text);
-  if (found === undefined) throw new UsageError(`${flag} takes ${names.join(", ")}, not "${text}"`);
-  return found;
 }
 
 process.exit(await runMain(main));

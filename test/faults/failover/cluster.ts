@@ -1,11 +1,14 @@
 /** Real processes that form a cluster, of Stet or of the original server. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BUILD_FOLDER, copyBuild } from "../../fixtures/build-copy.ts";
 import { signalMachine } from "../../fixtures/machine-nodes.ts";
-import { type Command, NodeProcess, whyMissing } from "../../fixtures/node-process.ts";
+import {
+  type NodeProcess,
+  type NodeProcessOptions,
+  whyMissing,
+} from "../../fixtures/node-process.ts";
+import { Harness } from "../harness.ts";
 import { DeploymentProcess } from "./deployment-process.ts";
 import { findLeaders, isSettled, spreadLeaders } from "./leaders.ts";
 import { createNetwork, type Network, type NodeAddresses } from "./network.ts";
@@ -17,15 +20,17 @@ export type Target = "stet" | "oracle";
 export interface ClusterOptions {
   readonly target: Target;
   readonly network: Network;
-  /** Commands that are started, each a machine of its own. */
+  /** The number of server processes. Each counts as a machine. */
   readonly nodeCount: number;
-  /** Nodes that each of them runs, by its starts, and from the first again; one if missing. */
+  /** Nodes per machine. Each start takes the next number, in a cycle. The default is one. */
   readonly threads?: readonly number[];
   readonly partitionCount: number;
   /** Folder of the built server, inside the repository; the one of `make build` if missing. */
   readonly build?: string;
   /** Extra environment of the nodes, such as NODE_OPTIONS. */
   readonly environment?: Readonly<Record<string, string>>;
+  /** Makes `start` resolve as soon as the processes run. */
+  readonly startsUnready?: boolean;
 }
 
 /** One node, running or not. */
@@ -42,29 +47,28 @@ const LOG_TAIL_CHARACTERS = 2_000;
 /** Copies that are durable before a call counts, where there are enough nodes. */
 const REPLICATION = 2;
 
-/** A cluster on a folder of its own; whoever starts it disposes of it. */
-export class TestCluster {
+/** A cluster in a temporary folder. The caller that starts it has to dispose of it. */
+export class TestCluster extends Harness {
   readonly target: Target;
   readonly network: Network;
   readonly partitionCount: number;
   readonly nodes: ClusterNode[] = [];
-  /** Logs and data of the nodes. */
-  readonly folder: string;
   readonly #options: ClusterOptions;
   readonly #threads: readonly number[];
   /** How often each machine has started. */
   readonly #starts: number[] = [];
   readonly #builds: string[] = [];
-  /** Each ends something that the cluster has started beside its nodes. */
-  readonly #closers: (() => void)[] = [];
 
   private constructor(options: ClusterOptions) {
+    super(`failover-${options.target}`);
     this.target = options.target;
     this.network = options.network;
     this.partitionCount = options.partitionCount;
     this.#threads = options.threads ?? [1];
-    this.folder = mkdtempSync(join(tmpdir(), `failover-${options.target}-`));
     this.#options = options;
+    this.onClose(() => {
+      for (const folder of this.#builds) rmSync(folder, { recursive: true });
+    });
     if (options.target === "stet") this.use(options.build);
   }
 
@@ -72,8 +76,8 @@ export class TestCluster {
   static async start(options: ClusterOptions): Promise<TestCluster> {
     const cluster = new TestCluster(options);
     try {
-      for (let index = 0; index < options.nodeCount; index++) await cluster.#addNode(index);
-      await cluster.waitUntilSettled();
+      await cluster.#addNodes();
+      if (!options.startsUnready) await cluster.waitUntilSettled();
       return cluster;
     } catch (error) {
       await cluster.dispose();
@@ -87,14 +91,14 @@ export class TestCluster {
   ): Promise<TestCluster> {
     const network = await createNetwork(3);
     const cluster = await TestCluster.start({ target: "stet", network, nodeCount: 3, ...options });
-    cluster.#closers.push(() => network.close());
+    cluster.onClose(() => network.close());
     return cluster;
   }
 
   /** Starts and registers the usual deployment, which ends with the cluster. */
   async deploy(): Promise<void> {
     const deployment = await DeploymentProcess.start(this.network.deploymentHost);
-    this.#closers.push(() => deployment.stop());
+    this.onClose(() => deployment.stop());
     await this.register(deployment.uri);
   }
 
@@ -115,7 +119,7 @@ export class TestCluster {
     return this.nodes.reduce((sum, { index }) => sum + this.#threadsOf(index), 0);
   }
 
-  /** Sends a signal to what runs a node, or several. */
+  /** Sends a signal to a machine's main process. */
   signal(index: number, signal: NodeJS.Signals): void {
     this.#node(index).process.signal(signal);
   }
@@ -186,36 +190,22 @@ export class TestCluster {
     for (const { index } of this.nodes) await this.exited(index);
   }
 
-  /** Kills all processes; keeps the logs if asked to. */
-  async dispose({ keepsFolder = false } = {}): Promise<void> {
-    // One that is frozen would not notice that the process has ended which started it.
-    for (const { process } of this.nodes) signalMachine(process, "SIGKILL");
-    for (const { index } of this.nodes) await this.exited(index);
-    for (const close of this.#closers) close();
-    for (const folder of this.#builds) rmSync(folder, { recursive: true });
-    if (!keepsFolder) rmSync(this.folder, { recursive: true, force: true });
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.dispose();
-  }
-
-  async #addNode(index: number): Promise<void> {
-    const { network, environment = {} } = this.#options;
-    const name = `n${index + 1}`;
+  async #addNodes(): Promise<void> {
+    const { network, nodeCount, environment } = this.#options;
     const build = this.#builds.at(-1);
-    const addresses = network.addresses(index);
-    const process = await NodeProcess.start({
-      target: this.target === "stet" ? "stet" : "original",
-      name,
-      folder: this.folder,
-      addresses,
-      ...(build === undefined ? {} : { build }),
-      settings: { ...this.#settings(index), ...this.#threadSettings(index), ...environment },
-      wrap: (command) => network.wrap(index, command) as Command,
-      startsUnready: true,
-    });
-    this.nodes.push({ index, name, addresses, process });
+    const members = Array.from(
+      { length: nodeCount },
+      (_, index): NodeProcessOptions => ({
+        target: this.target === "stet" ? "stet" : "original",
+        name: `n${index + 1}`,
+        folder: this.folder,
+        ...(build === undefined ? {} : { build }),
+        settings: { ...this.#settings(), ...this.#threadSettings(index), ...environment },
+      }),
+    );
+    for (const [index, process] of (await this.startMembers(network, members)).entries()) {
+      this.nodes.push({ index, name: process.name, addresses: network.addresses(index), process });
+    }
   }
 
   #threadsOf(index: number): number {
@@ -234,24 +224,18 @@ export class TestCluster {
   }
 
   /** Both servers read the same names. What is not here is the default of each. */
-  #settings(index: number): Readonly<Record<string, string>> {
-    const { network, nodeCount } = this.#options;
-    const peers = Array.from(
-      { length: nodeCount },
-      (_, peer) => `http://${network.addresses(peer).node}`,
-    );
+  #settings(): Readonly<Record<string, string>> {
+    const { nodeCount } = this.#options;
     const common = {
       CLUSTER_NAME: "failover",
       DEFAULT_REPLICATION: String(Math.min(REPLICATION, nodeCount)),
       DEFAULT_NUM_PARTITIONS: String(this.partitionCount),
-      AUTO_PROVISION: String(index === 0),
-      METADATA_CLIENT__ADDRESSES: JSON.stringify(peers),
       LOG_FORMAT: "json",
     };
     if (this.target === "stet") return common;
     return {
       ...common,
-      // Its default, said aloud: the log is synced before an append counts.
+      // This is its default: the log is synced before an append counts.
       LOG_SERVER__ROCKSDB_DISABLE_WAL_FSYNC: "false",
       LOG_FILTER: "warn,restate_worker::partition::leadership=info",
     };

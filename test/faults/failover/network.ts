@@ -69,7 +69,7 @@ export function enterNamespaces(): number | undefined {
 /** Creates the best network that this process may create. */
 export async function createNetwork(nodeCount: number): Promise<Network> {
   return process.env[ISOLATION_MARK] === undefined
-    ? LoopbackNetwork.create(nodeCount)
+    ? new LoopbackNetwork(await findServerPorts(nodeCount))
     : NamespaceNetwork.create(nodeCount);
 }
 
@@ -146,18 +146,14 @@ class NamespaceNetwork implements Network {
   }
 }
 
-/** All nodes on the loopback interface, on ports that were free. */
-class LoopbackNetwork implements Network {
+/** All nodes on the loopback interface. */
+export class LoopbackNetwork implements Network {
   readonly canCut = false;
   readonly deploymentHost = "127.0.0.1";
   readonly #ports: readonly ServerPorts[];
 
-  private constructor(ports: readonly ServerPorts[]) {
+  constructor(ports: readonly ServerPorts[]) {
     this.#ports = ports;
-  }
-
-  static async create(nodeCount: number): Promise<LoopbackNetwork> {
-    return new LoopbackNetwork(await findServerPorts(nodeCount));
   }
 
   addresses(node: number): NodeAddresses {

@@ -2,8 +2,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { parseArgs } from "node:util";
-import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
+import { UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
+import { oneOf, print, readCommand, runMain } from "../command.ts";
 import { findMissing, type Target, TestCluster } from "./cluster.ts";
 import { DeploymentProcess } from "./deployment-process.ts";
 import { FAULTS, type FaultName, faultOf } from "./faults.ts";
@@ -69,10 +69,6 @@ interface Options {
 
 async function main(): Promise<number> {
   const options = readOptions();
-  if (options === "help") {
-    process.stdout.write(HELP);
-    return 0;
-  }
   for (const target of options.targets) {
     const missing = findMissing(target);
     if (missing !== undefined) throw new UsageError(missing);
@@ -183,26 +179,20 @@ function conclude(summaries: readonly FaultSummary[]): number {
   return wrong.length > 0 ? 1 : 0;
 }
 
-function readOptions(): Options | "help" {
-  const { values } = readFlags(() =>
-    parseArgs({
-      options: {
-        faults: { type: "string", default: FAULTS.join(",") },
-        targets: { type: "string", default: TARGETS.join(",") },
-        trials: { type: "string", default: "10" },
-        partitions: { type: "string", default: "12" },
-        keys: { type: "string", default: "1000" },
-        controls: { type: "string", default: "4" },
-        pause: { type: "string", default: "60" },
-        keep: { type: "boolean", default: false },
-        help: { type: "boolean", default: false },
-      },
-    }),
-  );
-  if (values.help) return "help";
+function readOptions(): Options {
+  const values = readCommand(HELP, {
+    faults: { type: "string", default: FAULTS.join(",") },
+    targets: { type: "string", default: TARGETS.join(",") },
+    trials: { type: "string", default: "10" },
+    partitions: { type: "string", default: "12" },
+    keys: { type: "string", default: "1000" },
+    controls: { type: "string", default: "4" },
+    pause: { type: "string", default: "60" },
+    keep: { type: "boolean", default: false },
+  });
   return {
-    faults: namesOf("--faults", values.faults, FAULTS),
-    targets: namesOf("--targets", values.targets, TARGETS),
+    faults: values.faults.split(",").map((name) => oneOf("--faults", name, FAULTS)),
+    targets: values.targets.split(",").map((name) => oneOf("--targets", name, TARGETS)),
     trials: wholeNumber("--trials", values.trials, 1),
     partitionCount: wholeNumber("--partitions", values.partitions, 1),
     affectedMax: wholeNumber("--keys", values.keys, 1),
@@ -212,24 +202,8 @@ function readOptions(): Options | "help" {
   };
 }
 
-function namesOf<Name extends string>(
-  flag: string,
-  text: string,
-  known: readonly Name[],
-): readonly Name[] {
-  return text.split(",").map((name) => {
-    const match = known.find((candidate) => candidate === name);
-    if (match !== undefined) return match;
-    throw new UsageError(`${flag} knows ${known.join(", ")}, and not "${name}"`);
-  });
-}
-
 function whole(milliseconds: number): string {
   return String(Math.round(milliseconds));
 }
 
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
-process.exitCode = await explainUsage(main);
+process.exitCode = await runMain(main);

@@ -2,9 +2,9 @@
 import { randomUUID } from "node:crypto";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 
-import { explainUsage, readFlags, wholeNumber } from "../../fixtures/usage-error.ts";
+import { wholeNumber } from "../../fixtures/usage-error.ts";
+import { print, readCommand, runMain, sumUp } from "../command.ts";
 import { TestCluster } from "../failover/cluster.ts";
 import { Agent } from "./agent.ts";
 import { Model, PERIOD_MS } from "./model.ts";
@@ -45,31 +45,21 @@ interface Trial {
   readonly disturb: () => Promise<void> | void;
 }
 
-process.exitCode = await explainUsage(main);
+process.exitCode = await runMain(main);
 
 async function main(): Promise<number> {
-  const options = { rate: { type: "string", default: "20" }, help: { type: "boolean" } } as const;
-  const { values } = readFlags(() => parseArgs({ options }));
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  const values = readCommand(HELP, { rate: { type: "string", default: "20" } });
   const rate = wholeNumber("--rate", values.rate, 1);
   const model = new Model(rate);
   const agent = new Agent(await model.listen());
   await using cluster = await TestCluster.ofThree({ partitionCount: 6 });
-  let failed = 0;
-  try {
-    await cluster.register(await agent.start());
-    const stage = { cluster, agent, model, rate };
-    const trials = trialsOf(stage);
-    for (const trial of trials) if (!(await play(stage, trial))) failed++;
-    process.stdout.write(`${trials.length - failed} passed, ${failed} failed\n`);
-  } finally {
-    agent.stop();
-    model.close();
-  }
-  return failed === 0 ? 0 : 1;
+  cluster.onClose(() => model.close());
+  cluster.onClose(() => agent.stop());
+  await cluster.register(await agent.start());
+  const stage = { cluster, agent, model, rate };
+  const outcomes: boolean[] = [];
+  for (const trial of trialsOf(stage)) outcomes.push(await play(stage, trial));
+  return sumUp(outcomes);
 }
 
 function trialsOf({ cluster, agent, model }: Stage): readonly Trial[] {
@@ -131,8 +121,8 @@ async function play(stage: Stage, trial: Trial): Promise<boolean> {
   const holds = isRight && failures.length === 0;
   const seconds = ((performance.now() - startMs) / PERIOD_MS).toFixed(1);
   const facts = `${calls.length} calls in ${seconds} s, ${requests.length} requests, ${refusals} refused`;
-  process.stdout.write(`${holds ? "ok    " : "FAILED"} ${name}: ${facts}\n`);
-  if (failures.length > 0) process.stdout.write(`  ${failures.length} failed: ${failures[0]}\n`);
+  print(`${holds ? "ok    " : "FAILED"} ${name}: ${facts}`);
+  if (failures.length > 0) print(`  ${failures.length} failed: ${failures[0]}`);
   return holds;
 }
 

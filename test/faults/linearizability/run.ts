@@ -3,15 +3,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { parseArgs } from "node:util";
-import {
-  explainUsage,
-  readFlags,
-  UsageError,
-  wholeNumber,
-  wholeNumbers,
-} from "../../fixtures/usage-error.ts";
-import { print, SEED_OPTION } from "../command.ts";
+import { UsageError, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
+import { oneOf, print, readCommand, runMain, SEED_OPTION } from "../command.ts";
 import { SeededRandom } from "../crash/seeded-random.ts";
 import { findMissing } from "../failover/cluster.ts";
 import { createNetwork, enterNamespaces } from "../failover/network.ts";
@@ -57,10 +50,6 @@ interface Options {
 
 async function main(): Promise<number> {
   const options = readOptions();
-  if (options === "help") {
-    process.stdout.write(HELP);
-    return 0;
-  }
   const missing = findMissing("stet");
   if (missing !== undefined) throw new UsageError(missing);
   const code = enterNamespaces();
@@ -128,33 +117,23 @@ function record(verdicts: CampaignReport["verdicts"]): string {
   return file;
 }
 
-function readOptions(): Options | "help" {
-  const { values } = readFlags(() =>
-    parseArgs({
-      options: {
-        seconds: { type: "string", default: "120" },
-        clients: { type: "string", default: "12" },
-        partitions: { type: "string", default: "8" },
-        threads: { type: "string", default: "1" },
-        seed: SEED_OPTION,
-        plant: { type: "string" },
-        help: { type: "boolean", default: false },
-      },
-    }),
-  );
-  if (values.help) return "help";
-  const plant = PLANTS.find((name) => name === values.plant);
-  if (values.plant !== undefined && plant === undefined) {
-    throw new UsageError(`--plant knows ${PLANTS.join(", ")}, and not "${values.plant}"`);
-  }
+function readOptions(): Options {
+  const values = readCommand(HELP, {
+    seconds: { type: "string", default: "120" },
+    clients: { type: "string", default: "12" },
+    partitions: { type: "string", default: "8" },
+    threads: { type: "string", default: "1" },
+    seed: SEED_OPTION,
+    plant: { type: "string" },
+  });
   return {
     durationMs: wholeNumber("--seconds", values.seconds) * MS_PER_SECOND,
     clientCount: wholeNumber("--clients", values.clients, 1),
     partitionCount: wholeNumber("--partitions", values.partitions, 1),
     threads: wholeNumbers("--threads", values.threads, 1),
     seed: wholeNumber("--seed", values.seed),
-    plant,
+    plant: values.plant === undefined ? undefined : oneOf("--plant", values.plant, PLANTS),
   };
 }
 
-process.exitCode = await explainUsage(main);
+process.exitCode = await runMain(main);

@@ -40,7 +40,7 @@ export async function play(
       error instanceof Error ? error.message : String(error),
     );
   } finally {
-    await stage.close();
+    await stage.dispose();
   }
   const { checks, readings } = stage;
   return { name: scenario.name, target, checks, readings };

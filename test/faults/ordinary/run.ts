@@ -1,10 +1,9 @@
 // `make ordinary`: what happens to a server every day, tried on real processes, and on the original
 // beside them where it can do the same.
 import process from "node:process";
-import { parseArgs } from "node:util";
 import { type Target, whyMissing } from "#fixtures/node-process";
-import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
-import { print } from "../command.ts";
+import { UsageError } from "#fixtures/usage-error";
+import { oneOf, print, readCommand, runMain, sumUp } from "../command.ts";
 import { findScenarios, type NamedScenario, play } from "./play.ts";
 import type { Outcome } from "./scenario.ts";
 
@@ -43,27 +42,16 @@ async function main(): Promise<number> {
     }
   }
   const checks = outcomes.filter(({ target }) => target === "stet").flatMap((each) => each.checks);
-  const failed = checks.filter(({ isHeld }) => !isHeld).length;
-  print(`${checks.length - failed} passed, ${failed} failed`);
-  return failed === 0 ? 0 : 1;
+  return sumUp(checks.map(({ isHeld }) => isHeld));
 }
 
 async function readOptions(): Promise<Options | undefined> {
-  const { values } = readFlags(() =>
-    parseArgs({
-      options: {
-        only: { type: "string", multiple: true, default: [] },
-        target: { type: "string", default: "both" },
-        short: { type: "boolean", default: false },
-        list: { type: "boolean", default: false },
-        help: { type: "boolean", default: false },
-      },
-    }),
-  );
-  if (values.help) {
-    process.stdout.write(HELP);
-    return undefined;
-  }
+  const values = readCommand(HELP, {
+    only: { type: "string", multiple: true, default: [] },
+    target: { type: "string", default: "both" },
+    short: { type: "boolean", default: false },
+    list: { type: "boolean", default: false },
+  });
   const all = await findScenarios();
   if (values.list) {
     for (const { name, says } of all) print(`${name.padEnd(28)} ${says}`);
@@ -78,10 +66,8 @@ async function readOptions(): Promise<Options | undefined> {
 }
 
 function readTargets(text: string): readonly Target[] {
-  if (text !== "both" && text !== "stet" && text !== "original") {
-    throw new UsageError(`--target needs stet, original or both, not "${text}"`);
-  }
-  const targets: readonly Target[] = text === "both" ? ["stet", "original"] : [text];
+  const choice = oneOf("--target", text, ["stet", "original", "both"]);
+  const targets: readonly Target[] = choice === "both" ? ["stet", "original"] : [choice];
   for (const target of targets) {
     const reason = whyMissing(target);
     if (reason !== undefined) throw new UsageError(reason);
@@ -98,4 +84,4 @@ function printOutcome({ target, checks, readings }: Outcome): void {
   }
 }
 
-process.exitCode = await explainUsage(main);
+process.exitCode = await runMain(main);

@@ -5,8 +5,9 @@ import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import { createEndpointHandler } from "@restatedev/restate-sdk";
 import { ForkedProcess } from "#fixtures/forked-process";
-import { findServerPorts } from "#fixtures/free-ports";
-import { NodeProcess, type NodeProcessOptions, type Target } from "#fixtures/node-process";
+import type { NodeProcess, NodeProcessOptions, Target } from "#fixtures/node-process";
+import { createNetwork } from "../failover/network.ts";
+import { Harness } from "../harness.ts";
 import type { Check, Reading } from "./scenario.ts";
 
 type Services = Parameters<typeof createEndpointHandler>[0]["services"];
@@ -29,50 +30,33 @@ const HANDLERS = fileURLToPath(new URL("./handlers.ts", import.meta.url));
 const CALL_TIMEOUT_MS = 120_000;
 
 /** One run of one scenario with one kind of server. */
-export class Stage {
+export class Stage extends Harness {
   readonly target: Target;
-  /** Few and small instead of many and large: the form for every change. */
+  /** The short form, which CI runs, makes fewer and smaller calls. */
   readonly isShort: boolean;
   readonly checks: Check[] = [];
   readonly readings: Reading[] = [];
-  readonly #closers: (() => Promise<unknown> | unknown)[] = [];
 
   constructor(target: Target, isShort: boolean) {
+    super("stet-ordinary");
     this.target = target;
     this.isShort = isShort;
   }
 
-  /** One node. */
-  async node(options: NodeProcessOptions = {}): Promise<NodeProcess> {
-    const node = await NodeProcess.start({ target: this.target, ...options });
-    this.onClose(() => node.dispose());
-    return node;
+  override node(options: NodeProcessOptions = {}): Promise<NodeProcess> {
+    return super.node({ target: this.target, ...options });
   }
 
-  /** Several nodes of one cluster; the first creates it. Resolves when all of them answer. */
+  /** Starts a cluster, and resolves when all its nodes answer. */
   async cluster(
     count: number,
     settings: Readonly<Record<string, string>> = {},
   ): Promise<readonly NodeProcess[]> {
-    const ports = await findServerPorts(count);
-    const addresses = ports.map(([, , node]) => `http://127.0.0.1:${node}`);
-    const nodes = await Promise.all(
-      ports.map((own, i) =>
-        NodeProcess.start({
-          target: this.target,
-          name: `node-${i + 1}`,
-          ports: own,
-          startsUnready: true,
-          settings: {
-            AUTO_PROVISION: String(i === 0),
-            METADATA_CLIENT__ADDRESSES: JSON.stringify(addresses),
-            DEFAULT_REPLICATION: String(Math.floor(count / 2) + 1),
-            ...settings,
-          },
-        }),
-      ),
-    );
-    for (const node of nodes) this.onClose(() => node.dispose());
+    const members = Array.from({ length: count }, (_, index) => ({
+      name: `node-${index + 1}`,
+      settings: { DEFAULT_REPLICATION: String(Math.floor(count / 2) + 1), ...settings },
+    }));
+    const nodes = await this.startMembers(await createNetwork(count), members);
     await Promise.all(nodes.map((node) => node.whenReady()));
     return nodes;
   }
@@ -113,7 +97,7 @@ export class Stage {
     return this.ask(`${node.ingress}/${path}`, body, options);
   }
 
-  /** Posts JSON; whatever happens is an answer. */
+  /** Posts JSON. A request that fails returns status 0 instead of throwing. */
   async ask(url: string, body?: unknown, options: CallOptions = {}): Promise<Answer> {
     const startedMs = performance.now();
     const end = (status: number, text: string): Answer => {
@@ -145,14 +129,5 @@ export class Stage {
   /** Notes a measured value, for people to compare. */
   note(what: string, value: number, unit: string): void {
     this.readings.push({ what, value, unit });
-  }
-
-  /** Runs when the scenario is over, the last one first. */
-  onClose(close: () => Promise<unknown> | unknown): void {
-    this.#closers.push(close);
-  }
-
-  async close(): Promise<void> {
-    for (const close of this.#closers.splice(0).reverse()) await close();
   }
 }

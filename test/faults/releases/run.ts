@@ -1,12 +1,11 @@
 // `make releases`: bad code is withdrawn soon, and good code is not.
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import type { ReleaseReply } from "#core/api-types/releases";
-import { explainUsage, readFlags, wholeNumber } from "#fixtures/usage-error";
+import { wholeNumber } from "#fixtures/usage-error";
 import { exchange } from "#fixtures/webhooks";
+import { print, readCommand, runMain, sumUp } from "../command.ts";
 import { TestCluster } from "../failover/cluster.ts";
-import { createNetwork } from "../failover/network.ts";
 import { equalWorkload, playRelease } from "./simulated-release.ts";
 import { serveVersion, type Version } from "./versions.ts";
 
@@ -29,31 +28,23 @@ const TEN_MINUTES_CALLS = 600 * CALLS_PER_SECOND;
 const WITHDRAWN_MS = 60_000;
 
 const outcomes: boolean[] = [];
-process.exitCode = await explainUsage(main);
+process.exitCode = await runMain(main);
 
 async function main(): Promise<number> {
-  const options = {
+  const values = readCommand(HELP, {
     releases: { type: "string", default: "1000" },
     seconds: { type: "string", default: "60" },
-    help: { type: "boolean" },
-  } as const;
-  const { values } = readFlags(() => parseArgs({ options }));
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  });
   const count = wholeNumber("--releases", values.releases, 0);
   const seconds = wholeNumber("--seconds", values.seconds, 0);
   if (count > 0) playEqualReleases(count);
   if (seconds > 0) await playOnNodes(seconds);
-  const failed = outcomes.filter((holds) => !holds).length;
-  process.stdout.write(`${outcomes.length - failed} passed, ${failed} failed\n`);
-  return failed === 0 ? 0 : 1;
+  return sumUp(outcomes);
 }
 
 function report(holds: boolean, text: string): void {
   outcomes.push(holds);
-  process.stdout.write(`${holds ? "ok    " : "FAILED"} ${text}\n`);
+  print(`${holds ? "ok    " : "FAILED"} ${text}`);
 }
 
 /** Each has 40 calls a second, steps of a minute, and six minutes to end. */
@@ -67,34 +58,24 @@ function playEqualReleases(count: number): void {
       360_000,
     );
     ends[state]++;
-    if (state === "rolled-back") process.stdout.write(`  seed ${seed}: ${reason}\n`);
-    if (seed % 100 === 0) process.stdout.write(`  ${seed} of ${count} played\n`);
+    if (state === "rolled-back") print(`  seed ${seed}: ${reason}`);
+    if (seed % 100 === 0) print(`  ${seed} of ${count} played`);
   }
   const text = `${ends["rolled-back"]} rolled back, ${ends.promoted} promoted, ${ends.running} still waiting`;
   report(ends["rolled-back"] <= count / 100, `${count} equal releases: ${text}`);
 }
 
 async function playOnNodes(seconds: number): Promise<void> {
-  const network = await createNetwork(3);
-  const serve = (name: string) => serveVersion(name, network.deploymentHost);
+  await using cluster = await TestCluster.ofThree({ partitionCount: 6 });
+  const serve = (name: string) => serveVersion(name, cluster.network.deploymentHost);
   const [old, good, bad] = [await serve("old"), await serve("good"), await serve("bad")];
-  const cluster = await TestCluster.start({
-    target: "stet",
-    network,
-    nodeCount: 3,
-    partitionCount: 6,
-  });
-  try {
-    await cluster.register(old.uri);
-    await cluster.spreadLeaders();
-    await measureShare(cluster, good, seconds);
-    bad.isFailing = true;
-    await withdraw(cluster, bad, "a service and new keys", mixedPath);
-    await withdraw(cluster, bad, "150 busy keys", (number) => `Cart/${number % 150}/which`);
-  } finally {
-    await cluster.dispose();
-    for (const each of [old, good, bad, network]) each.close();
-  }
+  for (const version of [old, good, bad]) cluster.onClose(() => version.close());
+  await cluster.register(old.uri);
+  await cluster.spreadLeaders();
+  await measureShare(cluster, good, seconds);
+  bad.isFailing = true;
+  await withdraw(cluster, bad, "a service and new keys", mixedPath);
+  await withdraw(cluster, bad, "150 busy keys", (number) => `Cart/${number % 150}/which`);
 }
 
 async function admin({ nodes }: TestCluster, method: string, path: string, body?: unknown) {
@@ -146,7 +127,7 @@ async function measureShare(
   report(Math.abs(percent - 5) < 1 && state === "running", text);
   const [ms, oldMs] = [figures?.[0]?.new.typical_ms, figures?.[0]?.old.typical_ms];
   const times = `typical calls took ${ms} ms there, and ${oldMs} ms on the old deployment`;
-  process.stdout.write(`  ${history.at(-1)?.reason ?? times}\n`);
+  print(`  ${history.at(-1)?.reason ?? times}`);
   await admin(cluster, "POST", `stet/releases/${id}/roll-back`);
 }
 

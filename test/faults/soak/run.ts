@@ -7,13 +7,12 @@ import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
 import { startDelayProxy } from "#fixtures/delay-proxy";
 import { nodePids } from "#fixtures/machine-nodes";
 import type { NodeProcess } from "#fixtures/node-process";
-import { explainUsage, readFlags, wholeNumber } from "#fixtures/usage-error";
+import { wholeNumber } from "#fixtures/usage-error";
 import { residentBytes } from "../../bench/process-usage.ts";
-import { print } from "../command.ts";
+import { print, readCommand, runMain, sumUp } from "../command.ts";
 import { Stage } from "../ordinary/stage.ts";
 import { Load } from "./load.ts";
 import type { Pulse } from "./prober.ts";
@@ -49,20 +48,11 @@ interface Minute {
 }
 
 async function main(): Promise<number> {
-  const { values } = readFlags(() =>
-    parseArgs({
-      options: {
-        minutes: { type: "string", default: "30" },
-        waiting: { type: "string", default: "5000" },
-        threads: { type: "string", default: "1" },
-        help: { type: "boolean", default: false },
-      },
-    }),
-  );
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  const values = readCommand(HELP, {
+    minutes: { type: "string", default: "30" },
+    waiting: { type: "string", default: "5000" },
+    threads: { type: "string", default: "1" },
+  });
   const stage = new Stage("stet", false);
   try {
     const minutes = wholeNumber("--minutes", values.minutes, 2);
@@ -70,14 +60,12 @@ async function main(): Promise<number> {
     const threads = wholeNumber("--threads", values.threads, 1);
     await soak(stage, { minutes, waiting, threads });
   } finally {
-    await stage.close();
+    await stage.dispose();
   }
   for (const { what, isHeld, detail } of stage.checks) {
     print(`${isHeld ? "yes" : "NO "} ${what}${detail === "" ? "" : `: ${detail}`}`);
   }
-  const failed = stage.checks.filter(({ isHeld }) => !isHeld).length;
-  print(`${stage.checks.length - failed} passed, ${failed} failed`);
-  return failed === 0 ? 0 : 1;
+  return sumUp(stage.checks.map(({ isHeld }) => isHeld));
 }
 
 interface SoakOptions {
@@ -134,7 +122,7 @@ function keepLogs(nodes: readonly NodeProcess[]): void {
 async function register(stage: Stage, nodes: readonly NodeProcess[]): Promise<void> {
   const first = nodes[0] as NodeProcess;
   await stage.register(first, await stage.handlers());
-  // Not behind those that make 30 MB: what is measured is the server.
+  // Small calls get their own deployment, so that handlers of 30 MB cannot delay them.
   await stage.register(first, await stage.handlers("Small"));
   const targetPort = Number(new URL(await stage.handlers("Far")).port);
   const path = await startDelayProxy({ targetPort, oneWayMs: FAR_ONE_WAY_MS });
@@ -142,7 +130,7 @@ async function register(stage: Stage, nodes: readonly NodeProcess[]): Promise<vo
   await stage.register(first, `http://127.0.0.1:${path.port}`);
 }
 
-/** One after the other, as an upgrade does it. */
+/** Restarts one node after the other, as a rolling upgrade does. */
 async function restartAll(nodes: readonly NodeProcess[]): Promise<void> {
   for (const node of nodes) {
     await node.end("SIGTERM");
@@ -180,4 +168,4 @@ function describe({ count, p50, p99, max, errors }: Pulse): string {
   return `${count} small calls, p50 ${a} ms, p99 ${b} ms, max ${c} ms, ${errors.length} failed`;
 }
 
-process.exitCode = await explainUsage(main);
+process.exitCode = await runMain(main);

@@ -1,12 +1,8 @@
 /** Three nodes under load that change to another build one after the other, and back. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
-import { Aftermath } from "../crash/aftermath.ts";
-import type { CheckResult } from "../crash/checks.ts";
-import { type DeploymentProcess, prepareDeployment } from "../crash/deployment-process.ts";
-import { Ledger } from "../crash/ledger.ts";
+import { type LoadReport, MixedLoad } from "../crash/mixed-load.ts";
 import { SeededRandom } from "../crash/seeded-random.ts";
-import { Workload } from "../crash/workload.ts";
 import { TestCluster } from "../failover/cluster.ts";
 import { finishUpgrade, verifyReplicas } from "../failover/leaders.ts";
 import { NodesClient } from "./nodes-client.ts";
@@ -26,15 +22,10 @@ export interface UpgradeOptions {
 }
 
 /** How it went. */
-export interface UpgradeReport {
+export interface UpgradeReport extends LoadReport {
   readonly restarts: number;
-  readonly operations: Readonly<Record<string, number>>;
   /** Requests that met an idle connection which a node was closing, and were repeated. */
   readonly lateRequests: number;
-  readonly durationMs: number;
-  readonly checks: readonly CheckResult[];
-  /** Logs and data of the nodes, kept when a check failed. */
-  readonly folder: string | undefined;
 }
 
 const NODE_COUNT = 3;
@@ -46,48 +37,34 @@ const OPERATIONS_PER_RESTART_MIN = 20;
 /** Runs an upgrade; rejects only if the run itself could not go on. */
 export async function runUpgrade(options: UpgradeOptions): Promise<UpgradeReport> {
   const { oldBuild, partitionCount, threads = [1] } = options;
-  const cluster = await TestCluster.ofThree({
+  await using cluster = await TestCluster.ofThree({
     partitionCount,
     threads,
-    // Our own questions for their health look like those of a load balancer, which nodes wait for.
+    // A stopping node waits for load balancers, and takes our health checks for one.
     environment: { INGRESS__SHUTDOWN_DELAY: "1s" },
     ...(oldBuild === undefined ? {} : { build: oldBuild }),
   });
-  const upgrade = new Upgrade(options, cluster);
-  let keepsFolder = true;
-  try {
-    const report = await upgrade.run();
-    keepsFolder = report.folder !== undefined;
-    return report;
-  } finally {
-    await upgrade.close();
-    await cluster.dispose({ keepsFolder });
-  }
+  return await new Upgrade(options, cluster).run();
 }
 
 class Upgrade {
   readonly #options: UpgradeOptions;
   readonly #cluster: TestCluster;
-  readonly #ledger = new Ledger();
-  readonly #ingress: NodesClient;
-  readonly #admin: NodesClient;
-  readonly #workload: Workload;
-  readonly #startedAtMs = performance.now();
-  #deployment: DeploymentProcess | undefined;
+  readonly #load: MixedLoad<NodesClient>;
   #restarts = 0;
 
   constructor(options: UpgradeOptions, cluster: TestCluster) {
     this.#options = options;
     this.#cluster = cluster;
-    this.#ingress = new NodesClient(cluster.nodes.map(({ addresses }) => addresses.ingress));
-    this.#admin = new NodesClient(cluster.nodes.map(({ addresses }) => addresses.admin));
-    this.#workload = new Workload(this.#ingress, this.#ledger);
+    this.#load = new MixedLoad(cluster, (addresses) => new NodesClient(addresses));
   }
 
   async run(): Promise<UpgradeReport> {
     const { seed, clientCount, oldBuild, goesBack } = this.#options;
-    await this.#startDeployment();
-    const clients = this.#workload.start(clientCount, new SeededRandom(seed));
+    const [port = 0] = await findFreePorts(1);
+    await this.#load.deployment.start(String(port));
+    await this.#cluster.register(`http://127.0.0.1:${port}`);
+    this.#load.start(clientCount, new SeededRandom(seed));
     await sleep(BETWEEN_MS);
     await this.#restartAll("new");
     await this.#compareReplicas({ isComplete: true });
@@ -98,25 +75,9 @@ class Upgrade {
     const format = await finishUpgrade(this.#cluster);
     this.#progress(`the upgrade is finished: format ${format}`);
     if (goesBack) await this.#restartAll("new");
-    this.#workload.stop();
     this.#progress("waiting for all operations to end");
-    const aftermath = new Aftermath(this.#ledger, { ingress: this.#ingress, admin: this.#admin });
-    await aftermath.checkEnds(clients);
-    await aftermath.checkEffects();
+    await this.#load.finish();
     return this.#report();
-  }
-
-  async close(): Promise<void> {
-    this.#ingress.close();
-    this.#admin.close();
-    await this.#deployment?.kill();
-  }
-
-  async #startDeployment(): Promise<void> {
-    const [port = 0] = await findFreePorts(1);
-    this.#deployment = prepareDeployment((report) => this.#ledger.report(report));
-    await this.#deployment.start(String(port));
-    await this.#cluster.register(`http://127.0.0.1:${port}`);
   }
 
   /** Stops each node gracefully and starts it with the other build on its data. */
@@ -127,7 +88,7 @@ class Upgrade {
       this.#progress(`${name} changes to the ${title} build`);
       cluster.signal(index, "SIGTERM");
       const exitCode = await cluster.exited(index);
-      this.#ledger.check("every node stops gracefully", exitCode === 0, () => {
+      this.#load.ledger.check("every node stops gracefully", exitCode === 0, () => {
         return `${name} ended with ${exitCode}: ${cluster.logTail(index)}`;
       });
       cluster.startNode(index);
@@ -151,48 +112,36 @@ class Upgrade {
       const { kind, count } = partition;
       const violation = (): string => JSON.stringify(partition);
       const isSame = kind === "equal" || kind === "unknown";
-      this.#ledger.check("replicas of a partition do not differ", isSame, violation);
+      this.#load.ledger.check("replicas of a partition do not differ", isSame, violation);
       if (!isComplete) continue;
       const isCompared = kind === "equal" && count === NODE_COUNT;
-      this.#ledger.check("all replicas are compared after the upgrade", isCompared, violation);
+      this.#load.ledger.check("all replicas are compared after the upgrade", isCompared, violation);
     }
   }
 
   #report(): UpgradeReport {
-    const errorCount = this.#ingress.errorCount + this.#admin.errorCount;
-    this.#ledger.check("no client sees an error", errorCount === 0, () => {
-      const errors = [...this.#ingress.errors, ...this.#admin.errors];
+    const { ingress, admin } = this.#load;
+    const errorCount = ingress.errorCount + admin.errorCount;
+    this.#load.ledger.check("no client sees an error", errorCount === 0, () => {
+      const errors = [...ingress.errors, ...admin.errors];
       return `${errorCount} errors\n    ${errors.join("\n    ")}`;
     });
     for (const { name, process } of this.#cluster.nodes) {
       const errors = readErrors(process.log);
-      this.#ledger.check("no node logs an error", errors.length === 0, () => {
+      this.#load.ledger.check("no node logs an error", errors.length === 0, () => {
         return `${name}: ${errors.length} errors\n    ${errors.slice(0, 5).join("\n    ")}`;
       });
     }
-    const done = this.#workload.finishedCount;
-    const wanted = OPERATIONS_PER_RESTART_MIN * this.#restarts;
-    this.#ledger.check("enough happened for the rest to mean something", done >= wanted, () => {
-      return `${done} operations are fewer than ${wanted}`;
-    });
-    const checks = this.#ledger.results();
-    const hasFailed = checks.some(({ violations }) => violations.length > 0);
     return {
+      ...this.#load.report(OPERATIONS_PER_RESTART_MIN * this.#restarts),
       restarts: this.#restarts,
-      operations: Object.fromEntries(this.#workload.finished),
-      lateRequests: this.#ingress.lateCount + this.#admin.lateCount,
-      durationMs: Math.round(performance.now() - this.#startedAtMs),
-      checks,
-      folder: hasFailed ? this.#cluster.folder : undefined,
+      lateRequests: ingress.lateCount + admin.lateCount,
     };
   }
 
   #progress(what: string): void {
-    const seconds = Math.round((performance.now() - this.#startedAtMs) / 1_000);
-    const errors = `${this.#ingress.errorCount} errors`;
-    this.#options.onProgress(
-      `${seconds} s: ${what}, ${this.#workload.finishedCount} operations, ${errors}`,
-    );
+    const load = this.#load;
+    this.#options.onProgress(`${load.progress(what)}, ${load.ingress.errorCount} errors`);
   }
 }
 

@@ -1,12 +1,11 @@
 // `make upgrade`: nodes under load change to this build one after the other, and back again.
 import process from "node:process";
-import { parseArgs } from "node:util";
-import { readFlags, UsageError, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
-import { print, runMain, SEED_OPTION, sumUp } from "../command.ts";
-import { formatChecks } from "../crash/checks.ts";
+import { UsageError, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
+import { print, readCommand, runMain, SEED_OPTION } from "../command.ts";
+import { printReport } from "../crash/mixed-load.ts";
 import { findMissing } from "../failover/cluster.ts";
 import { buildRevision } from "./old-build.ts";
-import { runUpgrade, type UpgradeReport } from "./rolling-upgrade.ts";
+import { runUpgrade } from "./rolling-upgrade.ts";
 
 const HELP = `Usage: node test/faults/upgrade/run.ts [options]
 
@@ -45,10 +44,6 @@ interface Options {
 
 async function main(): Promise<number> {
   const options = readOptions();
-  if (options === "help") {
-    process.stdout.write(HELP);
-    return 0;
-  }
   const missing = findMissing("stet");
   if (missing !== undefined) throw new UsageError(missing);
   const { revision, seed } = options;
@@ -60,39 +55,22 @@ async function main(): Promise<number> {
       oldBuild: old?.folder,
       onProgress: (line) => print(`  ${line}`),
     });
-    return conclude(report);
+    const late = `${report.lateRequests} requests met a closing connection, and were repeated`;
+    return printReport(report, `${late}\n${report.restarts} restarts`);
   } finally {
     old?.dispose();
   }
 }
 
-function conclude(report: UpgradeReport): number {
-  const { checks, operations, restarts, lateRequests, durationMs, folder } = report;
-  print("");
-  for (const line of formatChecks(checks)) print(line);
-  const counts = Object.entries(operations).map(([kind, count]) => `${count} ${kind}`);
-  print(`\noperations: ${counts.join(", ")}`);
-  print(`${lateRequests} requests met a connection that was closing, and were repeated`);
-  print(`${restarts} restarts, ${Math.round(durationMs / 1_000)} s`);
-  if (folder !== undefined) print(`data and logs of the nodes: ${folder}`);
-  return sumUp(checks);
-}
-
-function readOptions(): Options | "help" {
-  const { values } = readFlags(() =>
-    parseArgs({
-      options: {
-        from: { type: "string", default: "HEAD~1" },
-        "one-way": { type: "boolean", default: false },
-        clients: { type: "string", default: "12" },
-        partitions: { type: "string", default: "12" },
-        threads: { type: "string", default: "1" },
-        seed: SEED_OPTION,
-        help: { type: "boolean", default: false },
-      },
-    }),
-  );
-  if (values.help) return "help";
+function readOptions(): Options {
+  const values = readCommand(HELP, {
+    from: { type: "string", default: "HEAD~1" },
+    "one-way": { type: "boolean", default: false },
+    clients: { type: "string", default: "12" },
+    partitions: { type: "string", default: "12" },
+    threads: { type: "string", default: "1" },
+    seed: SEED_OPTION,
+  });
   return {
     revision: values.from,
     goesBack: !values["one-way"],

@@ -1,8 +1,7 @@
 // `make crash-ingestion`: see --help.
 import process from "node:process";
-import { parseArgs } from "node:util";
-import { readFlags, wholeNumber } from "../../../fixtures/usage-error.ts";
-import { print, runMain, SEED_OPTION, sumUp } from "../../command.ts";
+import { wholeNumber } from "../../../fixtures/usage-error.ts";
+import { print, readCommand, runMain, SEED_OPTION, sumUp } from "../../command.ts";
 import { SeededRandom } from "../seeded-random.ts";
 import { runIngestion } from "./campaign.ts";
 
@@ -23,21 +22,12 @@ Exit code: 0 when every record took effect once and in order, 1 otherwise, 2 on 
 `;
 
 async function main(): Promise<number> {
-  const { values } = readFlags(() =>
-    parseArgs({
-      options: {
-        records: { type: "string", default: "100000" },
-        kills: { type: "string", default: "12" },
-        keys: { type: "string", default: "100" },
-        seed: SEED_OPTION,
-        help: { type: "boolean", default: false },
-      },
-    }),
-  );
-  if (values.help) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  const values = readCommand(HELP, {
+    records: { type: "string", default: "100000" },
+    kills: { type: "string", default: "12" },
+    keys: { type: "string", default: "100" },
+    seed: SEED_OPTION,
+  });
   const random = new SeededRandom(wholeNumber("--seed", values.seed));
   print(`${values.records} records, ${values.kills} kills; again with --seed ${values.seed}`);
   const { kills, cuts, violations } = await runIngestion({
