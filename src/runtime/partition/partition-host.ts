@@ -182,6 +182,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     this.clusterChanges = new ClusterChanges({
       nodeId,
       calls,
+      scheduler,
       feed: this.#changes,
       nodeIds: () => [...new Set(this.allPartitionIds.flatMap((id) => options.peers.nodesOf(id)))],
     });

@@ -1,4 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { sleep } from "#async/sleep";
+import type { Scheduler } from "#base/clock";
 import { decode, encode } from "#base/wire-codec";
 import { ClusterError, type NodeCalls } from "#cluster";
 import { CHANGES_SERVICE, changesReplyCodec, changesRequestCodec } from "./change-service.ts";
@@ -8,11 +9,11 @@ import {
   InvocationNotifier,
 } from "./invocation-notifier.ts";
 
-/** What hearing of changes on other nodes takes. */
 export interface ClusterChangesOptions {
   readonly nodeId: number;
   readonly calls: NodeCalls;
-  /** Of this node. */
+  readonly scheduler: Scheduler;
+  /** Reports the changes on this node. */
   readonly feed: InvocationNotifier;
   /** Nodes that may lead partitions. */
   nodeIds(): readonly number[];
@@ -20,11 +21,11 @@ export interface ClusterChangesOptions {
 
 /** Least time between two questions to a node. */
 const PACE_MS = 200;
-/** Before a node is asked again that has not answered. */
+/** The pause before retrying a node that has not answered. */
 const RETRY_MS = 1_000;
 /** After one lost answer, the next one says that anything may have changed. */
 const FAILURES_TOLD = 2;
-/** Between two looks for nodes that are new. */
+/** How often to check for nodes that have joined or left. */
 const NODES_MS = 2_000;
 
 /**
@@ -66,8 +67,12 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
     const { signal } = listening;
     this.#listening = listening;
     void this.#followOwn(signal);
+    void this.#followOthers(signal);
+  }
+
+  async #followOthers(signal: AbortSignal): Promise<void> {
     const heard = new Map<number, AbortController>();
-    const lookForNodes = (): void => {
+    while (!signal.aborted) {
       const nodes = this.#options.nodeIds().filter((node) => node !== this.#options.nodeId);
       for (const node of nodes) {
         if (heard.has(node)) continue;
@@ -80,10 +85,8 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
         leaving.abort();
         heard.delete(node);
       }
-    };
-    lookForNodes();
-    const timer = setInterval(lookForNodes, NODES_MS).unref();
-    signal.addEventListener("abort", () => clearInterval(timer));
+      await sleep(this.#options.scheduler, NODES_MS, signal);
+    }
   }
 
   async #followOwn(signal: AbortSignal): Promise<void> {
@@ -98,7 +101,7 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
   }
 
   async #follow(nodeId: number, signal: AbortSignal): Promise<void> {
-    const { calls } = this.#options;
+    const { calls, scheduler } = this.#options;
     const target = { nodeId, service: CHANGES_SERVICE };
     for (let session = "", failures = 0; !signal.aborted; ) {
       let pauseMs = PACE_MS;
@@ -111,14 +114,14 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
         if (isPartial) this.#feed.tellUnknown();
         else this.#feed.tell(ids, true);
       } catch (error) {
-        // What a node leads that cannot be asked is told when it can, or when others lead it.
+        // Readers learn of these changes when the node answers again, or from the next leader.
         session = "";
         pauseMs = RETRY_MS;
         const isEarlier = error instanceof ClusterError && error.code === "SERVICE_UNKNOWN";
         // Readers look once when a node stays away, and so learn that what they show may be old.
         if (isEarlier || ++failures === FAILURES_TOLD) this.#feed.tellUnknown();
       }
-      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
+      await sleep(scheduler, pauseMs, signal);
     }
   }
 }
