@@ -130,7 +130,7 @@ export class SimDisk {
     this.#files.set(name, contents);
     return {
       write: (parts, position, callback) => {
-        const data = new Uint8Array(Buffer.concat(parts));
+        const data = Buffer.concat(parts);
         this.#operate(process, callback, {
           needsSpace: position + data.length > contents.bytes.length,
           carryOut: () => contents.write(data, position),

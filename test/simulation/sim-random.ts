@@ -13,7 +13,9 @@ export class SimRandom implements Random {
   }
 
   nextBytes(count: number): Uint8Array {
-    return Uint8Array.from({ length: count }, () => this.nextBelow(256));
+    const bytes = new Uint8Array(count);
+    for (let i = 0; i < count; i++) bytes[i] = this.#next() >>> 24;
+    return bytes;
   }
 
   /** True in one of `count` cases. */

@@ -11,6 +11,8 @@ interface SimEvent {
 const START_MS = 1_700_000_000_000;
 /** Times are multiples of a power of two, so that differences of them are exact. */
 const TICKS_PER_MS = 1024;
+/** One turn of the real event loop runs at most this many events. */
+const EVENTS_PER_TURN_MAX = 64;
 
 /**
  * Virtual time and everything that happens in it, from one seed.
@@ -75,24 +77,18 @@ export class SimWorld {
   /** Lets virtual time pass. */
   async runFor(durationMs: number): Promise<void> {
     const endMs = this.#nowMs + durationMs;
-    await drainMicrotasks();
-    for (let next = this.#heap[0]; next !== undefined && next.atMs <= endMs; next = this.#heap[0]) {
-      await this.#runNext();
-    }
+    await this.#runWhile(() => this.#hasEventBy(endMs));
     this.#nowMs = endMs;
   }
 
   /** Runs until something holds; fails when it does not within the time, or nothing happens. */
   async runUntil(isMet: () => boolean, limitMs: number, what = "the condition"): Promise<void> {
     const endMs = this.#nowMs + limitMs;
-    await drainMicrotasks();
-    while (!isMet()) {
-      const next = this.#heap[0];
-      if (next === undefined || next.atMs > endMs) {
-        throw new Error(`${what} does not hold after ${limitMs} virtual ms`);
-      }
-      await this.#runNext();
-    }
+    await this.#runWhile(() => {
+      if (isMet()) return false;
+      if (this.#hasEventBy(endMs)) return true;
+      throw new Error(`${what} does not hold after ${limitMs} virtual ms`);
+    });
   }
 
   /** Waits for a promise while virtual time passes. */
@@ -106,16 +102,30 @@ export class SimWorld {
     return promise;
   }
 
-  async #runNext(): Promise<void> {
-    const event = this.#pop();
-    const { run } = event;
-    if (run === undefined) return;
-    this.#nowMs = Math.max(this.#nowMs, event.atMs);
+  #hasEventBy(endMs: number): boolean {
+    const next = this.#heap[0];
+    return next !== undefined && next.atMs <= endMs;
+  }
+
+  #runWhile(goesOn: () => boolean): Promise<void> {
+    let hasRun = false;
+    return repeat(() => {
+      if (hasRun) this.afterEvent?.();
+      hasRun = false;
+      while (!hasRun && goesOn()) hasRun = this.#runNext();
+      return hasRun;
+    });
+  }
+
+  /** Returns false if the next event was cancelled. */
+  #runNext(): boolean {
+    const { run, atMs, sequence } = this.#pop();
+    if (run === undefined) return false;
+    this.#nowMs = Math.max(this.#nowMs, atMs);
     this.eventCount++;
-    this.trace = (Math.imul(this.trace, 31) + event.sequence + Math.floor(event.atMs)) | 0;
+    this.trace = (Math.imul(this.trace, 31) + sequence + Math.floor(atMs)) | 0;
     run();
-    await drainMicrotasks();
-    this.afterEvent?.();
+    return true;
   }
 
   #push(event: SimEvent): void {
@@ -226,9 +236,29 @@ function isBefore(left: SimEvent, right: SimEvent): boolean {
   return left.atMs < right.atMs || (left.atMs === right.atMs && left.sequence < right.sequence);
 }
 
-/** A turn of the real event loop comes only when no promise callback is left. */
-function drainMicrotasks(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+/**
+ * Calls `step` until it returns false. Each call is an immediate, before which Node runs all
+ * promise callbacks. A turn of the event loop costs more than most steps, so many share one.
+ */
+function repeat(step: () => boolean): Promise<void> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  let isOver = false;
+  let perTurn = 1;
+  let queued = 1;
+  const next = (): void => {
+    if (isOver) return;
+    try {
+      isOver = !step();
+    } catch (error) {
+      isOver = true;
+      reject(error);
+    }
+    if (isOver) resolve();
+    else if (--queued === 0) {
+      perTurn = Math.min(2 * perTurn, EVENTS_PER_TURN_MAX);
+      for (; queued < perTurn; queued++) setImmediate(next);
+    }
+  };
+  setImmediate(next);
+  return promise;
 }

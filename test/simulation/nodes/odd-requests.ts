@@ -31,6 +31,7 @@ const ODD_TEXTS = [
 ];
 /** This is made once, since fast-check builds a table of all code points for it. */
 const ANY_TEXT = fc.string({ unit: ANY_CHARACTER, maxLength: 12 });
+const ANY_JSON = fc.jsonValue({ maxDepth: 2 });
 const ODD_HEADERS = {
   accept: ["*/*", "application/json", "text/event-stream", "x", ""],
   "accept-encoding": ["gzip", "gzip;q=0", "br"],
@@ -65,7 +66,7 @@ export function requestsOf(
   const routes = Object.entries(paths).flatMap(([path, operations]) =>
     Object.entries(operations).map(([method, operation]) => ({ path, method, operation })),
   );
-  return fc.constantFrom(...routes).chain(({ path, method, operation }) =>
+  const byRoute = routes.map(({ path, method, operation }) =>
     fc
       .record({
         path: pathOf(path, texts),
@@ -79,6 +80,7 @@ export function requestsOf(
       })
       .map(({ query, ...request }) => ({ ...request, port, path: `${request.path}${query}` })),
   );
+  return fc.constantFrom(...byRoute).chain((requests) => requests);
 }
 
 function textsOf(known: readonly string[]): fc.Arbitrary<string> {
@@ -155,12 +157,12 @@ function bodyOf(
     );
 }
 
-/** A value of a schema; one in some is of another kind. */
+/** Mostly gives values that fit the schema, and sometimes one of another type. */
 function anyOfSchema(schema: Schema, texts: fc.Arbitrary<string>): fc.Arbitrary<unknown> {
   const odd = fc.oneof(
     texts,
     fc.constantFrom(null, true, 0, -1, 0.5, 1e300, [], {}, [null], { a: 1 }),
-    fc.jsonValue({ maxDepth: 2 }),
+    ANY_JSON,
   );
   return fc.oneof(
     { weight: 12, arbitrary: fittingOf(schema, texts) },
@@ -187,7 +189,7 @@ function fittingOf(schema: Schema, texts: fc.Arbitrary<string>): fc.Arbitrary<un
     case "object":
       return objectOf(schema, texts);
     default:
-      return fc.jsonValue({ maxDepth: 2 });
+      return ANY_JSON;
   }
 }
 
