@@ -44,13 +44,14 @@ export function sumUp(checks: readonly (boolean | Pick<CheckResult, "violations"
   return Math.min(1, failed);
 }
 
-/** Resolves with the exit code. A run that cannot go on counts as one failure. */
+/** Resolves with the exit code. A run that throws counts as one failure, and ends the process. */
 export async function runMain(main: () => Promise<number>): Promise<number> {
   try {
     return await explainUsage(main);
   } catch (error) {
     console.error(error);
     print("0 passed, 1 failed");
-    return 1;
+    // Clients of the broken run may still be retrying, and would keep the process alive.
+    process.exit(1);
   }
 }
