@@ -5,6 +5,7 @@
  */
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
+import { Readable } from "node:stream";
 import { briefBytes } from "#base/brief-bytes";
 
 interface Handle {
@@ -15,6 +16,12 @@ interface Handle {
 /** All sockets read into this buffer, and each read is copied out before the next. */
 const reads = Buffer.allocUnsafeSlow(64 * 1024);
 
+/**
+ * With `onread`, a socket's own methods start and stop reading however much its stream holds: each
+ * `resume` adds a read, and `pause` hides that the client has left. These keep the stream's bound.
+ */
+const { pause, read, resume } = Readable.prototype;
+
 function plainHandleOf(socket: Socket): Handle | undefined {
   const inner = socket as { readonly _handle?: Handle | null; readonly encrypted?: true };
   return inner.encrypted ? undefined : (inner._handle ?? undefined);
@@ -22,7 +29,7 @@ function plainHandleOf(socket: Socket): Handle | undefined {
 
 /**
  * Listens for "data". This sets what the option `onread` sets, which Node offers only for outgoing
- * connections. A paused socket then stops reading at once, and notices no end until it is resumed.
+ * connections.
  */
 export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): void {
   socket.on("data", receive);
@@ -40,7 +47,7 @@ export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): 
     receive(bytes);
     return true;
   };
-  Object.assign(socket, { [buffer]: reads, [callback]: onRead });
+  Object.assign(socket, { [buffer]: reads, [callback]: onRead, pause, read, resume });
   handle.useUserBuffer(reads);
 }
 

@@ -70,9 +70,9 @@ export class WaitingRoom implements PortServers {
     const { protocol, first, connection, timer } = waiting;
     clearTimeout(timer);
     this.#waiting.delete(socket);
-    servers[protocol].accept(socket, first, connection);
-    // A session of HTTP/2 reads by itself.
+    // Resume first, since the server may pause again. A session of HTTP/2 reads by itself.
     if (protocol === "http1") socket.resume();
+    servers[protocol].accept(socket, first, connection);
   }
 }
 

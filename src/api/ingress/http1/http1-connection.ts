@@ -107,6 +107,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#since = host.now();
     readDirectly(socket, (bytes) => this.receive(bytes));
     socket.on("end", () => this.#onEnd());
+    // The client may have closed its side while the node started. Its request is parsed first.
+    if (socket.readableEnded) queueMicrotask(() => this.#onEnd());
     socket.on("drain", () => this.#onDrain());
     socket.on("close", () => this.#onClose());
   }

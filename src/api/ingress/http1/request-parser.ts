@@ -150,6 +150,10 @@ export class RequestParser {
       this.stop();
       this.#events.onError(error);
     }
+    if (this.#offset < this.#buffer.length) return;
+    // An idle connection must not keep its last read, which shares memory with many others.
+    this.#buffer = EMPTY;
+    this.#offset = 0;
   }
 
   /** Parses one element; false if more bytes are needed. */
