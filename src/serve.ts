@@ -8,8 +8,8 @@ import { backgroundScheduler, systemScheduler } from "#async/timers";
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import { inlineMore, withUsualInlining } from "#cli/inlining";
 import type { ServerRequest } from "#cli/program";
+import { tuneV8, withUsualFlags } from "#cli/v8-flags";
 import type { Placed } from "#node/former-place";
 import type { RunningNode } from "#node/index";
 import { refuseOpenPorts, stanceOf } from "#node/ports/open-ports";
@@ -141,9 +141,9 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
   logger.info("Node is ready", { ...node.addresses, startMs });
   companion?.onReady(node);
   link?.open(askClusterOf(node));
-  inlineMore();
+  tuneV8();
   backgroundScheduler.after(COMPILED_AFTER_MS, () => {
-    withUsualInlining(() => import.meta.keepCompiled?.("node"));
+    withUsualFlags(() => import.meta.keepCompiled?.("node"));
   });
   await stop;
   return await closeWithin(node, shutdownTimeoutMs, logger);

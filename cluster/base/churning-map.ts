@@ -1,16 +1,23 @@
+/** A copy of the keys is worth its cost after so many removals, and this many more for each key. */
+const RENEWAL = { removals: 32, perKey: 4 };
+
 /**
- * A map for what comes and goes all the time: what runs, waits, or is not written yet.
+ * A map whose entries are added and removed all the time, such as the calls that are running.
  *
  * V8 gives a `Map` a new table when enough has been deleted from the old one, and the old table
  * refers to the new one. Once one table has grown old, it keeps all later ones from being
  * collected, with every value that they have held, until the next full collection: whatever passes
  * through is copied twice and then promoted. Here the tables hold numbers, and the values are in a
  * list that forgets them at once.
+ *
+ * V8 also allocates the successors of an old table in the old generation, which would fill up with
+ * them. So the keys move to a new, young `Map` from time to time.
  */
 export class ChurningMap<K, V> {
-  readonly #places = new Map<K, number>();
+  #places = new Map<K, number>();
   readonly #values: (V | undefined)[] = [];
   readonly #free: number[] = [];
+  #removals = 0;
 
   get size(): number {
     return this.#places.size;
@@ -45,6 +52,10 @@ export class ChurningMap<K, V> {
     this.#places.delete(key);
     this.#values[place] = undefined;
     this.#free.push(place);
+    if (++this.#removals > RENEWAL.removals + RENEWAL.perKey * this.#places.size) {
+      this.#places = new Map(this.#places);
+      this.#removals = 0;
+    }
     return value;
   }
 
@@ -61,8 +72,9 @@ export class ChurningMap<K, V> {
     this.#free.length = 0;
   }
 
-  keys(): Iterable<K> {
-    return this.#places.keys();
+  /** A copy of all keys. */
+  keys(): K[] {
+    return [...this.#places.keys()];
   }
 
   /** A copy of all values, in the order in which their keys came. */

@@ -77,7 +77,7 @@ export class PendingCalls {
 
   /** Ends all calls with an error of their own. */
   rejectAll(makeError: () => Error): void {
-    for (const id of [...this.#calls.keys()]) this.#take(id)?.reject(makeError());
+    for (const id of this.#calls.keys()) this.#take(id)?.reject(makeError());
   }
 
   #giveUp(id: number, error: ClusterError): void {

@@ -20,7 +20,7 @@
 // and gone, and is never copied. With half of it calls cost a tenth more; twice as much would add 100
 // MB of memory for little. The log's writes share the thread pool with the store's reads; with the
 // pool's default of 4 threads a long scan would make them wait. Most other flags of V8 would slow
-// down each start: see `inlining.ts`.
+// down each start: see `v8-flags.ts`.
 import { createRequire } from "node:module";
 
 // To import a module of Node loads all that it can lead to.

@@ -31,7 +31,7 @@ import type { RecordObservers, TableWatcher } from "./table-watcher.ts";
 import { TimerRows } from "./timer-rows.ts";
 import { UndoLog } from "./undo-log.ts";
 
-/** A visit to all caches costs a tenth of a record, and few records can add little to them. */
+/** Visiting all caches is too slow for each record. Large records cause a flush, which trims. */
 const TRIM_RECORDS = 64;
 
 /**

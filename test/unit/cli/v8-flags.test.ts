@@ -10,21 +10,24 @@ const FOLDER = join(import.meta.dirname, "..", "..", "..", "src", "cli");
 function tagsOf(code: string, flags: readonly string[] = []): string[] {
   const program = `
     import { cachedDataVersionTag } from "node:v8";
-    import { inlineMore, withUsualInlining } from ${JSON.stringify(join(FOLDER, "inlining.ts"))};
+    import { tuneV8, withUsualFlags } from ${JSON.stringify(join(FOLDER, "v8-flags.ts"))};
     const tell = () => console.log(String(cachedDataVersionTag()));
     ${code}`;
   const words = [...flags, "--input-type=module", "--eval", program];
   return execFileSync(process.execPath, words, { encoding: "utf8" }).trim().split("\n");
 }
 
-test("a node inlines twice as much, and keeps compiled code that a plain start takes", () => {
-  const doubled = [
+test("a node sets its flags, and keeps compiled code that a plain start takes", () => {
+  const tuned = [
     "--max-inlined-bytecode-size=920",
     "--max-inlined-bytecode-size-cumulative=1840",
+    "--heap-growing-percent=100",
+    "--no-parallel-scavenge",
+    "--no-allocation-site-pretenuring",
   ];
-  const [more] = tagsOf("tell()", doubled);
+  const [more] = tagsOf("tell()", tuned);
 
-  const [usual, ...later] = tagsOf("tell(); inlineMore(); tell(); withUsualInlining(tell); tell()");
+  const [usual, ...later] = tagsOf("tell(); tuneV8(); tell(); withUsualFlags(tell); tell()");
 
   expect(more).not.toBe(usual);
   expect(later).toEqual([more, usual, more]);
