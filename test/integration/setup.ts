@@ -4,6 +4,7 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, vi } from "vitest";
 import { endIdleHosts } from "#fixtures/run-built";
+import "../module-loading.ts";
 import "./built-query-process.ts";
 import { cancelNodeTimers } from "./node-timers.ts";
 

@@ -3,7 +3,7 @@ import process from "node:process";
 import fc from "fast-check";
 import { afterAll } from "vitest";
 import { removeAccessFolder } from "../simulation/nodes/access-folder.ts";
-import "./module-loading.ts";
+import "../module-loading.ts";
 
 // Property tests try the same cases in every run, so that only a change of the code can fail them.
 const seed = process.env["PROPERTY_SEED"] ?? "1";

@@ -1,8 +1,8 @@
-// Removes work that Vitest adds to each import. `setup.ts` loads this once per worker.
+// Removes work that Vitest adds to each import. Each `setup.ts` loads this once per worker.
 import { type ResolveFnOutput, registerHooks, setSourceMapsSupport } from "node:module";
 
 const OWN_SOURCES = ["src", "cluster", "test"].map(
-  (folder) => new URL(`../../${folder}/`, import.meta.url).href,
+  (folder) => new URL(`../${folder}/`, import.meta.url).href,
 );
 const TIME_STAMP = /\?vitest=\d+$/;
 
