@@ -3,9 +3,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { PASSWORD, type Postgres } from "#fixtures/postgres";
 import type { TestBroker } from "../../compat/kafka/broker.ts";
 import { USER } from "../../compat/kafka/broker-settings.ts";
+import { until } from "../harness.ts";
 import type { NodesClient } from "../soak/nodes-client.ts";
 import type { Entry, Ledger } from "./ledger.ts";
-import { until } from "../harness.ts";
 import type { Machines } from "./machines.ts";
 
 /** Between two transfers of a source: more than two shared cores carry would only fill queues. */
