@@ -121,7 +121,10 @@ class Workbench {
     }
     const found = !isTaken && lone === undefined ? findCommand(folder) : undefined;
     const chosen = command.length > 0 ? givenCommand(command) : found;
-    if (chosen !== undefined && !(await this.#start(chosen))) return 1;
+    if (chosen !== undefined && !(await this.#start(chosen))) {
+      this.#stopping.abort();
+      return 1;
+    }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => this.#end());
     try {
       return await serve({
@@ -170,11 +173,12 @@ class Workbench {
     });
     this.#print(`Starting ${line}`);
     if (node.notice !== undefined) this.#print(node.notice);
+    // Watch first, or a change right after the service has read its sources would be missed.
+    if (this.#options.restarts) this.#restartWithChanges(service, command);
     if (!(await this.#tryStart(service, line))) return false;
     this.#process = service;
     // Nothing of it is left behind, however this process ends.
     process.once("exit", () => service.kill());
-    if (this.#options.restarts) this.#restartWithChanges(service, command);
     return true;
   }
 
@@ -197,7 +201,7 @@ class Workbench {
     const early = new Map<string, number>();
     const restart = async (file: string, changedAtMs: number): Promise<void> => {
       if (this.#stopping.signal.aborted || (service.isRunning && watchesSources)) return;
-      // The service has started with it.
+      // The running service already has this change.
       if (changedAtMs < startedAtMs) return;
       const mayBeOwn = !this.#own?.isThere && changedAtMs <= service.endedAtMs;
       const starts = mayBeOwn ? (early.get(file) ?? 0) + 1 : 0;
