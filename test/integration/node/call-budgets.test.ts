@@ -13,9 +13,9 @@ import type { Requests } from "../../bench/load/jobs.ts";
 import { WORKLOADS } from "../../bench/workloads.ts";
 
 const BUDGETS = {
-  plain: { kilobytes: 38, records: 2 },
-  counter: { kilobytes: 46, records: 2 },
-  steps: { kilobytes: 63, records: 5 },
+  plain: { kilobytes: 36, records: 2 },
+  counter: { kilobytes: 44, records: 2 },
+  steps: { kilobytes: 60, records: 5 },
 };
 const CALLS = 2_000;
 /**
