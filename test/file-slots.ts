@@ -1,6 +1,6 @@
 import { cpus } from "node:os";
 
-const SLOTS_MIN = 3;
+const SLOTS_MIN = 2;
 /** Files that wait now may all work later, so their number stays small. */
 export const SLOTS_MAX = 6;
 const LOOK_MS = 1_000;
@@ -54,8 +54,7 @@ export class FileSlots {
   }
 }
 
-/** Work at a low priority, such as the linter in CI, counts as spare time. */
 function readTimes(): { readonly atMs: number; readonly spareMs: number } {
-  const spareMs = cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0);
+  const spareMs = cpus().reduce((sum, { times }) => sum + times.idle, 0);
   return { atMs: performance.now(), spareMs };
 }

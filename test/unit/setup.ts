@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { afterAll } from "vitest";
 import { removeAccessFolder } from "../simulation/nodes/access-folder.ts";
 import "../module-loading.ts";
+import { cancelNodeTimers } from "../node-timers.ts";
 
 // Property tests try the same cases in every run, so that only a change of the code can fail them.
 const seed = process.env["PROPERTY_SEED"] ?? "1";
@@ -14,3 +15,5 @@ if (!/^(new|-?\d+)$/.test(seed)) {
 if (seed !== "new") fc.configureGlobal({ seed: Number(seed) });
 
 afterAll(removeAccessFolder);
+// A timer that renews itself would end up among the fake timers of a later file.
+afterAll(cancelNodeTimers);
