@@ -9,7 +9,7 @@ const DIGITS = new Uint8Array(128).fill(NOT_A_DIGIT);
 for (const [digit, code] of CODES.entries()) DIGITS[code] = digit;
 
 /** Each pass over the limbs handles two digits. */
-const PAIR = 3844;
+const PAIR = 62 * 62;
 
 /** Least significant first. */
 const limbs = new Uint16Array(8);

@@ -169,7 +169,12 @@ export {
   NOTIFICATION_TYPES,
   SCHEDULE_RESULT,
 } from "./message-type.ts";
-export { decodeNotification, encodeCompletion, encodeSignal } from "./notification-codec.ts";
+export {
+  decodeNotification,
+  encodeCompletion,
+  encodeSignal,
+  peekNotification,
+} from "./notification-codec.ts";
 export type { EndNotice } from "./outgoing-event.ts";
 export {
   ANSWER_METADATA,

@@ -2,7 +2,6 @@
 import {
   COMMAND_TYPES,
   decodeInput,
-  decodeNotification,
   encodeCompletion,
   encodeInput,
   encodeSignal,
@@ -10,6 +9,7 @@ import {
   isNotificationType,
   type JournalEntry,
   NOTIFICATION_TYPES,
+  peekNotification,
   resultCompletionOf,
 } from "#core/model/index";
 import type { CommandOf, GivenResult } from "./command.ts";
@@ -51,7 +51,7 @@ export function withResult(
   const step = entries[index];
   if (step === undefined) return undefined;
   if (step.type === NOTIFICATION_TYPES.signal) {
-    const { id } = decodeNotification(step.body);
+    const { id } = peekNotification(step.body);
     if (id.kind !== "signal") return undefined;
     return entries.with(index, { ...step, body: encodeSignal(id.signal, result) });
   }

@@ -1,4 +1,4 @@
-import { peekNotification } from "#core/model/notification-codec";
+import { peekNotification } from "#core/model/index";
 import type { NotificationKey, NotificationOutcome } from "./partition-state.ts";
 
 /** What a notification answers, and whether it counts as a failure when futures are resolved. */

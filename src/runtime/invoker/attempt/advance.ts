@@ -2,9 +2,9 @@ import { assertNever } from "#base/assert";
 import { formatDuration } from "#base/duration";
 import {
   CANCEL_SIGNAL,
-  decodeNotification,
   type JournalEntry,
   NOTIFICATION_TYPES,
+  peekNotification,
 } from "#core/model/index";
 import { encodeCommandAck, encodeFrames, encodeRunAck } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
@@ -48,7 +48,7 @@ export function advance(attempt: Attempt, event: AttemptInputEvent): readonly At
 
 function isCancellation({ type, body }: JournalEntry): boolean {
   if (type !== NOTIFICATION_TYPES.signal) return false;
-  const { id } = decodeNotification(body);
+  const { id } = peekNotification(body);
   return id.kind === "signal" && id.signal === CANCEL_SIGNAL;
 }
 

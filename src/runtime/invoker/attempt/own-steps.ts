@@ -6,11 +6,11 @@ import {
   CANCEL_SIGNAL,
   COMMAND_TYPES,
   completionIdsOfCommand,
-  decodeNotification,
   type Future,
   isNotificationType,
   type JournalEntry,
   NOTIFICATION_TYPES,
+  peekNotification,
 } from "#core/model/index";
 import type { RelatedCommand } from "./failure-cause.ts";
 
@@ -33,7 +33,7 @@ export function findUnfinishedSteps(
     if (type === COMMAND_TYPES.run) noteStep(steps, { index, type, body });
     if (!isNotificationType(type)) index++;
     if (type !== NOTIFICATION_TYPES.run) continue;
-    const { id } = decodeNotification(body);
+    const { id } = peekNotification(body);
     if (id.kind === "completion") steps.delete(id.completionId);
   }
   return steps;

@@ -3,10 +3,10 @@ import { traitsOf } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   completionIdsOfCommand,
-  decodeNotification,
   type Future,
   isNotificationType,
   type JournalEntry,
+  peekNotification,
 } from "#core/model/index";
 
 /** A step is a timer, a call, a promise, or something else that is over soon. */
@@ -56,7 +56,7 @@ export class AwaitedSearch {
   add({ type, body }: JournalEntry): void {
     this.#entryCount++;
     if (isNotificationType(type)) {
-      const { id } = decodeNotification(body);
+      const { id } = peekNotification(body);
       if (id.kind === "completion") this.#completions.delete(id.completionId);
       else this.#signals.delete(id.signal);
       return;
