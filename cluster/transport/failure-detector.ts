@@ -37,7 +37,7 @@ export class FailureDetector {
 
   /** Has the longest patience with a peer that is heard for the last time before then. */
   beLenient(untilMs: number): void {
-    this.#lenientUntilMs = untilMs;
+    this.#lenientUntilMs = Math.max(this.#lenientUntilMs, untilMs);
   }
 
   /** When something came from the peer last, or the detector started over. */

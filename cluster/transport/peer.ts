@@ -277,7 +277,10 @@ export class Peer {
   tick(pauseMs: number): void {
     if (this.#isUnused) return;
     const nowMs = this.#nowMs();
+    const { settings } = this.#environment;
     this.#detector.excuse(pauseMs);
+    // The peer has probably given this node up, and needs time to connect again.
+    if (pauseMs > settings.silenceMs) this.#detector.beLenient(nowMs + SLOW_MS_MAX);
     // Part of a large message: pings and echoes wait behind it, and the peer is well.
     const bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
     if (bytesRead > this.#bytesRead) this.#detector.restart(nowMs);
@@ -288,7 +291,6 @@ export class Peer {
     this.#bytesReturned = bytesReturned;
     const isWaitedFor = this.#calls.pendingCount > 0 || this.#raft.queuedBytes > 0;
     // The answer to a call that was just made is on its way: the next tick looks again.
-    const { settings } = this.#environment;
     const promptMs = settings.pingMs * PROMPT_SHARE;
     const isPrompt = nowMs - (this.#awaitedSinceMs ?? Number.NEGATIVE_INFINITY) < promptMs;
     const isLate = isWaitedFor && !isPrompt;

@@ -9,13 +9,32 @@ import { silentLogger } from "../log-store/log-harness.ts";
 import { appendOf, FINGERPRINT, TestNode } from "./transport-harness.ts";
 
 const nodes: TestNode[] = [];
+/** The clock of all nodes. While `heldAtMs` is set, only the test moves it. */
+const time = { offsetMs: 0, heldAtMs: undefined as number | undefined };
+const clock = {
+  ...systemClock,
+  monotonicMs: () => time.heldAtMs ?? systemClock.monotonicMs() + time.offsetMs,
+};
 
 afterEach(async () => {
   await Promise.all(nodes.splice(0).map((node) => node.stop()));
+  releaseClock();
 });
 
-async function start(...parameters: Parameters<typeof TestNode.start>): Promise<TestNode> {
-  const node = await TestNode.start(...parameters);
+function releaseClock(): void {
+  time.offsetMs = clock.monotonicMs() - systemClock.monotonicMs();
+  time.heldAtMs = undefined;
+}
+
+/** No time passes while nodes connect, so a slow first connection cannot look like silence. */
+async function meet(node: TestNode, ...others: TestNode[]): Promise<void> {
+  time.heldAtMs = clock.monotonicMs();
+  await node.meet(...others);
+  releaseClock();
+}
+
+async function start(...[identity, options]: Parameters<typeof TestNode.start>): Promise<TestNode> {
+  const node = await TestNode.start(identity, { clock, ...options });
   nodes.push(node);
   return node;
 }
@@ -41,15 +60,13 @@ async function untilRest({ transport }: TestNode): Promise<void> {
 
 describe("peers", () => {
   test("are up when both directions work, and everybody hears of it", async () => {
-    // The first connection of a process is slow, which must not look like silence.
-    const settings = { silenceMs: 60_000 };
     const [first, second, third] = [
-      await start({ nodeId: 1 }, { settings }),
-      await start({ nodeId: 2 }, { settings }),
-      await start({ nodeId: 3 }, { settings }),
+      await start({ nodeId: 1 }),
+      await start({ nodeId: 2 }),
+      await start({ nodeId: 3 }),
     ];
 
-    await first.meet(second, third);
+    await meet(first, second, third);
 
     expect(first.transport.peers()).toMatchObject([
       { nodeId: 2, state: "up", generation: 1, address: second.address },
@@ -72,7 +89,7 @@ describe("peers", () => {
 
   test("whose port refuses are down at once", async () => {
     const [first, second] = [await start({ nodeId: 1 }), await start({ nodeId: 2 })];
-    await first.meet(second);
+    await meet(first, second);
 
     await stop(second);
     const change = await first.nextChange(2, false);
@@ -84,7 +101,7 @@ describe("peers", () => {
     const settings = { pingMs: 40, silenceMs: 250 };
     const first = await start({ nodeId: 1 }, { settings });
     const second = await start({ nodeId: 2 }, { settings });
-    await first.meet(second);
+    await meet(first, second);
 
     second.relay.freeze();
     first.relay.freeze();
@@ -102,7 +119,7 @@ describe("peers", () => {
     const closeNodes = () => new Set<number>();
     const first = await start({ nodeId: 1 }, { settings, closeNodes });
     const second = await start({ nodeId: 2 }, { settings, closeNodes });
-    await first.meet(second);
+    await meet(first, second);
     await untilRest(first);
 
     second.relay.freeze();
@@ -120,7 +137,7 @@ describe("peers", () => {
     const first = await start({ nodeId: 1 }, restsWithAll);
     const second = await start({ nodeId: 2 }, { settings, closeNodes: () => new Set([3]) });
     const third = await start({ nodeId: 3 }, restsWithAll);
-    await first.meet(second, third);
+    await meet(first, second, third);
     await untilRest(first);
 
     third.relay.freeze();
@@ -134,7 +151,7 @@ describe("peers", () => {
     const settings = { pingMs: 3_600_000, silenceMs: 250 };
     const first = await start({ nodeId: 1 }, { settings });
     const second = await start({ nodeId: 2 }, { settings });
-    await first.meet(second);
+    await meet(first, second);
 
     second.relay.freeze();
     first.relay.freeze();
@@ -147,7 +164,7 @@ describe("peers", () => {
     const settings = { pingMs: 50, silenceMs: 400 };
     const first = await start({ nodeId: 1 }, { settings });
     const second = await start({ nodeId: 2 }, { settings: { pingMs: 50, silenceMs: 60_000 } });
-    await first.meet(second);
+    await meet(first, second);
 
     second.transport.send(1, 1, appendOf(1, Buffer.alloc(32 * 1024 * 1024)));
     // A slow connection: a little passes, again and again.
@@ -165,7 +182,7 @@ describe("peers", () => {
     const settings = { pingMs: 50, silenceMs: 400 };
     const first = await start({ nodeId: 1 }, { settings });
     const second = await start({ nodeId: 2 }, { settings: { pingMs: 50, silenceMs: 60_000 } });
-    await first.meet(second);
+    await meet(first, second);
 
     first.transport.send(2, 1, appendOf(1, Buffer.alloc(32 * 1024 * 1024)));
     // As above, in the other direction; what the second node says passes at once.
@@ -183,25 +200,41 @@ describe("peers", () => {
     const lines: string[] = [];
     const note = (message: string) => void lines.push(message);
     const logger: Logger = { ...silentLogger, info: note, warn: note, child: () => logger };
-    let skippedMs = 0;
-    const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
     const settings = { pingMs: 40, silenceMs: 5_000 };
-    const first = await start({ nodeId: 1 }, { logger, clock, settings });
+    const first = await start({ nodeId: 1 }, { logger, settings });
     const second = await start({ nodeId: 2 });
-    await first.meet(second);
+    await meet(first, second);
 
-    skippedMs = 60_000;
+    time.offsetMs += 60_000;
     while (lines.length < 2) await new Promise((resolve) => setTimeout(resolve, 10));
     await stop(first);
 
     expect(lines).toEqual(["Connected with a node", "This node did not run"]);
   });
 
+  test("get time to connect again from a node that did not run", async () => {
+    const settings = { pingMs: 10, silenceMs: 250 };
+    const first = await start({ nodeId: 1 }, { settings });
+    const second = await start({ nodeId: 2 }, { settings });
+    await meet(first, second);
+    const nextTick = () => new Promise((resolve) => setTimeout(resolve, 2 * settings.pingMs));
+    time.heldAtMs = clock.monotonicMs();
+    first.relay.freeze();
+    second.relay.freeze();
+    await nextTick();
+
+    const thawedAtMs = time.heldAtMs + 60_000;
+    for (time.heldAtMs = thawedAtMs; first.transport.isAlive(2); time.heldAtMs += 50)
+      await nextTick();
+
+    expect(time.heldAtMs - thawedAtMs).toBeGreaterThan(4 * settings.silenceMs);
+  });
+
   test("that do not hear are down too, though they are heard", async () => {
     const settings = { pingMs: 40, silenceMs: 250 };
     const first = await start({ nodeId: 1 }, { settings });
     const second = await start({ nodeId: 2 }, { settings: { pingMs: 40, silenceMs: 60_000 } });
-    await first.meet(second);
+    await meet(first, second);
 
     // Only what goes to the second node stops; what comes from it passes, over its own connection.
     second.relay.freeze();
@@ -212,7 +245,7 @@ describe("peers", () => {
 
   test("that are cut off and back at once have not been down", async () => {
     const [first, second] = [await start({ nodeId: 1 }), await start({ nodeId: 2 })];
-    await first.meet(second);
+    await meet(first, second);
 
     second.relay.cut();
     first.relay.cut();
@@ -230,7 +263,7 @@ describe("peers", () => {
 
   test("that were started again are reported as such", async () => {
     const [first, second] = [await start({ nodeId: 1 }), await start({ nodeId: 2 })];
-    await first.meet(second);
+    await meet(first, second);
     const seen = first.changes.items.length;
 
     // The new process is there before the end of the old one is noticed.
@@ -248,7 +281,7 @@ describe("peers", () => {
 
   test("of an older incarnation are turned away, and hear why", async () => {
     const [first, second] = [await start({ nodeId: 1 }), await start({ nodeId: 2, generation: 7 })];
-    await first.meet(second);
+    await meet(first, second);
     const zombie = await start({ nodeId: 2, generation: 6 });
 
     zombie.transport.setPeer(1, { address: first.address, generation: 0 });
@@ -276,7 +309,7 @@ describe("peers", () => {
 
   test("that were removed are turned away until they are named again", async () => {
     const [first, second] = [await start({ nodeId: 1 }), await start({ nodeId: 2 })];
-    await first.meet(second);
+    await meet(first, second);
 
     first.transport.removePeer(2);
     await second.refusals.until((items) => items.includes("NODE_REMOVED"));
