@@ -9,7 +9,6 @@ import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { ServerRequest } from "#cli/program";
-import { tuneV8, withUsualFlags } from "#cli/v8-flags";
 import type { Placed } from "#node/former-place";
 import type { RunningNode } from "#node/index";
 import { refuseOpenPorts, stanceOf } from "#node/ports/open-ports";
@@ -30,6 +29,7 @@ import {
   createMetrics,
   systemClock,
 } from "#platform/telemetry/index";
+import { tuneV8, withUsualFlags } from "#platform/v8-flags";
 import { REVISION, VERSION } from "#platform/version";
 import { AccessFolder } from "#security/ca/access-folder";
 import { readJoinToken } from "#security/ca/join-token";

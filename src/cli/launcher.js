@@ -6,7 +6,7 @@
 ":" //; for each in "$root"/node_modules "$root"/..; do
 ":" //; [ -x "$each/node-$os-$cpu/bin/node" ] && bin=$each/node-$os-$cpu/bin; done
 ":" //; export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-2}" UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-8}"
-":" //; exec "${bin:+$bin/}node" --max-semi-space-size=32 "$0" "$@"
+":" //; exec "${bin:+$bin/}node" --min-semi-space-size=16 --max-semi-space-size=32 "$0" "$@"
 
 // Runs the bundled server under the Node that this package brings along, whatever Node is installed.
 //
@@ -18,9 +18,10 @@
 // Few arenas keep 100 MB of a busy server from being reserved for no gain in speed. The young
 // generation holds what a busy server allocates in a fifth of a second: by then most of it is written
 // and gone, and is never copied. With half of it calls cost a tenth more; twice as much would add 100
-// MB of memory for little. The log's writes share the thread pool with the store's reads; with the
-// pool's default of 4 threads a long scan would make them wait. Most other flags of V8 would slow
-// down each start: see `v8-flags.ts`.
+// MB of memory for little. It begins large, so that a start does not copy what it loads again and
+// again. The log's writes share the thread pool with the store's reads; with the pool's default of
+// 4 threads a long scan would make them wait. Most other flags of V8 would slow down each start:
+// see `platform/v8-flags.ts`.
 import { createRequire } from "node:module";
 
 // To import a module of Node loads all that it can lead to.
@@ -31,7 +32,7 @@ const process = require("node:process");
 const { fileURLToPath, pathToFileURL } = require("node:url");
 
 const NODE_MAJOR_MIN = 24;
-const NODE_FLAGS = ["--max-semi-space-size=32"];
+const NODE_FLAGS = ["--min-semi-space-size=16", "--max-semi-space-size=32"];
 const FORWARDED_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR1"];
 
 const launcher = fileURLToPath(import.meta.url);

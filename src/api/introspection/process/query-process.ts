@@ -34,12 +34,14 @@ export interface QueryProcessOptions {
  */
 const NEEDED_VARIABLES =
   /^(?:(?:DY)?LD_\w+|NIX_LD\w*|GLIBC_TUNABLES|MALLOC_\w+|NODE_ICU_DATA|TMPDIR|TE?MP)$/;
-/** JavaScript heap of the process, in MiB; when it is full, the process ends. */
-const HEAP_MIB_MAX = 512;
-/** Below this size V8 does not collect the whole heap; otherwise it would for most merges. */
-const HEAP_MIB_MIN = 40;
-/** Each half of the young generation. V8 would take 64 MiB, which gains the index nothing. */
-const YOUNG_MIB = 8;
+export const QUERY_PROCESS_FLAGS = [
+  // The JavaScript heap, in MiB. When it is full, the process ends.
+  "--max-old-space-size=512",
+  // Each half of the young generation. V8 would grow it to 64 MiB, which gains the index nothing.
+  "--min-semi-space-size=8",
+  "--max-semi-space-size=8",
+  "--disable-sigusr1",
+];
 /** One for each statement and list that may run at a time, and some for the index. */
 const POOL_THREADS = 16;
 /** When CPU is short, each thread gets a third of what a thread of the node gets. */
@@ -58,13 +60,7 @@ export class QueryProcess {
   #isOver = false;
 
   constructor({ url, settings, environment, onMessage, onEnd }: QueryProcessOptions) {
-    const flags = [
-      `--max-old-space-size=${HEAP_MIB_MAX}`,
-      `--initial-old-space-size=${HEAP_MIB_MIN}`,
-      `--max-semi-space-size=${YOUNG_MIB}`,
-      "--disable-sigusr1",
-    ];
-    const words = [...flags, fileURLToPath(url), JSON.stringify(settings)];
+    const words = [...QUERY_PROCESS_FLAGS, fileURLToPath(url), JSON.stringify(settings)];
     const child = spawn(process.execPath, words, {
       env: variablesFor(environment),
       stdio: ["ignore", "ignore", "pipe", "pipe"],

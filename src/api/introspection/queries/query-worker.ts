@@ -9,6 +9,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { operatingSystem } from "#async/operating-system";
 import { assertPresent } from "#base/assert";
+import { tuneV8, withUsualFlags } from "#platform/v8-flags";
 import { QueryEngine } from "../engine/query-engine.ts";
 import { InvocationLists } from "../lists/invocation-lists.ts";
 import { Channel } from "../process/channel.ts";
@@ -66,6 +67,7 @@ const lists =
     isReplacement: settings.isReplacement,
   });
 let engine: Promise<QueryEngine> | undefined;
+let hasAnswered = false;
 
 process.title = "stet query";
 // An orderly exit would wait for statements that may never end.
@@ -86,11 +88,17 @@ if (isSecret) operatingSystem.hideMemoryFromDumps();
 // The first query fails with the same error, and reports it.
 void openEngine()
   .catch(() => undefined)
-  .then(() => send({ kind: "ready" }));
+  .then(() => {
+    tuneV8();
+    send({ kind: "ready" });
+  });
 
 function send(message: FromWorker): void {
   // Before the answer ends, since the node may kill this process right after that.
-  if (message.kind === "end") import.meta.keepCompiled?.("query");
+  if (message.kind === "end" && !hasAnswered) {
+    hasAnswered = true;
+    withUsualFlags(() => import.meta.keepCompiled?.("query"));
+  }
   channel.send(message);
 }
 

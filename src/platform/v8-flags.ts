@@ -1,7 +1,7 @@
 /**
- * The flags of V8 under which a node runs. The launcher does not pass them, since V8 refuses code
- * that was compiled under other flags. That includes what Node brings along for its own modules,
- * which each start would compile again.
+ * The flags of V8 under which a node and its query process run. They do not start with them, since
+ * V8 refuses code that was compiled under other flags. That includes what Node brings along for its
+ * own modules, which each start would compile again.
  */
 import { setFlagsFromString } from "node:v8";
 
@@ -11,13 +11,15 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   ["--max-inlined-bytecode-size-cumulative=920", "--max-inlined-bytecode-size-cumulative=1840"],
   // By itself, V8 collects a small heap every 15 MB, and lets a large one grow fourfold.
   ["--heap-growing-percent=0", "--heap-growing-percent=100"],
+  // Otherwise V8 collects the whole heap after every few megabytes of payloads.
+  ["--no-external-memory-accounted-in-global-limit", "--external-memory-accounted-in-global-limit"],
   // Few young objects survive, so further threads would mostly wait for each other.
   ["--parallel-scavenge", "--no-parallel-scavenge"],
   // After one burst, V8 would take the objects of all later calls for long-lived.
   ["--allocation-site-pretenuring", "--no-allocation-site-pretenuring"],
 ];
 
-/** Call this when the node has loaded what it needs. */
+/** Call this when the process has loaded what it needs. */
 export function tuneV8(): void {
   for (const [, tuned] of FLAGS) setFlagsFromString(tuned);
 }

@@ -3,14 +3,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { expect, test } from "vitest";
+import { QUERY_PROCESS_FLAGS } from "#api/introspection/process/query-process";
 
-const FOLDER = join(import.meta.dirname, "..", "..", "..", "src", "cli");
+const FOLDER = join(import.meta.dirname, "..", "..", "..", "src");
 
 /** Prints the tag that V8 compares before it takes compiled code, with each call of `tell`. */
 function tagsOf(code: string, flags: readonly string[] = []): string[] {
   const program = `
     import { cachedDataVersionTag } from "node:v8";
-    import { tuneV8, withUsualFlags } from ${JSON.stringify(join(FOLDER, "v8-flags.ts"))};
+    import { tuneV8, withUsualFlags } from ${JSON.stringify(join(FOLDER, "platform/v8-flags.ts"))};
     const tell = () => console.log(String(cachedDataVersionTag()));
     ${code}`;
   const words = [...flags, "--input-type=module", "--eval", program];
@@ -22,6 +23,7 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
     "--max-inlined-bytecode-size=920",
     "--max-inlined-bytecode-size-cumulative=1840",
     "--heap-growing-percent=100",
+    "--external-memory-accounted-in-global-limit",
     "--no-parallel-scavenge",
     "--no-allocation-site-pretenuring",
   ];
@@ -34,9 +36,13 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
 });
 
 test("the flags of the launcher leave Node the compiled code of its own modules", () => {
-  const launcher = readFileSync(join(FOLDER, "launcher.js"), "utf8");
+  const launcher = readFileSync(join(FOLDER, "cli/launcher.js"), "utf8");
   const flags = launcher.match(/--[\w-]+=\d+/g) ?? [];
 
   expect(flags).not.toEqual([]);
   expect(tagsOf("tell()", flags)).toEqual(tagsOf("tell()"));
+});
+
+test("the flags of the query process do so too", () => {
+  expect(tagsOf("tell()", QUERY_PROCESS_FLAGS)).toEqual(tagsOf("tell()"));
 });
