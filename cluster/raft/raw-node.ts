@@ -169,9 +169,7 @@ export class RawNode {
   /** Asks for several consecutive entries: all of them or none. */
   proposeBatch(batch: readonly Uint8Array[]): ProposalOutcome {
     if (batch.length === 0) return "accepted";
-    const proposed: ProposedEntry[] = [];
-    for (const data of batch) proposed.push({ type: "normal", data });
-    return this.#propose(proposed);
+    return this.#propose(batch.map((data) => ({ type: "normal", data })));
   }
 
   /** Asks for a part of something large; the others follow, and nothing else in between. */

@@ -4,6 +4,7 @@ import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exch
 import { findHeader } from "#runtime/submit/header-fields";
 
 const VARY = "origin, access-control-request-method, access-control-request-headers";
+const ALWAYS = ["vary", VARY, "access-control-allow-credentials", "true"];
 
 /** Adds to a response what browsers need; `headers` are those of the request. */
 export function allowCrossOrigin(
@@ -20,7 +21,7 @@ export function allowCrossOrigin(
 /** Headers of a response with what browsers need; `headers` are those of the request. */
 export function withCrossOrigin(own: readonly string[], headers: readonly string[]): string[] {
   const origin = findHeader(headers, "origin");
-  const extended = [...own, "vary", VARY, "access-control-allow-credentials", "true"];
+  const extended = own.concat(ALWAYS);
   if (origin === undefined) return extended;
   extended.push("access-control-allow-origin", origin);
   // Of others a page sees nothing, `x-restate-id` among them. A `*` does not do with credentials.

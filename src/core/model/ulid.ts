@@ -10,9 +10,13 @@ export const ULID_RANDOM_BYTES = 10;
  *
  * @param timeMs milliseconds since the Unix epoch
  * @param random ten random bytes; copied
+ * @param bytes  receives the result
  */
-export function ulidFromParts(timeMs: number, random: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(16);
+export function ulidFromParts(
+  timeMs: number,
+  random: Uint8Array,
+  bytes = new Uint8Array(16),
+): Uint8Array {
   let rest = timeMs;
   for (let i = 5; i >= 0; i--) {
     bytes[i] = rest & 0xff;

@@ -103,6 +103,9 @@ export function resolveCall(
 
 type Identity = Pick<CallResolution, "id" | "isFresh" | "idempotencyKey">;
 
+/** Each ULID becomes a text before the next is made. */
+const ulidBytes = new Uint8Array(16);
+
 function identify(
   target: InvocationTarget,
   details: CallDetails,
@@ -113,7 +116,7 @@ function identify(
   if (derived !== undefined) return { id: derived, idempotencyKey, isFresh: false };
   const isSpread = target.key === undefined && target.scope === undefined;
   const home = isSpread ? partitions?.homeBuckets(target.service) : undefined;
-  const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
+  const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES), ulidBytes);
   if (!details.mayMissOutcome || target.serviceType === "workflow") {
     const id = mintInvocationId(target, details.bucket ?? chooseBucket(random, home), ulid);
     return { id, idempotencyKey: undefined, isFresh: true };

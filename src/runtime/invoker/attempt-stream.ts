@@ -274,7 +274,8 @@ export class AttemptStream
       kind: "head",
       status,
       contentType: headers.get("content-type"),
-      retryAfterMs: parseRetryAfter(headers.get("retry-after"), clock.nowMs()),
+      retryAfterMs:
+        status === 200 ? undefined : parseRetryAfter(headers.get("retry-after"), clock.nowMs()),
     });
   }
 

@@ -192,9 +192,10 @@ export class Outages {
     stay.failuresSinceEntry++;
     const delayMs = Math.ceil(decision.delayMs);
     // It counts as made when it was due, or the delays of timers would add up.
-    const overdueMs = Math.max(0, clock.nowMs() - (stay.nextRetryAtMs ?? 0));
+    const wallMs = clock.nowMs();
+    const overdueMs = Math.max(0, wallMs - (stay.nextRetryAtMs ?? 0));
     const lateMs = Math.floor(Math.min(overdueMs, LATE_MS_MAX, delayMs / 8));
-    stay.lastStartAtMs = clock.nowMs() - lateMs;
+    stay.lastStartAtMs = wallMs - lateMs;
     stay.nextRetryAtMs = stay.lastStartAtMs + delayMs;
     observer?.onFailureShared?.(stay.partitionId);
     return delayMs - lateMs;

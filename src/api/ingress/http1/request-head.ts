@@ -14,6 +14,8 @@ export const HEADERS_COUNT_MAX = 100;
 const TARGET_BYTES_MAX = 65_534;
 /** Content-Length has at most so many digits, so that it is a safe integer. */
 const LENGTH_DIGITS_MAX = 15;
+/** The longest head that a connection keeps while it is idle. */
+const KEPT_BYTES_MAX = 2_048;
 
 export interface RequestHead {
   readonly method: string;
@@ -28,6 +30,18 @@ export interface RequestHead {
   /** The client can use the connection for another request. */
   readonly keepAlive: boolean;
   readonly expectsContinue: boolean;
+}
+
+/** The header lines of a request, and what they say. */
+interface HeaderLines {
+  readonly text: string;
+  readonly headers: readonly string[];
+  readonly framing: Readonly<Framing>;
+}
+
+/** Most clients send the same lines again and again, so a connection remembers its last ones. */
+export interface LastLines {
+  lines: HeaderLines | undefined;
 }
 
 /** Framing facts, gathered while the header lines are read. */
@@ -56,22 +70,22 @@ const DELETE = 0x7f;
  * @param buffer holds the head in `[start, end)`, without the empty line that ends it
  * @throws FramingError
  */
-export function parseRequestHead(buffer: Buffer, start: number, end: number): RequestHead {
+export function parseRequestHead(
+  buffer: Buffer,
+  start: number,
+  end: number,
+  last: LastLines,
+): RequestHead {
   if (!isClean(buffer, start, end)) throw malformed("Control character in the head");
   const text = buffer.toString("latin1", start, end);
   const lineEnd = text.indexOf("\r\n");
   const { method, target, minorVersion } = parseRequestLine(
     lineEnd < 0 ? text : text.slice(0, lineEnd),
   );
-  const framing: Framing = {
-    contentLength: undefined,
-    chunked: false,
-    close: false,
-    keepAlive: false,
-    expectsContinue: false,
-    hostCount: 0,
-  };
-  const headers = lineEnd < 0 ? [] : parseHeaderLines(text, lineEnd + 2, framing);
+  const rest = lineEnd < 0 ? "" : text.slice(lineEnd + 2);
+  const lines = last.lines?.text === rest ? last.lines : parseHeaderLines(rest);
+  last.lines = text.length <= KEPT_BYTES_MAX ? lines : undefined;
+  const { headers, framing } = lines;
   const { contentLength, chunked } = framing;
   if (chunked && (contentLength !== undefined || minorVersion === 0)) {
     throw malformed("Transfer-Encoding with Content-Length, or in HTTP/1.0");
@@ -124,10 +138,18 @@ function parseRequestLine(line: string): Pick<RequestHead, "method" | "target" |
   throw malformed("Unsupported version");
 }
 
-function parseHeaderLines(text: string, start: number, framing: Framing): string[] {
+function parseHeaderLines(text: string): HeaderLines {
+  const framing: Framing = {
+    contentLength: undefined,
+    chunked: false,
+    close: false,
+    keepAlive: false,
+    expectsContinue: false,
+    hostCount: 0,
+  };
   const headers: string[] = [];
   const length = text.length;
-  let lineStart = start;
+  let lineStart = 0;
   while (lineStart < length) {
     let lineEnd = text.indexOf("\r\n", lineStart);
     if (lineEnd < 0) lineEnd = length;
@@ -141,7 +163,7 @@ function parseHeaderLines(text: string, start: number, framing: Framing): string
     noteFraming(framing, name, value);
     lineStart = lineEnd + 2;
   }
-  return headers;
+  return { text, headers, framing };
 }
 
 const NAMES_MAX = 512;

@@ -9,7 +9,7 @@
  * line is split over two reads.
  */
 import { FramingError, malformed } from "./framing-error.ts";
-import { parseRequestHead, type RequestHead } from "./request-head.ts";
+import { type LastLines, parseRequestHead, type RequestHead } from "./request-head.ts";
 
 /** Receives what the parser finds, in stream order. */
 export interface RequestParserEvents {
@@ -53,6 +53,7 @@ const EMPTY = Buffer.alloc(0);
 
 export class RequestParser {
   readonly #events: RequestParserEvents;
+  readonly #last: LastLines = { lines: undefined };
   #state: State = "head";
   #paused = false;
   /** What was pushed and not yet consumed starts at `#offset`. */
@@ -191,7 +192,7 @@ export class RequestParser {
     this.#searched = 0;
     this.#emptyLines = 0;
     this.#offset = end + HEAD_END.length;
-    const head = parseRequestHead(this.#buffer, start, end);
+    const head = parseRequestHead(this.#buffer, start, end, this.#last);
     this.#enterBody(head);
     this.#events.onHead(head);
     if (this.#remaining === 0 && this.#state === "fixed-body") this.#endBody();

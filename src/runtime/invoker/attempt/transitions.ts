@@ -3,19 +3,21 @@ import type { Attempt, AttemptAction, AttemptOutcome } from "./attempt.ts";
 
 /** No action; shared, since most events of a busy stream cause none. */
 export const NOTHING: readonly AttemptAction[] = [];
+const HALF_CLOSE: AttemptAction = { kind: "half-close" };
 
 /** Ends the request side: a wish that the handler suspends. */
 export function halfClose(attempt: Attempt): readonly AttemptAction[] {
   if (attempt.phase !== "live") return NOTHING;
   attempt.phase = "half-closed";
-  return [{ kind: "half-close" }];
+  return [HALF_CLOSE];
 }
 
 /** Ends the attempt with what the handler decided; the rest of the response is drained. */
 export function finish(attempt: Attempt, outcome: AttemptOutcome): readonly AttemptAction[] {
-  const closing = halfClose(attempt);
+  const wasLive = attempt.phase === "live";
   attempt.phase = "over";
-  return [...closing, { kind: "finish", outcome }];
+  const end = { kind: "finish", outcome } as const;
+  return wasLive ? [HALF_CLOSE, end] : [end];
 }
 
 /**

@@ -105,6 +105,11 @@ export class PartitionLeader implements InvokerHost {
   #hold: PausedServices | undefined;
   readonly #unusedGrants = new UnusedGrants();
   #isClosed = false;
+  // Each request passes these on, so they are made only once.
+  readonly #read: PartitionStore["read"] = (question) => this.#options.store.read(question);
+  readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
+  readonly #isInStep = (id: InvocationId) =>
+    this.#room.holds(id) || this.#options.services.invoker.isInStep(id);
 
   constructor(options: LeaderOptions) {
     this.#options = options;
@@ -291,17 +296,17 @@ export class PartitionLeader implements InvokerHost {
     deduplicationId: string | undefined,
     caller: Caller | undefined,
   ): Promise<PartitionReply> {
-    const { services, store } = this.#options;
+    const { services } = this.#options;
     const command = buildCommand(request, {
-      read: (question) => store.read(question),
+      read: this.#read,
       schema: services.schema(),
       encryption: services.encryption?.(),
       builtIn: services.builtIn,
       clock: services.clock,
       random: services.random,
       format: services.format(),
-      isReplicated: () => services.replicaNodes(this.partitionId).length > 1,
-      isInStep: (id) => this.#room.holds(id) || services.invoker.isInStep(id),
+      isReplicated: this.#isReplicated,
+      isInStep: this.#isInStep,
     });
     const waitMs = request.kind === "patch-state" ? request.waitMs : undefined;
     const from = { deduplicationId, caller, waitMs };
@@ -454,9 +459,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   #refusalOf(result: Exclude<ProposeResult, "accepted">): ServerError {
-    const { partitionId, services } = this.#options;
-    const isAlone = services.replicaNodes(partitionId).length < 2;
-    return refusalOf(result, { partitionId, isAlone });
+    return refusalOf(result, { partitionId: this.partitionId, isAlone: !this.#isReplicated() });
   }
 
   /** Proposes at once, or when there is room and what the same sender proposed before is in. */
