@@ -213,6 +213,8 @@ export class Machines {
     const [key, previous] = this.#masterKeys;
     const settings = {
       "default-num-partitions": 6,
+      // With a thousand calls at once, a process of the SDK soon gets several times slower.
+      "worker.invoker.concurrent-invocations-limit": 64,
       "ingress.require-tls": true,
       "ingress.require-token": true,
       "encryption.master-key-file": key,
