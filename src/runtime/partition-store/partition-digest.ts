@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
-import type { KeyValueReader, KeyValueRow } from "#engine";
+import { ByteWriter } from "#base/byte-writer";
+import type { KeyValueReader } from "#engine";
 import { readJournals, statusIn } from "./ended-rows.ts";
 import { withRules } from "./facts.ts";
 import {
@@ -14,6 +15,7 @@ import {
 /** Rows after which the caller may take a break. */
 const ROWS_PER_STEP = 256;
 const DIGEST_BYTES = 16;
+const GATHERED_BYTES = 32 * 1024;
 
 /**
  * Digest of all tables of a partition, as hex: equal for replicas that have applied the same log,
@@ -27,14 +29,8 @@ export async function partitionDigest(
   partitionId: number,
   pause: () => Promise<void>,
 ): Promise<string> {
-  const hash = createHash("sha256");
+  const hash = new RowHash();
   let count = 0;
-  const add = async (...parts: readonly Uint8Array[]): Promise<void> => {
-    for (const part of parts) hash.update(part);
-    if (++count % ROWS_PER_STEP === 0) await pause();
-  };
-  const addRow = ({ key, value }: KeyValueRow): Promise<void> =>
-    add(lengths(key.length, value.length), key, value);
   const { start, end } = partitionRange(partitionId);
   const journals = tablePrefix(partitionId, TABLES.journal);
   const rulesKey = tablePrefix(partitionId, TABLES.rules);
@@ -43,23 +39,51 @@ export async function partitionDigest(
     // When the rules got a row of their own differs by replica, and builds before have none.
     const isFacts = key[TABLE_PREFIX_BYTES - 1] === TABLES.facts;
     const shown = isFacts ? withRules(value, await reader.get(rulesKey)) : statusIn(value);
-    await addRow({ key, value: shown });
+    hash.add(key, shown);
+    if (++count % ROWS_PER_STEP === 0) await pause();
   }
   // Which entries share a row, and which row, depends on when they were flushed.
   for await (const { id, first, entries } of readJournals(reader, partitionId)) {
     const key = concat(journals, id);
     for (const [offset, { type, body, appendedAtMs }] of entries.entries()) {
-      const numbers = lengths(key.length, body.length, first + offset, type, appendedAtMs);
-      await add(numbers, key, body);
+      hash.add(key, body, first + offset, type, appendedAtMs);
+      if (++count % ROWS_PER_STEP === 0) await pause();
     }
   }
-  for await (const row of reader.iterate({ start: prefixEnd(journals), end })) {
-    if (row.key[TABLE_PREFIX_BYTES - 1] !== TABLES.rules) await addRow(row);
+  for await (const { key, value } of reader.iterate({ start: prefixEnd(journals), end })) {
+    if (key[TABLE_PREFIX_BYTES - 1] === TABLES.rules) continue;
+    hash.add(key, value);
+    if (++count % ROWS_PER_STEP === 0) await pause();
   }
-  return hash.digest("hex").slice(0, 2 * DIGEST_BYTES);
+  return hash.digest().slice(0, 2 * DIGEST_BYTES);
 }
 
-function lengths(...numbers: readonly number[]): Uint8Array {
-  const floats = Float64Array.from(numbers);
-  return new Uint8Array(floats.buffer);
+/** Gathers rows for SHA-256, since a call of it costs more than hashing a usual row. */
+class RowHash {
+  readonly #hash = createHash("sha256");
+  readonly #gathered = new ByteWriter(2 * GATHERED_BYTES);
+  readonly #number = new Float64Array(1);
+  readonly #numberBytes = new Uint8Array(this.#number.buffer);
+
+  add(key: Uint8Array, value: Uint8Array, ...numbers: readonly number[]): void {
+    this.#addNumber(key.length);
+    this.#addNumber(value.length);
+    for (const number of numbers) this.#addNumber(number);
+    const gathered = this.#gathered;
+    gathered.writeRaw(key);
+    if (gathered.length + value.length < GATHERED_BYTES) gathered.writeRaw(value);
+    else {
+      this.#hash.update(gathered.written).update(value);
+      gathered.cutTo(0);
+    }
+  }
+
+  digest(): string {
+    return this.#hash.update(this.#gathered.written).digest("hex");
+  }
+
+  #addNumber(number: number): void {
+    this.#number[0] = number;
+    this.#gathered.writeRaw(this.#numberBytes);
+  }
 }

@@ -537,6 +537,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       ...this.#options,
       nodeId: peers.nodeId,
       digestIntervalMs: this.#options.digestIntervalMs ?? DIGEST_INTERVAL_MS,
+      busyShare: () => peers.load?.().own ?? 0,
       metrics: this.#metrics,
       changes: this.#changes,
       ...leaderBudgets(this.#options),

@@ -9,6 +9,8 @@ export interface DigestCheckOptions {
   readonly nodeId: number;
   /** 0 compares on request only. */
   readonly intervalMs: number;
+  /** How busy this node is, from 0 to 1. */
+  busyShare(): number;
   /** Log index of the last applied record. */
   appliedIndex(): number;
   /** Nodes that hold a replica. */
@@ -21,12 +23,18 @@ export interface DigestCheckOptions {
   onError(error: unknown): void;
 }
 
+/** A comparison reads all rows on every replica, so a node that is busier than this skips it. */
+const BUSY_SHARE = 0.5;
+/** In a row: replicas that are always busy are still compared. */
+const SKIPS_MAX = 5;
+
 /** Compares the replicas of a partition now and then, at the same place of their log. */
 export class DigestCheck {
   readonly #options: DigestCheckOptions;
   #next: ScheduledCall | undefined;
   /** Applied index right behind the last comparison. */
   #checkedIndex = -1;
+  #skips = 0;
   #isClosed = false;
 
   constructor(options: DigestCheckOptions) {
@@ -65,10 +73,12 @@ export class DigestCheck {
   #schedule(delayMs: number): void {
     if (this.#isClosed) return;
     this.#next = this.#options.scheduler.after(delayMs, () => {
-      const { intervalMs, onError } = this.#options;
+      const { intervalMs, busyShare, onError } = this.#options;
       // An idle partition was compared as it is.
       const isUnchanged = this.#options.appliedIndex() === this.#checkedIndex;
-      const checked = isUnchanged ? Promise.resolve() : this.run();
+      const isSkipped = busyShare() > BUSY_SHARE && this.#skips < SKIPS_MAX;
+      this.#skips = isSkipped ? this.#skips + 1 : 0;
+      const checked = isUnchanged || isSkipped ? Promise.resolve() : this.run();
       checked.catch(onError).finally(() => this.#schedule(intervalMs));
     });
   }

@@ -44,6 +44,8 @@ export interface LeaderServices {
   readonly nodeId: number;
   /** How often replicas are compared; 0 does it on request only. */
   readonly digestIntervalMs: number;
+  /** How busy this node is, from 0 to 1. */
+  busyShare(): number;
   /** While the cluster is paused, the only services that run; otherwise undefined. */
   released(): ReadonlySet<string> | undefined;
   readonly rules: KnownRules;

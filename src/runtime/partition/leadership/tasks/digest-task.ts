@@ -10,6 +10,7 @@ export function digestTask(context: TaskContext): DigestCheck {
     nodeId: services.nodeId,
     intervalMs: services.digestIntervalMs,
     onError,
+    busyShare: () => services.busyShare(),
     appliedIndex: () => store.appliedIndex,
     nodes: () => services.replicaNodes(partitionId),
     propose: (onApplied) => context.propose({ kind: "check-digest" }, onApplied),

@@ -1,0 +1,44 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { DigestCheck } from "#runtime/partition/leadership/digest-check";
+
+/** Takes the load at the end of each interval; returns the intervals that end in a comparison. */
+async function comparisonsUnder(loads: readonly number[]): Promise<number[]> {
+  const compared: number[] = [];
+  const timers: (() => void)[] = [];
+  let interval = 0;
+  new DigestCheck({
+    scheduler: {
+      after: (_, run) => {
+        timers.push(run);
+        return { cancel: () => undefined };
+      },
+    },
+    random: { nextBelow: () => 0, nextBytes: (count) => new Uint8Array(count) },
+    nodeId: 1,
+    intervalMs: 1,
+    busyShare: () => loads[interval] as number,
+    appliedIndex: () => interval,
+    nodes: () => [1, 2],
+    propose: (onApplied) => {
+      onApplied();
+      return true;
+    },
+    digestOf: async () => "same",
+    onVerdict: (_, index) => void compared.push(index),
+    onError: (error) => expect.fail(`${error}`),
+  }).start();
+  for (; interval < loads.length; interval++) {
+    timers.shift()?.();
+    await nextTurn();
+  }
+  return compared;
+}
+
+test("replicas are compared in each interval in which their leader has time", async () => {
+  expect(await comparisonsUnder([0, 0.5, 0.6, 1, 0.1])).toEqual([0, 1, 4]);
+});
+
+test("those of a leader that is always busy are compared in every sixth", async () => {
+  expect(await comparisonsUnder(new Array(12).fill(1))).toEqual([5, 11]);
+});
