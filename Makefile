@@ -112,7 +112,7 @@ generate:
 	  $(PROTOC)/pbjs -t json --keep-case -o $(OUT)/$$(basename $$source .proto).json $$source || exit 1; \
 	done
 
-verify: check test conformance-stet integration-all ## everything a merge needs
+verify: check test simulation conformance-stet integration-all ## everything a merge needs
 
 clean: ## remove what was built and the state of `make dev`; keeps node_modules
 	rm -rf .build .stet .bench
@@ -124,7 +124,10 @@ test: node_modules/.stet-setup ## unit, scenario and replay tests
 
 ##@ Simulation: virtual time
 
-sim: node_modules/.stet-setup test/simulation/nodes/run.ts ## whole clusters under virtual time: make sim SECONDS=60, make sim SEED=7
+simulation: node_modules/.stet-setup ## whole clusters under virtual time, always with the same seeds
+	@$(VITEST) --project simulation
+
+sim: node_modules/.stet-setup test/simulation/nodes/run.ts ## the same with other seeds: make sim SECONDS=60, make sim SEED=7
 sim: OPTIONS = $(if $(SEED),--from $(SEED) --seeds 1 --trace,--seconds $(or \
 	  $(SECONDS),60) $(if $(FROM),--from $(FROM))) $(if $(KIND),--kind $(KIND))
 

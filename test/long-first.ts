@@ -48,7 +48,7 @@ const LONG_FILES: readonly string[] = [
   "streams/protocol-one-node",
 ].map((name) => `test/integration/${name}.test.ts`);
 
-/** The files of `make test` that take five seconds or more, the longest first. */
+/** The files of `make test` and `make simulation` that take five seconds or more, longest first. */
 const LONG_UNIT_FILES: readonly string[] = [
   "simulation/node-simulation",
   "unit/runtime/partition-store/determinism",

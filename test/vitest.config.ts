@@ -12,6 +12,12 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 /** Two also on two cores, where one would be left for vitest itself, which needs little. */
 const WORKERS = Math.max(2, availableParallelism() - 1);
 
+/** The files of `make test` and of `make simulation`. */
+const WITHOUT_IO = {
+  unit: ["test/unit/**/*.test.ts", "test/simulation/*/**/*.test.ts"],
+  simulation: ["test/simulation/*.test.ts"],
+};
+
 const ALL = ["test/integration/**/*.test.ts"];
 /** With other systems, for `make connectors`; `README.md` names them. */
 const CONNECTORS = [
@@ -44,6 +50,9 @@ const FEW_COLLECTIONS = [
   "--initial-old-space-size=384",
   "--no-memory-reducer",
   "--external-memory-accounted-in-global-limit",
+  "--min-semi-space-size=32",
+  // Other workers use the other cores, so helping threads would only wait for each other.
+  "--no-parallel-scavenge",
 ];
 /** Bounds for hangs, not for speed. `expect.poll` has that of `fixtures/eventually.ts`. */
 const timeouts = {
@@ -86,7 +95,7 @@ function integrationProjects(choice: string | undefined) {
     pool: SHARED_WORKERS,
     // Each concurrent test starts a node, and the files beside it need the processor too.
     maxConcurrency: 3,
-    sequence: { groupOrder: 1 },
+    sequence: { groupOrder: 2 },
   };
   return [
     {
@@ -109,7 +118,7 @@ function integrationProjects(choice: string | undefined) {
       include: alone,
       ...withoutVite,
       maxWorkers: 1,
-      sequence: { groupOrder: 2 },
+      sequence: { groupOrder: 1 },
     },
   ].map((project) => ({
     extends: true as const,
@@ -134,11 +143,11 @@ export default defineConfig({
     },
     execArgv: [NO_NEW_WRAPPERS, ...FEW_COLLECTIONS],
     projects: [
-      {
-        extends: true,
+      ...Object.entries(WITHOUT_IO).map(([name, include]) => ({
+        extends: true as const,
         test: {
-          name: "unit",
-          include: ["test/{unit,simulation}/**/*.test.ts"],
+          name,
+          include,
           ...timeouts,
           // Some simulations compute for half a minute, and machines are shared.
           testTimeout: 500_000,
@@ -148,7 +157,7 @@ export default defineConfig({
           isolate: false,
           maxWorkers: WORKERS,
         },
-      },
+      })),
       {
         extends: true,
         test: {

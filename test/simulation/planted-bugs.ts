@@ -66,6 +66,8 @@ const CHECKS: readonly Check[] = [
       ...VITEST,
       "--project",
       "unit",
+      "--project",
+      "simulation",
       "test/simulation/raft-scenarios.test.ts",
       "test/simulation/log-store.test.ts",
       "test/simulation/cuts.test.ts",
