@@ -21,6 +21,8 @@ const CROWDED_BYTES = 8 * 1024 * 1024;
 const PROMPT_SHARE = 0.5;
 /** Nodes of one machine start together and keep each other waiting for so long. */
 const CROWDED_START_MS = 10_000;
+/** A peer that is this busy so soon after a restart applies what it has missed, in long turns. */
+const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000 };
 
 /** Messages that keep or elect a leader. They pass the entries that wait, as pings do. */
 const URGENT: ReadonlySet<Message["type"]> = new Set([
@@ -78,6 +80,7 @@ export class Peer {
   readonly #news = new NewsLog();
   /** When it went down for its silence, if that was the last thing to happen. */
   #silencedAtMs: number | undefined;
+  #restartedAtMs = Number.NEGATIVE_INFINITY;
   #generation: number;
   #lastPing: { readonly sentAtUs: number; readonly receivedAtUs: number } | undefined;
   #rttMs = 0;
@@ -426,6 +429,7 @@ export class Peer {
     this.#silencedAtMs = undefined;
     this.#expectCrowd();
     if (!isKnown) return;
+    this.#restartedAtMs = this.#nowMs();
     this.#closeInbound();
     this.#raft.clear();
     if (this.#dialer.isOpen) this.#dialer.restart();
@@ -495,6 +499,10 @@ export class Peer {
     const nowMs = this.#nowMs();
     const nowUs = Math.round(nowMs * 1000);
     this.#lastPing = { sentAtUs, receivedAtUs: nowUs };
+    const isNew = nowMs - this.#restartedAtMs < CATCHING_UP.withinMs;
+    if (isNew && this.#busyShare >= CATCHING_UP.busyShare) {
+      this.#detector.beLenient(nowMs + SLOW_MS_MAX);
+    }
     const wasResting = this.#rest.isResting;
     this.#rest.hear(need);
     if (this.#isUnused && need !== PING_NEEDS.rest) this.start();

@@ -58,6 +58,21 @@ async function untilRest({ transport }: TestNode): Promise<void> {
   }
 }
 
+const QUICK = { pingMs: 10, silenceMs: 250 };
+const LONG_PATIENCE_MS = 4 * QUICK.silenceMs;
+
+/** Cuts two nodes off, pauses them, and returns after how much held time the second is down. */
+async function patienceOf(first: TestNode, second: TestNode, pauseMs = 0): Promise<number> {
+  const nextTick = () => new Promise((resolve) => setTimeout(resolve, 2 * QUICK.pingMs));
+  time.heldAtMs = clock.monotonicMs();
+  first.relay.freeze();
+  second.relay.freeze();
+  await nextTick();
+  const sinceMs = time.heldAtMs + pauseMs;
+  for (time.heldAtMs = sinceMs; first.transport.isAlive(2); time.heldAtMs += 50) await nextTick();
+  return time.heldAtMs - sinceMs;
+}
+
 describe("peers", () => {
   test("are up when both directions work, and everybody hears of it", async () => {
     const [first, second, third] = [
@@ -213,21 +228,28 @@ describe("peers", () => {
   });
 
   test("get time to connect again from a node that did not run", async () => {
-    const settings = { pingMs: 10, silenceMs: 250 };
-    const first = await start({ nodeId: 1 }, { settings });
-    const second = await start({ nodeId: 2 }, { settings });
+    const first = await start({ nodeId: 1 }, { settings: QUICK });
+    const second = await start({ nodeId: 2 }, { settings: QUICK });
     await meet(first, second);
-    const nextTick = () => new Promise((resolve) => setTimeout(resolve, 2 * settings.pingMs));
+
+    expect(await patienceOf(first, second, 60_000)).toBeGreaterThan(LONG_PATIENCE_MS);
+  });
+
+  test.each([
+    { generation: 2, busyShare: 1, isLong: true },
+    { generation: 2, busyShare: 0.5, isLong: false },
+    { generation: 1, busyShare: 1, isLong: false },
+  ])("get more time only while they are busy after a restart: %j", async (each) => {
+    const { generation, busyShare } = each;
     time.heldAtMs = clock.monotonicMs();
-    first.relay.freeze();
-    second.relay.freeze();
-    await nextTick();
+    const first = await start({ nodeId: 1 }, { settings: QUICK });
+    const options = { settings: QUICK, busyShare: () => busyShare };
+    const second = await start({ nodeId: 2, generation }, options);
+    first.transport.setPeer(2, { address: second.address, generation: 1 });
+    await first.untilUp([second]);
+    await expect.poll(() => first.transport.peers()[0]?.busyShare).toBe(busyShare);
 
-    const thawedAtMs = time.heldAtMs + 60_000;
-    for (time.heldAtMs = thawedAtMs; first.transport.isAlive(2); time.heldAtMs += 50)
-      await nextTick();
-
-    expect(time.heldAtMs - thawedAtMs).toBeGreaterThan(4 * settings.silenceMs);
+    expect((await patienceOf(first, second)) > LONG_PATIENCE_MS).toBe(each.isLong);
   });
 
   test("that do not hear are down too, though they are heard", async () => {
