@@ -63,11 +63,11 @@ export type MessageDraft = { -readonly [Field in keyof Message]: Message[Field] 
 /** No node: unknown leader, no vote, no transfer target. */
 export const NO_NODE = 0;
 
-/** Addressee of `storage-append`; never the id of a node. V8 would box a larger number. */
-export const APPEND_THREAD: number = 2 ** 31 - 1;
+/** Addressee of `storage-append` messages; never the id of a node. */
+export const APPEND_THREAD: number = Number.MAX_SAFE_INTEGER;
 
 /** Addressee of `storage-apply` messages; never the id of a node. */
-export const APPLY_THREAD: number = APPEND_THREAD - 1;
+export const APPLY_THREAD: number = Number.MAX_SAFE_INTEGER - 1;
 
 const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 
