@@ -11,8 +11,6 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   ["--max-inlined-bytecode-size-cumulative=920", "--max-inlined-bytecode-size-cumulative=1840"],
   // By itself, V8 collects a small heap every 15 MB, and lets a large one grow fourfold.
   ["--heap-growing-percent=0", "--heap-growing-percent=100"],
-  // Otherwise V8 collects the whole heap after every few megabytes of payloads.
-  ["--no-external-memory-accounted-in-global-limit", "--external-memory-accounted-in-global-limit"],
   // Few young objects survive, so further threads would mostly wait for each other.
   ["--parallel-scavenge", "--no-parallel-scavenge"],
   // After one burst, V8 would take the objects of all later calls for long-lived.

@@ -23,7 +23,6 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
     "--max-inlined-bytecode-size=920",
     "--max-inlined-bytecode-size-cumulative=1840",
     "--heap-growing-percent=100",
-    "--external-memory-accounted-in-global-limit",
     "--no-parallel-scavenge",
     "--no-allocation-site-pretenuring",
   ];
