@@ -2,6 +2,8 @@
 const ECHO_FACTOR = 2;
 /** Longest patience, in multiples of the limit. */
 const PATIENCE_MAX = 8;
+/** Patience while a delay is expected. */
+const DELAYED_PATIENCE = 3;
 /** After that long without another mistake patience is halved. */
 const CALM_MS = 60_000;
 /** After this share of the limit others are to look at the peer, too. */
@@ -23,6 +25,7 @@ export class FailureDetector {
   #patience = 1;
   #mistakenAtMs = 0;
   #lenientUntilMs = 0;
+  #delayedUntilMs = 0;
 
   /** @param silenceMs milliseconds without a sign of life after which the peer is silent */
   constructor(silenceMs: number) {
@@ -37,7 +40,12 @@ export class FailureDetector {
 
   /** Has the longest patience with a peer that is heard for the last time before then. */
   beLenient(untilMs: number): void {
-    this.#lenientUntilMs = Math.max(this.#lenientUntilMs, untilMs);
+    this.#lenientUntilMs = untilMs;
+  }
+
+  /** The same with less patience, for a peer that may lead partitions. */
+  expectDelay(untilMs: number): void {
+    this.#delayedUntilMs = untilMs;
   }
 
   /** When something came from the peer last, or the detector started over. */
@@ -70,7 +78,8 @@ export class FailureDetector {
   /** Last moment at which the peer is not silent yet, if nothing more comes. */
   get patienceEndsAtMs(): number {
     const isLenient = this.#heardAtMs < this.#lenientUntilMs;
-    return this.#endAtMs(isLenient ? PATIENCE_MAX : this.#patience);
+    const least = this.#heardAtMs < this.#delayedUntilMs ? DELAYED_PATIENCE : 1;
+    return this.#endAtMs(isLenient ? PATIENCE_MAX : Math.max(this.#patience, least));
   }
 
   /** Last moment at which nothing is unusual yet. */

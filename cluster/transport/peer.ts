@@ -283,7 +283,7 @@ export class Peer {
     const { settings } = this.#environment;
     this.#detector.excuse(pauseMs);
     // The peer has probably given this node up, and needs time to connect again.
-    if (pauseMs > settings.silenceMs) this.#detector.beLenient(nowMs + SLOW_MS_MAX);
+    if (pauseMs > settings.silenceMs) this.#detector.expectDelay(nowMs + SLOW_MS_MAX);
     // Part of a large message: pings and echoes wait behind it, and the peer is well.
     const bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
     if (bytesRead > this.#bytesRead) this.#detector.restart(nowMs);
@@ -501,7 +501,7 @@ export class Peer {
     this.#lastPing = { sentAtUs, receivedAtUs: nowUs };
     const isNew = nowMs - this.#restartedAtMs < CATCHING_UP.withinMs;
     if (isNew && this.#busyShare >= CATCHING_UP.busyShare) {
-      this.#detector.beLenient(nowMs + SLOW_MS_MAX);
+      this.#detector.expectDelay(nowMs + SLOW_MS_MAX);
     }
     const wasResting = this.#rest.isResting;
     this.#rest.hear(need);

@@ -44,7 +44,11 @@ export class DigestCheck {
   /** Compares once per interval, for the first time after 20 to 100 percent of it. */
   start(): void {
     const { intervalMs, random } = this.#options;
-    if (intervalMs > 0) this.#schedule((intervalMs * (20 + random.nextBelow(81))) / 100);
+    if (intervalMs === 0) return;
+    const drawn = random.nextBelow(81);
+    // If each leader began to count at 0, busy ones that change often would never compare.
+    this.#skips = drawn % (SKIPS_MAX + 1);
+    this.#schedule((intervalMs * (20 + drawn)) / 100);
   }
 
   close(): void {

@@ -59,7 +59,7 @@ async function untilRest({ transport }: TestNode): Promise<void> {
 }
 
 const QUICK = { pingMs: 10, silenceMs: 250 };
-const LONG_PATIENCE_MS = 4 * QUICK.silenceMs;
+const LONG_PATIENCE_MS = 2.5 * QUICK.silenceMs;
 
 /** Cuts two nodes off, pauses them, and returns after how much held time the second is down. */
 async function patienceOf(first: TestNode, second: TestNode, pauseMs = 0): Promise<number> {

@@ -77,6 +77,15 @@ describe("a peer", () => {
     expect(detector.patienceEndsAtMs).toBe(nowMs + SILENCE_MS);
   });
 
+  test("that is expected to be late gets three times the limit, and only until then", () => {
+    detector.expectDelay(nowMs + 2_000);
+    expect(detector.patienceEndsAtMs).toBe(nowMs + 3 * SILENCE_MS);
+
+    pass(2_000, { isHeard: true, echoes: true });
+
+    expect(detector.patienceEndsAtMs).toBe(nowMs + SILENCE_MS);
+  });
+
   test("that echoes late, out of order, is not further behind for it", () => {
     detector.echo(nowMs + 2000);
     detector.echo(nowMs + 100);

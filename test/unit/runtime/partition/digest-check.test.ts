@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { DigestCheck } from "#runtime/partition/leadership/digest-check";
 
 /** Takes the load at the end of each interval; returns the intervals that end in a comparison. */
-async function comparisonsUnder(loads: readonly number[]): Promise<number[]> {
+async function comparisonsUnder(loads: readonly number[], drawn = 0): Promise<number[]> {
   const compared: number[] = [];
   const timers: (() => void)[] = [];
   let interval = 0;
@@ -14,7 +14,7 @@ async function comparisonsUnder(loads: readonly number[]): Promise<number[]> {
         return { cancel: () => undefined };
       },
     },
-    random: { nextBelow: () => 0, nextBytes: (count) => new Uint8Array(count) },
+    random: { nextBelow: () => drawn, nextBytes: (count) => new Uint8Array(count) },
     nodeId: 1,
     intervalMs: 1,
     busyShare: () => loads[interval] as number,
@@ -41,4 +41,10 @@ test("replicas are compared in each interval in which their leader has time", as
 
 test("those of a leader that is always busy are compared in every sixth", async () => {
   expect(await comparisonsUnder(new Array(12).fill(1))).toEqual([5, 11]);
+});
+
+test("of busy leaders that last for one interval, every sixth compares", async () => {
+  const leaders = Array.from({ length: 12 }, (_, drawn) => comparisonsUnder([1], drawn));
+
+  expect((await Promise.all(leaders)).flat()).toHaveLength(2);
 });
