@@ -55,7 +55,7 @@ export interface ExportTrouble {
 }
 
 interface PartitionState {
-  /** Stay as the leader for which it was read; 0 for a replica that follows. */
+  /** The leadership for which it was read; 0 for a replica that follows. */
   term: number;
   latest: LatestSnapshot | undefined;
   /** Index up to which snapshots cover the log. */

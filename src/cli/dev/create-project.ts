@@ -27,7 +27,7 @@ export function createProject(options: NewProject): 0 | 1 {
     write(`There is something in ${path} already: name a new folder\n`);
     return 1;
   }
-  // As packages may be called.
+  // Make the name valid for npm.
   const name =
     basename(path)
       .toLowerCase()

@@ -11,7 +11,7 @@ interface Outcome extends Pick<ReplayProblem, "example" | "count"> {
 
 interface Collected {
   calls: number;
-  /** By their sort. */
+  /** Keyed by kind of problem. */
   readonly problems: Map<string, ReplayProblem>;
   readonly old: Map<string, ReplayProblem>;
 }
