@@ -398,14 +398,14 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a leader that thaws starts what was granted before it froze",
     file: "src/runtime/invoker/attempt-starter.ts",
-    from: "if (confirmed === undefined) this.#readInput(stay);",
-    to: "if (stay.attemptCount > 0) this.#readInput(stay);",
+    from: "if (confirmed === undefined) this.#readInput(active);",
+    to: "if (active.attemptCount > 0) this.#readInput(active);",
   },
   {
     name: "a new leader retries without asking the limits",
     file: "src/runtime/invoker/invoker.ts",
-    from: "if (handover.mustAsk === true) this.#askLimits(stay);",
-    to: "if (delayMs < 0) this.#askLimits(stay);",
+    from: "if (handover.mustAsk === true) this.#askLimits(active);",
+    to: "if (delayMs < 0) this.#askLimits(active);",
   },
   {
     name: "a rate does not count what is granted and has not started",

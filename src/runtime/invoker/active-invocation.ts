@@ -11,21 +11,21 @@ import type { RetryPolicy } from "#runtime/schema/index";
 import type { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptTrace } from "./attempt-tracer.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
+import type { InvocationLimits } from "./invocation-limits.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { AttemptResult } from "./invoker-observer.ts";
-import type { StayLimits } from "./limited-stays.ts";
 import type { Line } from "./line.ts";
 import type { Waiting } from "./quota.ts";
 import type { Trial } from "./release-trial.ts";
 import { DEFAULT_RETRY_POLICY } from "./retry-policy.ts";
 
 export interface ActiveInvocationDriver {
-  startAttempt(stay: ActiveInvocation): void;
-  onRetryDue(stay: ActiveInvocation): void;
+  startAttempt(active: ActiveInvocation): void;
+  onRetryDue(active: ActiveInvocation): void;
 }
 
 /**
- * One stay of an invocation with the invoker: all its attempts until it suspends, ends or pauses.
+ * An invocation in the invoker, with all its attempts until it suspends, ends or pauses.
  *
  * | phase         | meaning                                            | leaves to               |
  * |---------------|----------------------------------------------------|-------------------------|
@@ -37,7 +37,8 @@ export interface ActiveInvocationDriver {
  * | `backing-off` | waits for the time of the retry, or is held back   | `following`             |
  * | `over`        | its last report is made, or it was aborted         |                         |
  *
- * `ParkedStays` may replace one that backs off by a row, which must hold what outlasts an attempt.
+ * `ParkedInvocations` may replace one that backs off by a row, which must hold what outlasts an
+ * attempt.
  */
 export class ActiveInvocation implements Deadline, Waiting {
   readonly #driver: ActiveInvocationDriver;
@@ -74,7 +75,7 @@ export class ActiveInvocation implements Deadline, Waiting {
   skippedRetryAtMs: number | undefined;
 
   /** Undefined unless it is under a limit. */
-  limits: StayLimits | undefined;
+  limits: InvocationLimits | undefined;
   /** Its last failure has left it the slots of its limits, since the retry was to come soon. */
   keepsLimitSlots = false;
   /** The stream whose calls wait in `pendingCalls` although it is open; see `late-grants.ts`. */

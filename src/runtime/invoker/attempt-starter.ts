@@ -26,10 +26,10 @@ export interface StarterParts {
   readonly calls: DeploymentCalls;
   readonly relief: SlotRelief;
   readonly resolveCommand: ResolveCommand;
-  /** Hears what the stream of a stay reports. */
-  ownerOf(stay: ActiveInvocation): AttemptOwner;
+  /** Hears what the stream of an invocation reports. */
+  ownerOf(active: ActiveInvocation): AttemptOwner;
   /** There is no stream. Such failures do not count in what the SDK is told about retries. */
-  onFailed(stay: ActiveInvocation, cause: ReturnType<typeof causeOf>): void;
+  onFailed(active: ActiveInvocation, cause: ReturnType<typeof causeOf>): void;
 }
 
 interface PreparedAttempt {
@@ -48,81 +48,83 @@ export class AttemptStarter {
     this.#options = parts.options;
   }
 
-  start(stay: ActiveInvocation): void {
+  start(active: ActiveInvocation): void {
     const { clock } = this.#options;
-    stay.phase = "starting";
-    stay.attemptCount++;
-    stay.lastStartAtMs = clock.nowMs();
-    stay.startedAtMs = clock.monotonicMs();
-    const confirmed = confirmGrant(stay, this.#options);
-    if (confirmed === undefined) this.#readInput(stay);
-    else this.#whenRead(stay, confirmed, () => this.#readInput(stay));
+    active.phase = "starting";
+    active.attemptCount++;
+    active.lastStartAtMs = clock.nowMs();
+    active.startedAtMs = clock.monotonicMs();
+    const confirmed = confirmGrant(active, this.#options);
+    if (confirmed === undefined) this.#readInput(active);
+    else this.#whenRead(active, confirmed, () => this.#readInput(active));
   }
 
-  #readInput(stay: ActiveInvocation): void {
+  #readInput(active: ActiveInvocation): void {
     try {
-      const input = stay.host.readInput(stay.invocationId);
-      if (!(input instanceof Promise)) this.#continueWithInput(stay, input);
-      else this.#whenRead(stay, input, (value) => this.#continueWithInput(stay, value));
+      const input = active.host.readInput(active.invocationId);
+      if (!(input instanceof Promise)) this.#continueWithInput(active, input);
+      else this.#whenRead(active, input, (value) => this.#continueWithInput(active, value));
     } catch (error) {
-      this.#failRead(stay, error);
+      this.#failRead(active, error);
     }
   }
 
-  #continueWithInput(stay: ActiveInvocation, input: AttemptInput): void {
-    stay.owner = input.owner ?? stay.target;
+  #continueWithInput(active: ActiveInvocation, input: AttemptInput): void {
+    active.owner = input.owner ?? active.target;
     const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
     const schema = this.#options.schema();
-    stay.schemaVersion = schema.version;
+    active.schemaVersion = schema.version;
     const split = schema.splitOf?.(input.target.service, input.target.handler);
-    const sideId = split && joinRelease(stay, input, split, this.#options.trials);
+    const sideId = split && joinRelease(active, input, split, this.#options.trials);
     const planned = planAttempt(input, schema, versionMax, sideId);
-    stay.trace = this.#options.tracer?.beginAttempt({
-      invocationId: stay.invocationId,
+    active.trace = this.#options.tracer?.beginAttempt({
+      invocationId: active.invocationId,
       input,
       plan: planned.ok ? planned.plan : undefined,
-      number: stay.attemptCount,
-      readyAtMs: stay.readyAtMs,
-      startedAtMs: stay.startedAtMs,
+      number: active.attemptCount,
+      readyAtMs: active.readyAtMs,
+      startedAtMs: active.startedAtMs,
     });
-    stay.traceParent = stay.trace?.context ?? input.traceParent;
+    active.traceParent = active.trace?.context ?? input.traceParent;
     if (!planned.ok) {
-      if (planned.retryPolicy !== undefined) stay.retryPolicy = planned.retryPolicy;
-      this.#parts.onFailed(stay, planned.cause);
+      if (planned.retryPolicy !== undefined) active.retryPolicy = planned.retryPolicy;
+      this.#parts.onFailed(active, planned.cause);
       return;
     }
     const { plan } = planned;
     const { limits } = this.#parts.environment;
-    stay.retryPolicy = plan.options.retryPolicy;
-    stay.lastDeploymentId = plan.deployment.id;
+    active.retryPolicy = plan.options.retryPolicy;
+    active.lastDeploymentId = plan.deployment.id;
     const bytesMax = eagerStateRoom(input, plan, limits);
     if (bytesMax === 0) {
-      this.#openStream(stay, { input, plan, state: NO_EAGER_STATE });
+      this.#openStream(active, { input, plan, state: NO_EAGER_STATE });
       return;
     }
-    const state = stay.host.readState(input.target, {
+    const state = active.host.readState(input.target, {
       bytesMax,
       keys: plan.options.preloadedStateKeys,
     });
-    if (!(state instanceof Promise)) this.#openStream(stay, { input, plan, state });
+    if (!(state instanceof Promise)) this.#openStream(active, { input, plan, state });
     else
-      this.#whenRead(stay, state, (value) => this.#openStream(stay, { input, plan, state: value }));
+      this.#whenRead(active, state, (value) =>
+        this.#openStream(active, { input, plan, state: value }),
+      );
   }
 
-  /** Goes on when a read has answered, unless the stay went another way meanwhile. */
-  #whenRead<T>(stay: ActiveInvocation, read: Promise<T>, proceed: (value: T) => void): void {
-    const { attemptCount } = stay;
-    const isCurrent = () => stay.phase === "starting" && stay.attemptCount === attemptCount;
+  /** Goes on when a read has answered, unless the invocation went another way meanwhile. */
+  #whenRead<T>(active: ActiveInvocation, read: Promise<T>, proceed: (value: T) => void): void {
+    const { attemptCount } = active;
+    const isCurrent = () => active.phase === "starting" && active.attemptCount === attemptCount;
     read
       .then((value) => {
         if (isCurrent()) proceed(value);
       })
       .catch((error: unknown) => {
-        if (isCurrent()) this.#failRead(stay, error);
+        if (isCurrent()) this.#failRead(active, error);
       });
   }
 
-  #openStream(stay: ActiveInvocation, { input, plan, state }: PreparedAttempt): void {
+  #openStream(active: ActiveInvocation, { input, plan, state }: PreparedAttempt): void {
     const { environment, calls, relief, resolveCommand } = this.#parts;
     const { deployment, version, options } = plan;
     if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
@@ -130,45 +132,45 @@ export class AttemptStarter {
     const request = calls.requestOf({
       deployment,
       version,
-      invocationId: stay.invocationId,
+      invocationId: active.invocationId,
       target: input.target,
-      traceParent: stay.traceParent,
+      traceParent: active.traceParent,
     });
-    const replay = encodeReplay(stay.invocationId, input, {
+    const replay = encodeReplay(active.invocationId, input, {
       version,
       state,
-      retryCount: stay.failuresSinceEntry,
+      retryCount: active.failuresSinceEntry,
       nowMs: this.#options.clock.nowMs(),
     });
     const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
-    const owner = this.#parts.ownerOf(stay);
+    const owner = this.#parts.ownerOf(active);
     const attempt = createAttempt(facts, findUnfinishedSteps(input.entries));
-    stay.journalLength = input.entries.length;
+    active.journalLength = input.entries.length;
     const mode = deployment.protocolMode;
-    const { invocationId } = stay;
+    const { invocationId } = active;
     const parts = { owner, attempt, invocationId, inactivityTimeoutMs, mode };
     const stream = new AttemptStream(parts, environment);
-    stay.stream = stream;
-    stay.phase = "running";
-    stay.lastAwaitingOn = undefined;
+    active.stream = stream;
+    active.phase = "running";
+    active.lastAwaitingOn = undefined;
     const transport = this.#options.transports(deployment);
-    const { trial } = stay;
+    const { trial } = active;
     const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
     stream.open(transport, timed ?? request, replay);
     relief.onOpened(transport);
-    if (stay.pendingCalls.length === 0) return;
-    for (const repeat of stay.pendingCalls.splice(0)) repeat(stream);
+    if (active.pendingCalls.length === 0) return;
+    for (const repeat of active.pendingCalls.splice(0)) repeat(stream);
   }
 
-  #failRead(stay: ActiveInvocation, error: unknown): void {
+  #failRead(active: ActiveInvocation, error: unknown): void {
     const message = errorMessage(error);
     // Log the stack only the first time. Repetitions are counted like other failures.
-    if (stay.lastFailure === undefined) {
-      const { invocationId } = stay;
+    if (active.lastFailure === undefined) {
+      const { invocationId } = active;
       this.#options.logger.warn("Attempt could not be started", { invocationId, error });
     }
-    stay.stream?.close();
-    stay.stream = undefined;
-    this.#parts.onFailed(stay, causeOf("RT0006", `error when starting the attempt: ${message}`));
+    active.stream?.close();
+    active.stream = undefined;
+    this.#parts.onFailed(active, causeOf("RT0006", `error when starting the attempt: ${message}`));
   }
 }

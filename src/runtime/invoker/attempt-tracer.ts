@@ -9,7 +9,7 @@ export interface BegunAttempt {
   readonly input: AttemptInput;
   /** Undefined if no deployment can run it. */
   readonly plan: { readonly deployment: ResolvedDeployment; readonly version: number } | undefined;
-  /** Number of the attempt in this stay, from 1. */
+  /** Number of the attempt since the handover, from 1. */
   readonly number: number;
   /** When it began to wait for a slot, and when it got one, on the monotonic clock. */
   readonly readyAtMs: number;

@@ -127,7 +127,7 @@ export class Backlog implements Deadline {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs - this.#lookedAtMs < LOOK_MS) return false;
     this.#lookedAtMs = nowMs;
-    this.#untaken = this.#untaken.filter((stay) => !isTaken(stay, nowMs));
+    this.#untaken = this.#untaken.filter((active) => !isTaken(active, nowMs));
     return this.#untaken.length < UNTAKEN_MAX;
   }
 }

@@ -3,7 +3,7 @@ import type { ActiveInvocation } from "./active-invocation.ts";
 import type { AttemptStream } from "./attempt-stream.ts";
 
 interface Departure {
-  readonly stay: ActiveInvocation;
+  readonly active: ActiveInvocation;
   readonly followers: (() => void)[];
 }
 
@@ -14,11 +14,11 @@ interface Departure {
 export class Departures {
   readonly #byName = new Map<string, Departure>();
 
-  /** Notes the stream of a stay that has left it, if its handler may still run. */
-  add(stay: ActiveInvocation, stream: AttemptStream): void {
+  /** Notes the stream of an invocation that has left it, if its handler may still run. */
+  add(active: ActiveInvocation, stream: AttemptStream): void {
     if (!stream.isDeparting) return;
-    const names = namesOf(stay);
-    const departure: Departure = { stay, followers: [] };
+    const names = namesOf(active);
+    const departure: Departure = { active, followers: [] };
     for (const name of names) this.#byName.set(name, departure);
     stream.onGone = () => {
       for (const name of names) {
@@ -30,19 +30,19 @@ export class Departures {
 
   /** Invocations of a partition whose handlers may still run. */
   of(partitionId: number): InvocationId[] {
-    const stays = [...this.#byName.values()].map(({ stay }) => stay);
-    const ids = stays.filter((stay) => stay.partitionId === partitionId);
+    const invocations = [...this.#byName.values()].map(({ active }) => active);
+    const ids = invocations.filter((active) => active.partitionId === partitionId);
     return [...new Set(ids.map(({ invocationId }) => invocationId))];
   }
 
   /**
-   * Calls `follow` when nothing is left that `stay` would run beside.
+   * Calls `follow` when nothing is left that `active` would run beside.
    *
    * @returns false if that is so already; then `follow` is not called
    */
-  awaitFor(stay: ActiveInvocation, follow: () => void): boolean {
+  awaitFor(active: ActiveInvocation, follow: () => void): boolean {
     if (this.#byName.size === 0) return false;
-    for (const name of namesOf(stay)) {
+    for (const name of namesOf(active)) {
       const departure = this.#byName.get(name);
       if (departure === undefined) continue;
       departure.followers.push(follow);

@@ -5,35 +5,35 @@ import type { SchemaView } from "#runtime/schema/index";
 import { lastChangeOf } from "#runtime/schema/release";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import type { ParkedStays } from "./parked-stays.ts";
+import type { ParkedInvocations } from "./parked-invocations.ts";
 
 /** `awaiting`: its request is open, but the handler has said that it waits. */
 export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as const;
 export type WorkState = (typeof WORK_STATES)[number];
 export type WorkCounts = Record<WorkState, number>;
 
-/** Stays that are counted before the event loop serves others. */
+/** Invocations that are counted before the event loop serves others. */
 const AT_ONCE_MAX = 10_000;
 
-/** Visits the stays, but no parked rows. Deployments without work are missing. */
+/** Visits the invocations, but no parked rows. Deployments without work are missing. */
 export async function countWork(
-  stays: readonly ActiveInvocation[],
-  parked: Pick<ParkedStays, "counts">,
+  invocations: readonly ActiveInvocation[],
+  parked: Pick<ParkedInvocations, "counts">,
   options: Pick<InvokerOptions, "schema" | "scheduler">,
 ): Promise<ReadonlyMap<DeploymentId, WorkCounts>> {
   const work = new Map<DeploymentId, WorkCounts>();
   const unplanned = new Map<string, Map<string, WorkCounts>>();
   let visited = 0;
-  for (const stay of stays) {
+  for (const active of invocations) {
     if (++visited % AT_ONCE_MAX === 0) await sleep(options.scheduler, 0);
-    const state = stateOf(stay);
+    const state = stateOf(active);
     if (state === undefined) continue;
-    const id = stay.lastDeploymentId ?? stay.pinnedId;
+    const id = active.lastDeploymentId ?? active.pinnedId;
     if (id !== undefined) {
       countsIn(work, id)[state]++;
       continue;
     }
-    const { service, handler } = stay.target;
+    const { service, handler } = active.target;
     const handlers = unplanned.get(service) ?? new Map<string, WorkCounts>();
     if (handlers.size === 0) unplanned.set(service, handlers);
     countsIn(handlers, handler)[state]++;

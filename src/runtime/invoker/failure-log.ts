@@ -10,7 +10,7 @@ import {
 export interface FailedAttempt {
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
-  /** Number of the attempt in this stay, from 1. */
+  /** Number of the attempt since the handover, from 1. */
   readonly attempt: number;
   readonly traceParent?: string | undefined;
   readonly cause: AttemptFailure;

@@ -12,7 +12,7 @@ import type {
   Uint64Halves,
 } from "#core/model/index";
 
-/** Names one stay of an invocation with the invoker; a later stay has a larger token. */
+/** Names one handover of an invocation to the invoker; a later one has a larger token. */
 export type AttemptToken = number;
 
 /** An invocation that is handed over, to run until it suspends, ends or pauses. */
@@ -76,7 +76,7 @@ export interface InvokerHost {
   readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState>;
   /**
    * Proposes events of the current attempt, in order, as one record. The host answers later with
-   * `notify`, `acknowledge…`, `attemptFailureRecorded`, or by ending the stay. Never throws.
+   * `notify`, `acknowledge…`, `attemptFailureRecorded`, or by `abort`. Never throws.
    */
   report(
     invocationId: InvocationId,
@@ -99,7 +99,7 @@ export interface InvokerHost {
  * cause is reported through the host.
  */
 export interface Invoker {
-  /** Starts a stay with a fresh retry budget. A stay of the same id with a lower token ends. */
+  /** Takes an invocation over with a fresh retry budget, replacing one with a lower token. */
   invoke(host: InvokerHost, handover: Handover): void;
   /** A notification was journaled at `entryIndex`: push it on the live stream, if there is one. */
   notify(
@@ -128,16 +128,16 @@ export interface Invoker {
    * Reports a `pause` if no attempt is under way.
    */
   endAfterStep(invocationId: InvocationId, token: AttemptToken): void;
-  /** Ends the stay, resetting the stream if one is open. */
+  /** Drops the invocation, resetting the stream if one is open. */
   abort(invocationId: InvocationId): void;
-  /** Ends every stay of a partition that lost leadership. */
+  /** Drops every invocation of a partition that lost leadership. */
   abortAll(host: InvokerHost): void;
   /** Retries at once what is backing off; false if it was not. */
   retryNow(invocationId: InvocationId): boolean;
   status(invocationId: InvocationId): InvokerStatus | undefined;
 }
 
-/** The invoker's view of a stay; times are milliseconds since the Unix epoch. */
+/** The invoker's view of an invocation; times are milliseconds since the Unix epoch. */
 export interface InvokerStatus {
   readonly phase: "running" | "backing-off" | "ready";
   /** Attempts since the invocation was last handed over; 1 during the first. */

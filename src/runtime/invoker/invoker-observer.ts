@@ -13,7 +13,7 @@ export interface FinishedAttempt {
   readonly isTransient: boolean;
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
-  /** Number of the attempt in this stay, from 1. */
+  /** Number of the attempt since the handover, from 1. */
   readonly attempt: number;
   /** What went wrong, if the attempt failed and the invocation may go on. */
   readonly cause: AttemptFailure | undefined;

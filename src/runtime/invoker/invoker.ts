@@ -19,6 +19,7 @@ import { Departures } from "./departures.ts";
 import { DeploymentCalls } from "./deployment-call.ts";
 import { countWork } from "./deployment-work.ts";
 import { FailureLog } from "./failure-log.ts";
+import { failureNoteOf, InvocationLimits } from "./invocation-limits.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
@@ -26,7 +27,6 @@ import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
 import { holdLatePermit } from "./late-grants.ts";
 import { LimitRelief } from "./limit-relief.ts";
-import { failureNoteOf, StayLimits } from "./limited-stays.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
 import { Line } from "./line.ts";
 import { MemoryBudget } from "./memory-budget.ts";
@@ -52,7 +52,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #options: InvokerOptions;
   readonly #limits: InvokerLimits;
   readonly #observer: InvokerObserver;
-  readonly #stays = new ChurningMap<InvocationId, ActiveInvocation>();
+  readonly #invocations = new ChurningMap<InvocationId, ActiveInvocation>();
   readonly #lastReports = new LastReports();
   readonly #quota: Quota;
   readonly #deadlines: Deadlines;
@@ -78,9 +78,9 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       options,
       deadlines,
       driver: this,
-      stays: this.#stays,
+      invocations: this.#invocations,
       unparkedMax: this.#limits.unparkedMax,
-      retry: (stay) => this.#retry(stay),
+      retry: (active) => this.#retry(active),
     });
     this.#failures = new FailureLog(options.logger, options.clock, options.scheduler);
     const { schema, clock, random, features = ALL_FLOW_FEATURES, suspects } = options;
@@ -112,15 +112,15 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       calls: new DeploymentCalls(options.clusterName, options.identity),
       relief: this.#relief,
       resolveCommand: (command, caller) => resolver.resolve(command, caller),
-      ownerOf: (stay) => ({
-        onProgress: (stream, events, outcome) => this.#onProgress(stay, stream, events, outcome),
+      ownerOf: (active) => ({
+        onProgress: (stream, events, outcome) => this.#onProgress(active, stream, events, outcome),
         onAwaiting: (stream) => {
-          this.#noteRecovery(stay, stream);
-          stay.host.onAwaiting(stay.invocationId);
-          this.#outages.noteAnswer(stay);
+          this.#noteRecovery(active, stream);
+          active.host.onAwaiting(active.invocationId);
+          this.#outages.noteAnswer(active);
         },
       }),
-      onFailed: (stay, cause) => this.#fail(stay, [], { cause, retryDelayMs: undefined }),
+      onFailed: (active, cause) => this.#fail(active, [], { cause, retryDelayMs: undefined }),
     });
   }
 
@@ -129,73 +129,73 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const previous = this.#wake(invocationId);
     if (previous !== undefined) {
       if (previous.host === host && previous.token >= token) return;
-      this.#endStay(previous);
+      this.#deactivate(previous);
     }
     this.#lastReports.forget(invocationId);
-    const stay = new ActiveInvocation(this, host, handover);
-    this.#stays.set(invocationId, stay);
+    const active = new ActiveInvocation(this, host, handover);
+    this.#invocations.set(invocationId, active);
     this.#observer.onEnqueued?.(host.partitionId);
-    if (handover.grant !== undefined) this.#limitsOf(stay).take(handover.grant);
+    if (handover.grant !== undefined) this.#limitsOf(active).take(handover.grant);
     const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
-    if (handover.mustAsk === true) this.#askLimits(stay);
-    else if (delayMs === 0) this.#makeReady(stay);
-    else this.#holdBack(stay, delayMs);
+    if (handover.mustAsk === true) this.#askLimits(active);
+    else if (delayMs === 0) this.#makeReady(active);
+    else this.#holdBack(active, delayMs);
   }
 
   grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void {
-    const stay = this.#find(invocationId, token);
-    if (stay === undefined) return;
-    if (this.#limitsOf(stay).take(grant)) this.#makeReady(stay);
-    else holdLatePermit(stay, this.#options);
+    const active = this.#find(invocationId, token);
+    if (active === undefined) return;
+    if (this.#limitsOf(active).take(grant)) this.#makeReady(active);
+    else holdLatePermit(active, this.#options);
   }
 
   reviewLimits(host: InvokerHost): void {
-    for (const stay of this.#stays.values()) {
-      if (stay.host === host && stay.holdsSlot && this.#isLimited(stay))
-        this.#limitRelief.watch(stay);
+    for (const active of this.#invocations.values()) {
+      if (active.host === host && active.holdsSlot && this.#isLimited(active))
+        this.#limitRelief.watch(active);
     }
   }
 
-  #limitsOf(stay: ActiveInvocation): StayLimits {
-    stay.limits ??= new StayLimits(stay, this.#deadlines);
-    return stay.limits;
+  #limitsOf(active: ActiveInvocation): InvocationLimits {
+    active.limits ??= new InvocationLimits(active, this.#deadlines);
+    return active.limits;
   }
 
-  /** A rule may have come since the stay began. */
+  /** A rule may have come since the handover. */
   #isLimited({ limits, host, target: { scope } }: ActiveInvocation): boolean {
     return limits !== undefined || (scope !== undefined && host.isLimited(scope));
   }
 
-  #askLimits(stay: ActiveInvocation): void {
-    stay.phase = "backing-off";
-    const limits = this.#limitsOf(stay);
+  #askLimits(active: ActiveInvocation): void {
+    active.phase = "backing-off";
+    const limits = this.#limitsOf(active);
     if (!limits.isAsking) limits.ask(this.#options.random);
   }
 
   /** Asks for a slot, once no abandoned handler of the same invocation or key may still run. */
-  #makeReady(stay: ActiveInvocation): void {
-    stay.phase = "following";
+  #makeReady(active: ActiveInvocation): void {
+    active.phase = "following";
     const follow = () => {
-      if (stay.phase === "following") this.#makeReady(stay);
+      if (active.phase === "following") this.#makeReady(active);
     };
-    if (this.#departures.awaitFor(stay, follow)) return;
+    if (this.#departures.awaitFor(active, follow)) return;
     const { memory, suspects } = this.#environment;
-    if (suspects?.shouldWait(stay.invocationId, memory.heldBytes) === true) {
-      this.#holdBack(stay, SUSPECT_LOOK_MS);
+    if (suspects?.shouldWait(active.invocationId, memory.heldBytes) === true) {
+      this.#holdBack(active, SUSPECT_LOOK_MS);
       return;
     }
-    stay.phase = "ready";
-    if (this.#options.tracer !== undefined) stay.readyAtMs = this.#options.clock.monotonicMs();
-    this.#quota.acquire(stay);
+    active.phase = "ready";
+    if (this.#options.tracer !== undefined) active.readyAtMs = this.#options.clock.monotonicMs();
+    this.#quota.acquire(active);
     this.#relief.onAcquired();
   }
 
-  /** Starts a stay later: its last attempts changed nothing, so that this one would not either. */
-  #holdBack(stay: ActiveInvocation, delayMs: number): void {
-    stay.phase = "backing-off";
-    stay.isHeldBack = true;
-    stay.nextRetryAtMs = this.#options.clock.nowMs() + delayMs;
-    this.#deadlines.schedule(stay, delayMs);
+  /** Starts an invocation later: its last attempts changed nothing, and nor would this one. */
+  #holdBack(active: ActiveInvocation, delayMs: number): void {
+    active.phase = "backing-off";
+    active.isHeldBack = true;
+    active.nextRetryAtMs = this.#options.clock.nowMs() + delayMs;
+    this.#deadlines.schedule(active, delayMs);
   }
 
   notify(
@@ -204,7 +204,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     entryIndex: number,
     entry: JournalEntry,
   ): void {
-    // A stay that was held back because its journal did not change can start now.
+    // An invocation that was held back because its journal did not change can start now.
     if (this.#find(invocationId, token)?.isHeldBack === true) this.retryNow(invocationId);
     else this.#onStream(invocationId, token, (stream) => stream.notify(entryIndex, entry));
   }
@@ -225,14 +225,14 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   reportApplied(invocationId: InvocationId, token: AttemptToken): void {
-    const stay = this.#find(invocationId, token);
-    if (stay === undefined) {
+    const active = this.#find(invocationId, token);
+    if (active === undefined) {
       this.#lastReports.onApplied(invocationId, token);
       return;
     }
-    stay.unappliedReports--;
-    stay.stream?.onReportApplied(stay.unappliedReports);
-    if (stay.phase === "backing-off") this.#outages.offerToPark(stay);
+    active.unappliedReports--;
+    active.stream?.onReportApplied(active.unappliedReports);
+    if (active.phase === "backing-off") this.#outages.offerToPark(active);
   }
 
   holdReports(bytes: number): void {
@@ -244,101 +244,103 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void {
-    const stay = this.#find(invocationId, token);
-    if (stay?.phase !== "recording") return;
-    stay.phase = "backing-off";
-    if (stay.unreachableAtMs !== undefined) this.#outages.add(stay, stay.unreachableAtMs);
-    const dueMs = stay.nextRetryAtMs ?? 0;
-    this.#deadlines.schedule(stay, Math.max(0, dueMs - this.#options.clock.nowMs()));
-    this.#outages.offerToPark(stay);
+    const active = this.#find(invocationId, token);
+    if (active?.phase !== "recording") return;
+    active.phase = "backing-off";
+    if (active.unreachableAtMs !== undefined) this.#outages.add(active, active.unreachableAtMs);
+    const dueMs = active.nextRetryAtMs ?? 0;
+    this.#deadlines.schedule(active, Math.max(0, dueMs - this.#options.clock.nowMs()));
+    this.#outages.offerToPark(active);
   }
 
   isInStep(invocationId: InvocationId): boolean {
-    return this.#stays.get(invocationId)?.stream?.isInStep === true;
+    return this.#invocations.get(invocationId)?.stream?.isInStep === true;
   }
 
   endAfterStep(invocationId: InvocationId, token: AttemptToken): void {
-    const stay = this.#wake(invocationId);
+    const active = this.#wake(invocationId);
     // If there is none, its last report is on its way.
-    if (stay?.token !== token) return;
-    if (stay.stream !== undefined) {
-      stay.stream.askToSuspend();
+    if (active?.token !== token) return;
+    if (active.stream !== undefined) {
+      active.stream.askToSuspend();
       return;
     }
-    this.#endStay(stay);
-    this.#keepInSight(stay);
-    stay.report([{ kind: "pause", cause: undefined, isAskedFor: true }]);
+    this.#deactivate(active);
+    this.#keepInSight(active);
+    active.report([{ kind: "pause", cause: undefined, isAskedFor: true }]);
   }
 
   abort(invocationId: InvocationId): void {
     this.#repeated.forget(invocationId);
-    const stay = this.#wake(invocationId);
-    if (stay !== undefined) this.#endStay(stay);
+    const active = this.#wake(invocationId);
+    if (active !== undefined) this.#deactivate(active);
   }
 
   abortAll(host: InvokerHost): void {
-    for (const stay of this.#stays.values()) {
-      if (stay.host === host) this.#endStay(stay);
+    for (const active of this.#invocations.values()) {
+      if (active.host === host) this.#deactivate(active);
     }
     for (const id of this.#outages.parked.idsOf((each) => each === host)) this.abort(id);
     this.#lastReports.forgetAll(host);
   }
 
   retryNow(invocationId: InvocationId): boolean {
-    const stay = this.#wake(invocationId);
-    if (stay?.phase === "recording") {
+    const active = this.#wake(invocationId);
+    if (active?.phase === "recording") {
       // The retry still waits until the failure is stored, but no longer.
-      stay.nextRetryAtMs = this.#options.clock.nowMs();
-      stay.unreachableAtMs = undefined;
+      active.nextRetryAtMs = this.#options.clock.nowMs();
+      active.unreachableAtMs = undefined;
       return true;
     }
-    if (stay?.phase !== "backing-off") return false;
-    this.#outages.remove(stay);
-    this.#retry(stay);
+    if (active?.phase !== "backing-off") return false;
+    this.#outages.remove(active);
+    this.#retry(active);
     return true;
   }
 
   status(invocationId: InvocationId): InvokerStatus | undefined {
-    const stay = this.#stays.get(invocationId) ?? this.#lastReports.stayOf(invocationId);
-    return (stay ?? this.#outages.parked.copyOf(invocationId))?.status();
+    const active = this.#invocations.get(invocationId) ?? this.#lastReports.activeOf(invocationId);
+    return (active ?? this.#outages.parked.copyOf(invocationId))?.status();
   }
 
   attempts(partitionId?: number): Iterable<KnownAttempt> {
-    const stays = this.#stays.values().concat(this.#lastReports.stays());
-    return this.#outages.listWithParked(stays, partitionId);
+    const invocations = this.#invocations.values().concat(this.#lastReports.invocations());
+    return this.#outages.listWithParked(invocations, partitionId);
   }
 
   forgetContents(isDestroyed: IsDestroyed): void {
     for (const id of this.#outages.parked.idsOfDestroyed(isDestroyed)) this.#wake(id);
-    for (const stay of this.#stays.values().concat(this.#lastReports.stays())) {
-      if (!isDestroyed(stay.owner.scope)) continue;
-      stay.forgetContents();
-      this.retryNow(stay.invocationId);
+    for (const active of this.#invocations.values().concat(this.#lastReports.invocations())) {
+      if (!isDestroyed(active.owner.scope)) continue;
+      active.forgetContents();
+      this.retryNow(active.invocationId);
     }
   }
 
   close(): void {
-    for (const stay of this.#stays.values()) {
-      stay.stream?.close();
-      this.#endStay(stay);
+    for (const active of this.#invocations.values()) {
+      active.stream?.close();
+      this.#deactivate(active);
     }
     this.#deadlines.close();
     this.#failures.close();
   }
 
   busyHandlers(partitionId: number): readonly InvocationId[] {
-    const stays = this.#busyStays().filter((stay) => stay.partitionId === partitionId);
-    const ids = stays.map(({ invocationId }) => invocationId);
+    const invocations = this.#busyInvocations().filter(
+      (active) => active.partitionId === partitionId,
+    );
+    const ids = invocations.map(({ invocationId }) => invocationId);
     return [...this.#departures.of(partitionId), ...ids].slice(0, BUSY_HANDLERS_MAX);
   }
 
   atWork(asksToSuspend: boolean): readonly KnownAttempt[] {
-    const stays = this.#stays.values().filter(({ phase, stream }) => {
+    const invocations = this.#invocations.values().filter(({ phase, stream }) => {
       return phase !== "backing-off" && stream?.isAwaiting !== true;
     });
-    if (!asksToSuspend) return stays;
-    for (const { stream } of stays) if (stream?.isInStep === false) stream.askToSuspend();
-    return stays;
+    if (!asksToSuspend) return invocations;
+    for (const { stream } of invocations) if (stream?.isInStep === false) stream.askToSuspend();
+    return invocations;
   }
 
   nextDeadlineMs(): number | undefined {
@@ -346,26 +348,26 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   repeatAttempt(invocationId: InvocationId): void {
-    const stay = this.#wake(invocationId);
-    if (stay?.phase !== "recording" && stay?.phase !== "backing-off") return;
+    const active = this.#wake(invocationId);
+    if (active?.phase !== "recording" && active?.phase !== "backing-off") return;
     // The retry may start at once, and tells the handler how many attempts have failed.
-    stay.budgetUsed--;
-    stay.failuresSinceEntry = Math.max(0, stay.failuresSinceEntry - 1);
+    active.budgetUsed--;
+    active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
     this.retryNow(invocationId);
   }
 
   windDown(): Promise<void> {
-    return windDown(this.#busyStays(), this.#limits.drainTimeoutMs, this.#options);
+    return windDown(this.#busyInvocations(), this.#limits.drainTimeoutMs, this.#options);
   }
 
-  /** The stays whose handlers have not said that they wait. */
-  #busyStays(): ActiveInvocation[] {
-    return this.#stays.values().filter(({ stream }) => stream?.isAwaiting === false);
+  /** The invocations whose handlers have not said that they wait. */
+  #busyInvocations(): ActiveInvocation[] {
+    return this.#invocations.values().filter(({ stream }) => stream?.isAwaiting === false);
   }
 
   statistics(): InvokerStatistics {
     return {
-      invocations: this.#stays.size + this.#outages.parked.size,
+      invocations: this.#invocations.size + this.#outages.parked.size,
       waiting: this.#quota.waitingCount,
       concurrentAttemptsMax: this.#limits.concurrentAttemptsMax,
       heldBytes: this.#environment.memory.heldBytes,
@@ -374,112 +376,113 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   work() {
-    return countWork(this.#stays.values(), this.#outages.parked, this.#options);
+    return countWork(this.#invocations.values(), this.#outages.parked, this.#options);
   }
 
-  /** Called by a stay whose retry is due. */
-  onRetryDue(stay: ActiveInvocation): void {
+  /** Called by an invocation whose retry is due. */
+  onRetryDue(active: ActiveInvocation): void {
     // An invocation that was due before it may have started or ended this one.
-    if (stay.phase === "backing-off") this.#outages.onRetryDue(stay);
+    if (active.phase === "backing-off") this.#outages.onRetryDue(active);
   }
 
-  #retry(stay: ActiveInvocation): void {
-    this.#deadlines.cancel(stay);
-    stay.unreachableAtMs = undefined;
+  #retry(active: ActiveInvocation): void {
+    this.#deadlines.cancel(active);
+    active.unreachableAtMs = undefined;
     // One that was held back has its grant, and has not used it.
-    const mustAsk = !stay.isHeldBack && this.#isLimited(stay);
-    stay.isHeldBack = false;
-    stay.nextRetryAtMs = undefined;
-    if (mustAsk) this.#askLimits(stay);
-    else this.#makeReady(stay);
+    const mustAsk = !active.isHeldBack && this.#isLimited(active);
+    active.isHeldBack = false;
+    active.nextRetryAtMs = undefined;
+    if (mustAsk) this.#askLimits(active);
+    else this.#makeReady(active);
   }
 
-  /** Called by a stay that got its slot. */
-  startAttempt(stay: ActiveInvocation): void {
+  /** Called by an invocation that got its slot. */
+  startAttempt(active: ActiveInvocation): void {
     this.#observer.onSlotAcquired?.();
-    const ends = this.#environment.suspects?.takeGuilty(stay.invocationId);
+    const ends = this.#environment.suspects?.takeGuilty(active.invocationId);
     if (ends !== undefined) {
-      this.#report(stay, [{ kind: "pause", cause: causeOf(undefined, guiltOf(ends)) }], "over");
+      this.#report(active, [{ kind: "pause", cause: causeOf(undefined, guiltOf(ends)) }], "over");
       return;
     }
-    this.#observer.onAttemptStarted?.(stay.host.partitionId);
-    if (this.#isLimited(stay)) this.#limitRelief.watch(stay);
-    this.#starter.start(stay);
+    this.#observer.onAttemptStarted?.(active.host.partitionId);
+    if (this.#isLimited(active)) this.#limitRelief.watch(active);
+    this.#starter.start(active);
   }
 
   #onProgress(
-    stay: ActiveInvocation,
+    active: ActiveInvocation,
     stream: AttemptStream,
     events: AttemptEvent[],
     outcome: AttemptOutcome | undefined,
   ): void {
-    if (stay.stream !== stream || stay.phase !== "running") return;
-    stay.noteEvents(events);
+    if (active.stream !== stream || active.phase !== "running") return;
+    active.noteEvents(events);
     if (outcome === undefined) {
-      this.#noteRecovery(stay, stream);
-      stay.report(events);
-      this.#outages.noteAnswer(stay);
+      this.#noteRecovery(active, stream);
+      active.report(events);
+      this.#outages.noteAnswer(active);
       return;
     }
-    stay.lastServer = stream.server;
-    stay.lastAwaitingOn = stream.awaitingOn;
-    stay.stream = undefined;
-    this.#departures.add(stay, stream);
-    this.#noteRepetition(stay, stream, outcome);
+    active.lastServer = stream.server;
+    active.lastAwaitingOn = stream.awaitingOn;
+    active.stream = undefined;
+    this.#departures.add(active, stream);
+    this.#noteRepetition(active, stream, outcome);
     if (outcome.kind === "failed") {
-      stay.failuresSinceEntry = stream.hasProgress ? 1 : stay.failuresSinceEntry + 1;
-      if (stream.isUnreachable) stay.unreachableAtMs = this.#options.clock.monotonicMs();
-      else if (stream.hasHead) this.#outages.noteReached(stay);
-      this.#fail(stay, events, outcome);
+      active.failuresSinceEntry = stream.hasProgress ? 1 : active.failuresSinceEntry + 1;
+      if (stream.isUnreachable) active.unreachableAtMs = this.#options.clock.monotonicMs();
+      else if (stream.hasHead) this.#outages.noteReached(active);
+      this.#fail(active, events, outcome);
       return;
     }
     events.push(eventOf(outcome));
-    this.#observeEnd(stay, resultOf(outcome), false);
-    this.#report(stay, events, "over");
-    this.#outages.noteAnswer(stay);
+    this.#observeEnd(active, resultOf(outcome), false);
+    this.#report(active, events, "over");
+    this.#outages.noteAnswer(active);
   }
 
   /** Its failure is over as soon as an attempt gets further, not only when that has ended. */
-  #noteRecovery(stay: ActiveInvocation, stream: AttemptStream): void {
-    if (!stay.isFailing || !stream.isBeyond(stay.lastFailure?.relatedCommandIndex)) return;
-    stay.isFailing = false;
-    this.#observer.onRecovered?.(stay.invocationId, stay.lastDeploymentId);
+  #noteRecovery(active: ActiveInvocation, stream: AttemptStream): void {
+    if (!active.isFailing || !stream.isBeyond(active.lastFailure?.relatedCommandIndex)) return;
+    active.isFailing = false;
+    this.#observer.onRecovered?.(active.invocationId, active.lastDeploymentId);
   }
 
-  #noteRepetition(stay: ActiveInvocation, stream: AttemptStream, { kind }: AttemptOutcome): void {
-    const { invocationId, journalLength } = stay;
+  #noteRepetition(active: ActiveInvocation, stream: AttemptStream, { kind }: AttemptOutcome): void {
+    const { invocationId, journalLength } = active;
     if (kind !== "suspended" || stream.hasProgress) this.#repeated.forget(invocationId);
     else this.#repeated.note(invocationId, journalLength, this.#options.clock.monotonicMs());
   }
 
   #fail(
-    stay: ActiveInvocation,
+    active: ActiveInvocation,
     events: AttemptEvent[],
     failed: { readonly cause: AttemptFailure; readonly retryDelayMs: number | undefined },
   ): void {
     const { cause } = failed;
-    const isRepeated = stay.lastFailure?.documentedCode === cause.documentedCode;
-    const wasFailing = stay.lastFailure !== undefined;
-    stay.lastFailure = cause;
-    if (!stay.isFailing) stay.failingSinceMs = stay.lastStartAtMs;
-    stay.isFailing = true;
+    const isRepeated = active.lastFailure?.documentedCode === cause.documentedCode;
+    const wasFailing = active.lastFailure !== undefined;
+    active.lastFailure = cause;
+    if (!active.isFailing) active.failingSinceMs = active.lastStartAtMs;
+    active.isFailing = true;
     // A limit that backs off decides when the retry comes, and no policy counts the attempt.
-    const rejection = stay.limits?.findRejection(cause, failed.retryDelayMs);
-    if (rejection !== undefined) stay.failuresSinceEntry = Math.max(0, stay.failuresSinceEntry - 1);
+    const rejection = active.limits?.findRejection(cause, failed.retryDelayMs);
+    if (rejection !== undefined)
+      active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
     const decision = decideRetry(
-      stay.retryPolicy,
+      active.retryPolicy,
       {
-        budgetUsed: stay.budgetUsed,
+        budgetUsed: active.budgetUsed,
         requestedDelayMs: rejection === undefined ? failed.retryDelayMs : (rejection.delayMs ?? 0),
-        attemptCount: stay.attemptCount,
+        attemptCount: active.attemptCount,
       },
       this.#options.random,
     );
     this.#failures.note({
-      invocationId: stay.invocationId,
-      deploymentId: stay.lastDeploymentId,
-      attempt: stay.attemptCount,
-      traceParent: stay.traceParent,
+      invocationId: active.invocationId,
+      deploymentId: active.lastDeploymentId,
+      attempt: active.attemptCount,
+      traceParent: active.traceParent,
       cause,
       next:
         decision.kind === "retry"
@@ -487,68 +490,68 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
           : decision.onMaxAttempts,
       isRepeated: wasFailing && isRepeated,
     });
-    this.#observeEnd(stay, "failed", decision.kind === "retry");
+    this.#observeEnd(active, "failed", decision.kind === "retry");
     if (decision.kind === "exhausted") {
       events.push(exhaustedEvent(decision.onMaxAttempts, cause));
-      this.#report(stay, events, "over");
+      this.#report(active, events, "over");
       return;
     }
-    if (decision.usesBudget) stay.budgetUsed++;
-    const skippedMs = decision.usesBudget ? stay.skippedRetryAtMs : undefined;
-    stay.skippedRetryAtMs = undefined;
-    stay.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
-    const waitMs = stay.nextRetryAtMs - this.#options.clock.nowMs();
-    const limits = this.#isLimited(stay) && failureNoteOf(stay, waitMs, rejection);
-    stay.keepsLimitSlots = limits !== false && !limits.freesSlots;
+    if (decision.usesBudget) active.budgetUsed++;
+    const skippedMs = decision.usesBudget ? active.skippedRetryAtMs : undefined;
+    active.skippedRetryAtMs = undefined;
+    active.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
+    const waitMs = active.nextRetryAtMs - this.#options.clock.nowMs();
+    const limits = this.#isLimited(active) && failureNoteOf(active, waitMs, rejection);
+    active.keepsLimitSlots = limits !== false && !limits.freesSlots;
     events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
-    this.#report(stay, events, "recording");
+    this.#report(active, events, "recording");
   }
 
   /** Reports the end of an attempt. The slot is free before the host may answer. */
   #report(
-    stay: ActiveInvocation,
+    active: ActiveInvocation,
     events: readonly AttemptEvent[],
     phase: "recording" | "over",
   ): void {
-    stay.pendingCalls = [];
-    stay.limits?.endAttempt();
-    this.#outages.remove(stay);
+    active.pendingCalls = [];
+    active.limits?.endAttempt();
+    this.#outages.remove(active);
     if (phase === "over") {
-      stay.end();
-      this.#forget(stay);
-      this.#keepInSight(stay);
+      active.end();
+      this.#forget(active);
+      this.#keepInSight(active);
     } else {
-      stay.phase = phase;
+      active.phase = phase;
     }
-    stay.report(events);
-    this.#releaseSlot(stay);
+    active.report(events);
+    this.#releaseSlot(active);
   }
 
-  #keepInSight(stay: ActiveInvocation): void {
-    if (this.#environment.countsAppliedReports) this.#lastReports.add(stay);
+  #keepInSight(active: ActiveInvocation): void {
+    if (this.#environment.countsAppliedReports) this.#lastReports.add(active);
   }
 
-  #endStay(stay: ActiveInvocation): void {
-    const { holdsSlot, phase } = stay;
-    stay.end();
-    stay.noteEnd("abandoned");
-    stay.limits?.endAttempt();
-    this.#forget(stay);
-    this.#outages.remove(stay);
-    this.#deadlines.cancel(stay);
-    const { stream } = stay;
-    stay.stream = undefined;
+  #deactivate(active: ActiveInvocation): void {
+    const { holdsSlot, phase } = active;
+    active.end();
+    active.noteEnd("abandoned");
+    active.limits?.endAttempt();
+    this.#forget(active);
+    this.#outages.remove(active);
+    this.#deadlines.cancel(active);
+    const { stream } = active;
+    active.stream = undefined;
     stream?.abandon();
-    if (stream !== undefined) this.#departures.add(stay, stream);
-    stay.pendingCalls = [];
-    if (phase === "ready") this.#quota.abandon(stay);
-    if (holdsSlot) this.#releaseSlot(stay);
+    if (stream !== undefined) this.#departures.add(active, stream);
+    active.pendingCalls = [];
+    if (phase === "ready") this.#quota.abandon(active);
+    if (holdsSlot) this.#releaseSlot(active);
   }
 
-  #forget(stay: ActiveInvocation): void {
-    if (this.#stays.get(stay.invocationId) !== stay) return;
-    this.#stays.delete(stay.invocationId);
-    this.#observer.onLeft?.(stay.invocationId);
+  #forget(active: ActiveInvocation): void {
+    if (this.#invocations.get(active.invocationId) !== active) return;
+    this.#invocations.delete(active.invocationId);
+    this.#observer.onLeft?.(active.invocationId);
   }
 
   #releaseSlot({ service }: ActiveInvocation): void {
@@ -556,14 +559,14 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#quota.release(service);
   }
 
-  /** Finds the stay of an invocation in order to change it, and unparks it if necessary. */
+  /** Finds an invocation in order to change it, and unparks it if necessary. */
   #wake(invocationId: InvocationId): ActiveInvocation | undefined {
-    return this.#stays.get(invocationId) ?? this.#outages.wake(invocationId);
+    return this.#invocations.get(invocationId) ?? this.#outages.wake(invocationId);
   }
 
   #find(invocationId: InvocationId, token: AttemptToken): ActiveInvocation | undefined {
-    const stay = this.#stays.get(invocationId);
-    return stay?.token === token ? stay : undefined;
+    const active = this.#invocations.get(invocationId);
+    return active?.token === token ? active : undefined;
   }
 
   /** Passes a call on to the stream, or keeps it for the stream that is about to open. */
@@ -572,19 +575,19 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     token: AttemptToken,
     call: (stream: AttemptStream) => void,
   ): void {
-    const stay = this.#find(invocationId, token);
-    if (stay?.stream !== undefined && stay.stream !== stay.heldStream) call(stay.stream);
-    else if (stay?.stream !== undefined || stay?.phase === "starting") stay.pendingCalls.push(call);
+    const active = this.#find(invocationId, token);
+    if (active?.stream === undefined && active?.phase !== "starting") return;
+    if (active.stream !== undefined && active.stream !== active.heldStream) call(active.stream);
+    else active.pendingCalls.push(call);
   }
 
-  #observeEnd(stay: ActiveInvocation, result: AttemptResult, isTransient: boolean): void {
-    const cause = result === "failed" ? stay.lastFailure : undefined;
-    stay.noteEnd(result, cause);
-    const { onAttemptFinished } = this.#observer;
-    if (onAttemptFinished === undefined) return;
-    const durationMs = this.#options.clock.monotonicMs() - stay.startedAtMs;
-    const { invocationId, lastDeploymentId: deploymentId, attemptCount: attempt } = stay;
-    this.#observer.onAttemptFinished?.(stay.host.partitionId, {
+  #observeEnd(active: ActiveInvocation, result: AttemptResult, isTransient: boolean): void {
+    const cause = result === "failed" ? active.lastFailure : undefined;
+    active.noteEnd(result, cause);
+    if (this.#observer.onAttemptFinished === undefined) return;
+    const durationMs = this.#options.clock.monotonicMs() - active.startedAtMs;
+    const { invocationId, lastDeploymentId: deploymentId, attemptCount: attempt } = active;
+    this.#observer.onAttemptFinished(active.host.partitionId, {
       result,
       durationMs,
       isTransient,

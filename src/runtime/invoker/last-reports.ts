@@ -4,36 +4,37 @@ import type { ActiveInvocation } from "./active-invocation.ts";
 import type { AttemptToken, InvokerHost } from "./invoker-contract.ts";
 
 /**
- * Stays that are over, until their partition has applied their last report. Until then it has them
- * as invoked, and an invocation that the invoker does not know would show as waiting for a slot.
+ * Invocations that have left the invoker, until their partition applies their last report. Without
+ * this list, they would show as waiting for a slot in the meantime.
  */
 export class LastReports {
-  readonly #stays = new ChurningMap<InvocationId, ActiveInvocation>();
+  readonly #invocations = new ChurningMap<InvocationId, ActiveInvocation>();
 
-  add(stay: ActiveInvocation): void {
-    this.#stays.set(stay.invocationId, stay);
+  add(active: ActiveInvocation): void {
+    this.#invocations.set(active.invocationId, active);
   }
 
-  stayOf(invocationId: InvocationId): ActiveInvocation | undefined {
-    return this.#stays.get(invocationId);
+  activeOf(invocationId: InvocationId): ActiveInvocation | undefined {
+    return this.#invocations.get(invocationId);
   }
 
-  stays(): ActiveInvocation[] {
-    return this.#stays.values();
+  invocations(): ActiveInvocation[] {
+    return this.#invocations.values();
   }
 
-  /** The oldest report of a stay is applied. */
+  /** The oldest report of an invocation is applied. */
   onApplied(invocationId: InvocationId, token: AttemptToken): void {
-    const stay = this.#stays.get(invocationId);
-    if (stay?.token === token && --stay.unappliedReports === 0) this.forget(invocationId);
+    const active = this.#invocations.get(invocationId);
+    if (active?.token === token && --active.unappliedReports === 0) this.forget(invocationId);
   }
 
   forget(invocationId: InvocationId): void {
-    this.#stays.delete(invocationId);
+    this.#invocations.delete(invocationId);
   }
 
   /** A partition that has lost its leadership tells of no further report. */
   forgetAll(host: InvokerHost): void {
-    for (const stay of this.stays()) if (stay.host === host) this.forget(stay.invocationId);
+    for (const active of this.invocations())
+      if (active.host === host) this.forget(active.invocationId);
   }
 }

@@ -13,32 +13,32 @@ const RETRY_MS = 50;
 
 type Timing = Pick<InvokerOptions, "clock" | "scheduler">;
 
-/** Resolves when a stay may use its last grant, or is over; undefined if it may at once. */
-export function confirmGrant(stay: ActiveInvocation, timing: Timing): Promise<void> | undefined {
-  const grantedAtMs = stay.limits?.grantedAtMs;
+/** Resolves when an invocation may use its last grant, or is over; undefined if it may at once. */
+export function confirmGrant(active: ActiveInvocation, timing: Timing): Promise<void> | undefined {
+  const grantedAtMs = active.limits?.grantedAtMs;
   if (grantedAtMs === undefined || timing.clock.nowMs() - grantedAtMs < FRESH_MS) return undefined;
-  return confirmLead(stay, timing);
+  return confirmLead(active, timing);
 }
 
 /** Keeps a permit that comes late from its running handler, until the leadership is confirmed. */
-export function holdLatePermit(stay: ActiveInvocation, timing: Timing): void {
-  const { stream } = stay;
-  if (stream === undefined || stay.heldStream === stream) return;
-  const confirmed = confirmGrant(stay, timing);
+export function holdLatePermit(active: ActiveInvocation, timing: Timing): void {
+  const { stream } = active;
+  if (stream === undefined || active.heldStream === stream) return;
+  const confirmed = confirmGrant(active, timing);
   if (confirmed === undefined) return;
-  stay.heldStream = stream;
+  active.heldStream = stream;
   void confirmed.then(() => {
-    if (stay.heldStream === stream) stay.heldStream = undefined;
-    if (stay.stream === stream) for (const call of stay.pendingCalls.splice(0)) call(stream);
+    if (active.heldStream === stream) active.heldStream = undefined;
+    if (active.stream === stream) for (const call of active.pendingCalls.splice(0)) call(stream);
   });
 }
 
-/** A failure is no failed attempt: if the leadership has ended, the stay ends with it. */
-async function confirmLead(stay: ActiveInvocation, { clock, scheduler }: Timing): Promise<void> {
-  for (let late = 0; late < LATE_ANSWERS_MAX && stay.phase !== "over"; ) {
+/** A failure is not a failed attempt: the end of the leadership drops the invocation anyway. */
+async function confirmLead(active: ActiveInvocation, { clock, scheduler }: Timing): Promise<void> {
+  for (let late = 0; late < LATE_ANSWERS_MAX && active.phase !== "over"; ) {
     const askedAtMs = clock.monotonicMs();
     try {
-      await stay.host.confirm?.();
+      await active.host.confirm?.();
       if (clock.monotonicMs() - askedAtMs < FRESH_MS) return;
       late++;
     } catch {

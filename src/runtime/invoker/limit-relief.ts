@@ -15,7 +15,7 @@ const LOOK_MS_MAX = 1_000;
 export class LimitRelief implements Deadline {
   readonly #deadlines: Deadlines;
   readonly #silent: Line<AttemptStream>;
-  /** Stays under a limit, until a look finds their attempt over. */
+  /** Invocations under a limit, until a look finds their attempt over. */
   readonly #holders = new Set<ActiveInvocation>();
   /** Partitions that have not answered the last question. */
   readonly #asked = new Set<InvokerHost>();
@@ -31,8 +31,8 @@ export class LimitRelief implements Deadline {
   }
 
   /** Must be called for each attempt under a limit. */
-  watch(stay: ActiveInvocation): void {
-    this.#holders.add(stay);
+  watch(active: ActiveInvocation): void {
+    this.#holders.add(active);
     if (this.heapIndex === NOT_SCHEDULED || this.#lookMs > WAIT_MS_MIN) this.#lookIn(WAIT_MS_MIN);
   }
 
@@ -40,14 +40,14 @@ export class LimitRelief implements Deadline {
   fire(): void {
     const waiting: ActiveInvocation[] = [];
     let lookMs = LOOK_MS_MAX;
-    for (const stay of this.#holders) {
-      if (!stay.holdsSlot) this.#holders.delete(stay);
-      else lookMs = Math.min(lookMs, (stay.stream?.silentMs ?? 0) / 2);
-      if (this.#canSuspend(stay) && !this.#asked.has(stay.host)) waiting.push(stay);
+    for (const active of this.#holders) {
+      if (!active.holdsSlot) this.#holders.delete(active);
+      else lookMs = Math.min(lookMs, (active.stream?.silentMs ?? 0) / 2);
+      if (this.#canSuspend(active) && !this.#asked.has(active.host)) waiting.push(active);
     }
     if (this.#holders.size > 0) this.#lookIn(Math.max(WAIT_MS_MIN, lookMs));
-    for (const [host, stays] of Map.groupBy(waiting, ({ host }) => host)) {
-      void this.#relieve(host, stays);
+    for (const [host, invocations] of Map.groupBy(waiting, ({ host }) => host)) {
+      void this.#relieve(host, invocations);
     }
   }
 
@@ -60,14 +60,14 @@ export class LimitRelief implements Deadline {
     return stream?.line === this.#silent && onlyWaits(stream);
   }
 
-  async #relieve(host: InvokerHost, stays: readonly ActiveInvocation[]): Promise<void> {
+  async #relieve(host: InvokerHost, invocations: readonly ActiveInvocation[]): Promise<void> {
     this.#asked.add(host);
-    const wanted = await host.findInTheWay(stays.map(({ invocationId }) => invocationId));
+    const wanted = await host.findInTheWay(invocations.map(({ invocationId }) => invocationId));
     this.#asked.delete(host);
-    for (const stay of stays) {
-      if (!wanted.has(stay.invocationId) || !this.#canSuspend(stay)) continue;
-      this.#holders.delete(stay);
-      stay.stream?.askToSuspend();
+    for (const active of invocations) {
+      if (!wanted.has(active.invocationId) || !this.#canSuspend(active)) continue;
+      this.#holders.delete(active);
+      active.stream?.askToSuspend();
     }
   }
 }

@@ -33,7 +33,7 @@ export interface NodeInvoker extends Invoker {
   /** Retries an attempt that has just failed at once, and counts it for no retry policy. */
   repeatAttempt(invocationId: InvocationId): void;
   /**
-   * All stays, or those of one partition, and those that are over while their last report is not
+   * All invocations, or those of one partition, including those whose last report is not yet
    * applied. There may be millions, so the caller reads them bit by bit, and only once.
    */
   attempts(partitionId?: number): Iterable<KnownAttempt>;
@@ -41,9 +41,9 @@ export interface NodeInvoker extends Invoker {
   forgetContents(isDestroyed: IsDestroyed): void;
   /** What runs and what waits, now. */
   statistics(): InvokerStatistics;
-  /** The same by deployment. It visits all stays that are not parked, so it is for scrapes. */
+  /** The same by deployment. It visits all but the parked invocations, so it is for scrapes. */
   work(): Promise<ReadonlyMap<DeploymentId, WorkCounts>>;
-  /** Ends all stays and timers. */
+  /** Drops all invocations and timers. */
   close(): void;
 }
 

@@ -3,11 +3,11 @@ import type { DeploymentId, InvocationId } from "#core/model/index";
 import type { ActiveInvocation, ActiveInvocationDriver } from "./active-invocation.ts";
 import { LATE_MS_MAX } from "./backlog.ts";
 import type { Deadlines } from "./deadlines.ts";
+import { FREES_SLOTS_MS } from "./invocation-limits.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { FREES_SLOTS_MS } from "./limited-stays.ts";
 import { Line } from "./line.ts";
 import type { KnownAttempt } from "./node-invoker.ts";
-import { ParkedStays, type Retries } from "./parked-stays.ts";
+import { ParkedInvocations, type Retries } from "./parked-invocations.ts";
 import type { Waiting } from "./quota.ts";
 import { decideRetry } from "./retry-policy.ts";
 
@@ -37,10 +37,10 @@ export interface OutageParts {
   readonly options: InvokerOptions;
   readonly deadlines: Deadlines;
   readonly driver: ActiveInvocationDriver;
-  /** The stays of the invoker, which do not include the parked ones. */
-  readonly stays: ChurningMap<InvocationId, ActiveInvocation>;
+  /** The invocations of the invoker, which do not include the parked ones. */
+  readonly invocations: ChurningMap<InvocationId, ActiveInvocation>;
   readonly unparkedMax: number;
-  retry(stay: ActiveInvocation): void;
+  retry(active: ActiveInvocation): void;
 }
 
 /**
@@ -51,29 +51,29 @@ export interface OutageParts {
  * Beyond a bound, the waiting invocations are parked.
  */
 export class Outages {
-  readonly parked: ParkedStays;
+  readonly parked: ParkedInvocations;
   readonly #parts: OutageParts;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
   readonly #started = new Set<ActiveInvocation>();
 
   constructor(parts: OutageParts) {
     this.#parts = parts;
-    this.parked = new ParkedStays({
+    this.parked = new ParkedInvocations({
       driver: parts.driver,
       clock: parts.options.clock,
       deadlines: parts.deadlines,
       shareFailure: (retries) => this.#shareFailure(retries),
-      onUnparked: (stay) => {
-        parts.stays.set(stay.invocationId, stay);
-        this.#outages.get(stay.lastDeploymentId)?.waiting.join(stay);
+      onUnparked: (active) => {
+        parts.invocations.set(active.invocationId, active);
+        this.#outages.get(active.lastDeploymentId)?.waiting.join(active);
       },
-      retry: (stay) => this.#retryDue(stay),
+      retry: (active) => this.#retryDue(active),
     });
   }
 
   /** An invocation begins to back off, since its attempt could not connect. */
-  add(stay: ActiveInvocation, failedAtMs: number): void {
-    const known = this.#outages.get(stay.lastDeploymentId);
+  add(active: ActiveInvocation, failedAtMs: number): void {
+    const known = this.#outages.get(active.lastDeploymentId);
     const outage = known ?? {
       waiting: new Line<Waiting>(),
       failedAtMs,
@@ -82,79 +82,82 @@ export class Outages {
       probedAtMs: 0,
       isLarge: false,
     };
-    if (known === undefined) this.#outages.set(stay.lastDeploymentId, outage);
-    outage.waiting.join(stay);
+    if (known === undefined) this.#outages.set(active.lastDeploymentId, outage);
+    outage.waiting.join(active);
     outage.failedAtMs = Math.max(outage.failedAtMs, failedAtMs);
     outage.isLarge ||= outage.waiting.count >= Math.min(MANY, this.#parts.unparkedMax);
   }
 
-  /** Parks a stay that backs off, if enough others wait for its deployment. */
-  offerToPark(stay: ActiveInvocation): void {
-    const { options, deadlines, stays, unparkedMax } = this.#parts;
-    const waiting = this.#outages.get(stay.lastDeploymentId)?.waiting;
-    if (waiting === undefined || stay.line !== waiting || waiting.count <= unparkedMax) return;
-    // A row does not count reports; the stay is offered again when they are applied.
-    if (options.countsAppliedReports === true && stay.unappliedReports > 0) return;
-    this.parked.park(stay, Math.max(0, stay.dueMs - options.clock.monotonicMs()));
-    waiting.remove(stay);
-    deadlines.cancel(stay);
-    stays.delete(stay.invocationId);
+  /** Parks an invocation that backs off, if enough others wait for its deployment. */
+  offerToPark(active: ActiveInvocation): void {
+    const { options, deadlines, invocations, unparkedMax } = this.#parts;
+    const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
+    if (waiting === undefined || active.line !== waiting || waiting.count <= unparkedMax) return;
+    // A row does not count reports; the invocation is offered again when they are applied.
+    if (options.countsAppliedReports === true && active.unappliedReports > 0) return;
+    this.parked.park(active, Math.max(0, active.dueMs - options.clock.monotonicMs()));
+    waiting.remove(active);
+    deadlines.cancel(active);
+    invocations.delete(active.invocationId);
     // Its row carries on. A deadline that is already due must not start this object.
-    stay.end();
+    active.end();
   }
 
-  /** Makes a stay of an invocation that is parked; undefined if it is not. */
+  /** Makes a parked invocation active again; undefined if it is not. */
   wake(id: InvocationId): ActiveInvocation | undefined {
-    const stay = this.parked.unpark(id);
-    if (stay === undefined) return undefined;
+    const active = this.parked.unpark(id);
+    if (active === undefined) return undefined;
     const { deadlines, options } = this.#parts;
-    deadlines.schedule(stay, Math.max(0, (stay.nextRetryAtMs ?? 0) - options.clock.nowMs()));
-    return stay;
+    deadlines.schedule(active, Math.max(0, (active.nextRetryAtMs ?? 0) - options.clock.nowMs()));
+    return active;
   }
 
-  /** These stays and those that are parked now, of one partition or of all. */
-  listWithParked(stays: ActiveInvocation[], partitionId?: number): Iterable<KnownAttempt> {
+  /** These invocations and those that are parked now, of one partition or of all. */
+  listWithParked(invocations: ActiveInvocation[], partitionId?: number): Iterable<KnownAttempt> {
     const selects = (each: { readonly partitionId: number }) =>
       partitionId === undefined || each.partitionId === partitionId;
-    return this.#list(stays.filter(selects), this.parked.idsOf(selects));
+    return this.#list(invocations.filter(selects), this.parked.idsOf(selects));
   }
 
-  *#list(stays: ActiveInvocation[], parkedIds: Iterable<InvocationId>): Iterable<KnownAttempt> {
-    yield* stays;
+  *#list(
+    invocations: ActiveInvocation[],
+    parkedIds: Iterable<InvocationId>,
+  ): Iterable<KnownAttempt> {
+    yield* invocations;
     for (const id of parkedIds) {
-      const attempt = this.#parts.stays.get(id) ?? this.parked.copyOf(id);
+      const attempt = this.#parts.invocations.get(id) ?? this.parked.copyOf(id);
       if (attempt !== undefined) yield attempt;
     }
   }
 
   /** An invocation no longer backs off, or its attempt is over. */
-  remove(stay: ActiveInvocation): void {
-    if (this.#started.size > 0) this.#started.delete(stay);
+  remove(active: ActiveInvocation): void {
+    if (this.#started.size > 0) this.#started.delete(active);
     if (this.#outages.size === 0) return;
-    const waiting = this.#outages.get(stay.lastDeploymentId)?.waiting;
-    if (waiting === undefined || stay.line !== waiting) return;
-    waiting.remove(stay);
-    if (waiting.count > 0 || this.parked.hasAny(stay.lastDeploymentId)) return;
-    this.#outages.delete(stay.lastDeploymentId);
+    const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
+    if (waiting === undefined || active.line !== waiting) return;
+    waiting.remove(active);
+    if (waiting.count > 0 || this.parked.hasAny(active.lastDeploymentId)) return;
+    this.#outages.delete(active.lastDeploymentId);
   }
 
-  /** Makes the retry of a stay that backs off, or counts it as failed. */
-  onRetryDue(stay: ActiveInvocation): void {
-    const waits = stay.line !== undefined;
-    const delayMs = waits ? this.#shareFailure(stay) : undefined;
+  /** Makes the retry of an invocation that backs off, or counts it as failed. */
+  onRetryDue(active: ActiveInvocation): void {
+    const waits = active.line !== undefined;
+    const delayMs = waits ? this.#shareFailure(active) : undefined;
     if (delayMs === undefined) {
-      this.#retryDue(stay);
+      this.#retryDue(active);
       return;
     }
-    this.#parts.deadlines.schedule(stay, delayMs);
-    this.offerToPark(stay);
+    this.#parts.deadlines.schedule(active, delayMs);
+    this.offerToPark(active);
   }
 
-  #retryDue(stay: ActiveInvocation): void {
-    const outage = this.#outages.get(stay.lastDeploymentId);
-    if (outage !== undefined && outage.probe === undefined) outage.probe = stay;
-    this.remove(stay);
-    this.#parts.retry(stay);
+  #retryDue(active: ActiveInvocation): void {
+    const outage = this.#outages.get(active.lastDeploymentId);
+    if (outage !== undefined && outage.probe === undefined) outage.probe = active;
+    this.remove(active);
+    this.#parts.retry(active);
   }
 
   /**
@@ -163,16 +166,16 @@ export class Outages {
    *
    * @returns the delay of the next retry, or undefined if this one has to be made
    */
-  #shareFailure(stay: Retries): number | undefined {
+  #shareFailure(active: Retries): number | undefined {
     const { clock, random, schema, observer } = this.#parts.options;
-    const outage = this.#outages.get(stay.lastDeploymentId);
+    const outage = this.#outages.get(active.lastDeploymentId);
     if (outage?.isLarge !== true) return undefined;
     // Its handler may work for a long time before it sends a message.
     if (outage.probe?.stream?.hasHead === true) this.noteReached(outage.probe);
     if (outage.reachedAtMs >= outage.failedAtMs) return undefined;
     const nowMs = clock.monotonicMs();
     // After a registration, the invocation may have another deployment or policy.
-    if (nowMs - outage.failedAtMs >= SHARED_MS || stay.schemaVersion !== schema().version) {
+    if (nowMs - outage.failedAtMs >= SHARED_MS || active.schemaVersion !== schema().version) {
       return undefined;
     }
     if (nowMs - outage.probedAtMs >= PROBE_MS) {
@@ -181,58 +184,58 @@ export class Outages {
       outage.probedAtMs = nowMs;
       return undefined;
     }
-    const attemptCount = stay.attemptCount + 1;
-    const failed = { budgetUsed: stay.budgetUsed, requestedDelayMs: undefined, attemptCount };
-    const decision = decideRetry(stay.retryPolicy, failed, random);
+    const attemptCount = active.attemptCount + 1;
+    const failed = { budgetUsed: active.budgetUsed, requestedDelayMs: undefined, attemptCount };
+    const decision = decideRetry(active.retryPolicy, failed, random);
     if (decision.kind === "exhausted") return undefined;
     // Only a failure that is recorded gives slots back to a limit.
-    if (stay.keepsLimitSlots && decision.delayMs >= FREES_SLOTS_MS) return undefined;
-    stay.attemptCount = attemptCount;
-    stay.budgetUsed++;
-    stay.failuresSinceEntry++;
+    if (active.keepsLimitSlots && decision.delayMs >= FREES_SLOTS_MS) return undefined;
+    active.attemptCount = attemptCount;
+    active.budgetUsed++;
+    active.failuresSinceEntry++;
     const delayMs = Math.ceil(decision.delayMs);
     // It counts as made when it was due, or the delays of timers would add up.
     const wallMs = clock.nowMs();
-    const overdueMs = Math.max(0, wallMs - (stay.nextRetryAtMs ?? 0));
+    const overdueMs = Math.max(0, wallMs - (active.nextRetryAtMs ?? 0));
     const lateMs = Math.floor(Math.min(overdueMs, LATE_MS_MAX, delayMs / 8));
-    stay.lastStartAtMs = wallMs - lateMs;
-    stay.nextRetryAtMs = stay.lastStartAtMs + delayMs;
-    observer?.onFailureShared?.(stay.partitionId);
+    active.lastStartAtMs = wallMs - lateMs;
+    active.nextRetryAtMs = active.lastStartAtMs + delayMs;
+    observer?.onFailureShared?.(active.partitionId);
     return delayMs - lateMs;
   }
 
   /** An attempt of this invocation got a response, so earlier failures no longer count. */
-  noteReached(stay: ActiveInvocation): void {
-    const outage = this.#outages.get(stay.lastDeploymentId);
-    if (outage !== undefined) outage.reachedAtMs = Math.max(outage.reachedAtMs, stay.startedAtMs);
+  noteReached(active: ActiveInvocation): void {
+    const outage = this.#outages.get(active.lastDeploymentId);
+    if (outage !== undefined) outage.reachedAtMs = Math.max(outage.reachedAtMs, active.startedAtMs);
   }
 
   /** The deployment has answered an attempt of this invocation. */
-  noteAnswer(stay: ActiveInvocation): void {
-    this.remove(stay);
+  noteAnswer(active: ActiveInvocation): void {
+    this.remove(active);
     if (this.#outages.size === 0) return;
-    const deploymentId = stay.lastDeploymentId;
+    const deploymentId = active.lastDeploymentId;
     const outage = this.#outages.get(deploymentId);
     // A deployment that is stopping still answers on the connections that it has.
-    if (outage?.isLarge !== true || stay.startedAtMs < outage.failedAtMs) return;
-    this.noteReached(stay);
+    if (outage?.isLarge !== true || active.startedAtMs < outage.failedAtMs) return;
+    this.noteReached(active);
     while (this.#started.size < STARTED_MAX) {
       const first = outage.waiting.first as ActiveInvocation | undefined;
-      const next = first ? { stay: first, isDue: false } : this.parked.unparkNext(deploymentId);
+      const next = first ? { active: first, isDue: false } : this.parked.unparkNext(deploymentId);
       if (next === undefined) return;
-      this.#start(next.stay, next.isDue);
+      this.#start(next.active, next.isDue);
     }
   }
 
-  #start(stay: ActiveInvocation, isDue: boolean): void {
-    this.remove(stay);
-    this.#started.add(stay);
+  #start(active: ActiveInvocation, isDue: boolean): void {
+    this.remove(active);
+    this.#started.add(active);
     if (!isDue) {
       // An early attempt is an extra one: the retries of the policy keep their times.
-      stay.skippedRetryAtMs = stay.nextRetryAtMs;
-      stay.budgetUsed--;
-      stay.failuresSinceEntry--;
+      active.skippedRetryAtMs = active.nextRetryAtMs;
+      active.budgetUsed--;
+      active.failuresSinceEntry--;
     }
-    this.#parts.retry(stay);
+    this.#parts.retry(active);
   }
 }

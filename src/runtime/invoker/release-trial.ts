@@ -28,7 +28,7 @@ export interface Trials {
 }
 
 /** What a release needs of `ActiveInvocation`. */
-interface Stay {
+interface TrialInvocation {
   readonly invocationId: InvocationId;
   readonly attemptCount: number;
   readonly lastDeploymentId: DeploymentId | undefined;
@@ -38,26 +38,26 @@ interface Stay {
 
 /** Returns the side that takes the attempt unless it is pinned, and begins its trial. */
 export function joinRelease(
-  stay: Stay,
+  active: TrialInvocation,
   { target, runningAtMs = 0, pinnedDeploymentId, entries }: AttemptInput,
   split: Split,
   trials: Trials | undefined,
 ): DeploymentId {
   const { release, oldId } = split;
-  const placement = placeOf(split, stay.invocationId, target, runningAtMs);
+  const placement = placeOf(split, active.invocationId, target, runningAtMs);
   // This node may have made the first attempt before it heard of a change of the share.
-  const { lastDeploymentId: lastId } = stay;
+  const { lastDeploymentId: lastId } = active;
   const sideId =
     lastId === oldId || lastId === release.deploymentId ? lastId : placement.deploymentId;
   // Only calls that the draw has placed are a fair sample.
   if (placement.step < 0 || (pinnedDeploymentId ?? sideId) !== placement.deploymentId)
     return sideId;
-  stay.trial = trials?.begin({
+  active.trial = trials?.begin({
     ...placement,
     release,
     handler: `${target.service}/${target.handler}`,
-    isFirst: stay.attemptCount === 1 && entries.length === 1,
-    isRetry: stay.lastFailure !== undefined,
+    isFirst: active.attemptCount === 1 && entries.length === 1,
+    isRetry: active.lastFailure !== undefined,
   });
   return sideId;
 }

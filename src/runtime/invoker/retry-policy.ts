@@ -31,9 +31,9 @@ export type RetryDecision =
 /**
  * Decides what follows a failed attempt.
  *
- * @param budgetUsed     failed attempts of this stay that used budget, without this one
+ * @param budgetUsed     failed attempts since the handover that used budget, without this one
  * @param requestedDelayMs delay that the deployment asked for; such a retry uses no budget
- * @param attemptCount   attempts of this stay, with this one
+ * @param attemptCount   attempts since the handover, with this one
  */
 export function decideRetry(
   policy: RetryPolicy,

@@ -7,15 +7,15 @@ const LOOK_MS = 10;
 
 /** Asks handlers to suspend, and resolves when they have, or when the time is over. */
 export async function windDown(
-  stays: readonly ActiveInvocation[],
+  invocations: readonly ActiveInvocation[],
   timeoutMs: number,
   { clock, scheduler }: Pick<InvokerOptions, "clock" | "scheduler">,
 ): Promise<void> {
   const giveUpAtMs = clock.monotonicMs() + timeoutMs;
-  let busy = stays.map((stay) => ({ stay, stream: stay.stream }));
+  let busy = invocations.map((active) => ({ active, stream: active.stream }));
   for (const { stream } of busy) stream?.askToSuspend();
   for (;;) {
-    busy = busy.filter(({ stay, stream }) => stay.stream === stream);
+    busy = busy.filter(({ active, stream }) => active.stream === stream);
     if (busy.length === 0 || clock.monotonicMs() >= giveUpAtMs) return;
     await sleep(scheduler, LOOK_MS);
   }

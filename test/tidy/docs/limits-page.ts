@@ -153,7 +153,7 @@ const FLOW_CONTROL: readonly Limit[] = [
   ],
   [
     "time for which one error closes a limit",
-    ["src/runtime/invoker/limited-stays.ts", "RETRY_AFTER_MS_MAX"],
+    ["src/runtime/invoker/invocation-limits.ts", "RETRY_AFTER_MS_MAX"],
     "the delay is shortened",
   ],
 ];

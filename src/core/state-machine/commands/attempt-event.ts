@@ -40,7 +40,7 @@ export function applyAttemptEvent(turn: Turn, command: CommandOf<"attempt-event"
   const draft = new JournalDraft(turn, { id, token }, status);
   const progress: Progress = { id, status, draft, pin: status.pin };
   for (const event of events) {
-    if (applyEvent(turn, progress, event) === "stay-ended") return;
+    if (applyEvent(turn, progress, event) === "left-invoker") return;
   }
   const { metadata, sinks, inboxedAtMs, runningAtMs } = progress.status;
   turn.state.invocations.put(id, {
@@ -57,11 +57,15 @@ export function applyAttemptEvent(turn: Turn, command: CommandOf<"attempt-event"
   });
 }
 
-function applyEvent(turn: Turn, progress: Progress, event: AttemptEvent): "goes-on" | "stay-ended" {
+function applyEvent(
+  turn: Turn,
+  progress: Progress,
+  event: AttemptEvent,
+): "goes-on" | "left-invoker" {
   const { id, draft } = progress;
   if (progress.status.isPausing === true && endsAttempt(event)) {
     pauseInstead(turn, progress, event);
-    return "stay-ended";
+    return "left-invoker";
   }
   switch (event.kind) {
     case "pin":
@@ -100,19 +104,19 @@ function applyEvent(turn: Turn, progress: Progress, event: AttemptEvent): "goes-
       return "goes-on";
     case "suspend":
       suspend(turn, progress, event);
-      return "stay-ended";
+      return "left-invoker";
     case "pause":
       pause(turn, progress, event);
-      return "stay-ended";
+      return "left-invoker";
     case "end":
       completeWithOutput(turn, { id, status: current(progress) }, event);
-      return "stay-ended";
+      return "left-invoker";
     case "fail": {
       const { status, pin } = progress;
       const result = { kind: "failure", failure: event.failure } as const;
       const wasCancelled = endedByCancel(turn, id, { result, ...event });
       complete(turn, { id, status, journal: draft.position(), pin, result, wasCancelled });
-      return "stay-ended";
+      return "left-invoker";
     }
     default:
       return assertNever(event);

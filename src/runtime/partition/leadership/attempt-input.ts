@@ -26,7 +26,7 @@ const MESSAGE_LENGTH_MAX = 1_000;
 export function attemptInput(state: PartitionState, id: InvocationId): AttemptInput | ServerError {
   const status = state.invocations.get(id);
   if (status?.kind !== "invoked") {
-    // Ended between the effect and now; the abort that ends this stay is on its way.
+    // The invocation ended after the handover; the invoker is about to be told to abort it.
     throw new ServerError("INVOCATION_NOT_FOUND", `Invocation "${id}" no longer runs`, {
       details: { invocationId: id },
     });

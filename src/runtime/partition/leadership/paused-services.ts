@@ -76,7 +76,7 @@ export class UnusedGrants {
     if (this.#grants.size < UNUSED_GRANTS_MAX) this.#grants.set(effect.invocationId, effect.grant);
   }
 
-  /** @param token of its stay, which is the index of the record that let it go */
+  /** @param token of its handover, which is the index of the record that let it go */
   take(id: InvocationId, token: number): LimitGrant | undefined {
     const grant = this.#grants.get(id);
     this.#grants.delete(id);

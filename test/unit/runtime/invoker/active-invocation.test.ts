@@ -1,4 +1,4 @@
-/** Stays with the invoker: tokens, aborts, slots, back-pressure. */
+/** Active invocations: tokens, aborts, slots, back-pressure. */
 import { describe, expect, test } from "vitest";
 import { COMMAND_TYPES } from "#core/model/index";
 import { FakeNode, type FakeStream, message } from "./fake-node.ts";

@@ -10,8 +10,8 @@ import type { RetryPolicy } from "#runtime/schema/index";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
 import { Backlog } from "./backlog.ts";
 import type { Deadlines } from "./deadlines.ts";
+import { InvocationLimits } from "./invocation-limits.ts";
 import type { InvokerHost } from "./invoker-contract.ts";
-import { StayLimits } from "./limited-stays.ts";
 import { INTEGER, NUMBER, ParkedRows, type Row } from "./parked-rows.ts";
 
 /** Kinds that a backlog remembers; beyond, it begins anew. */
@@ -23,14 +23,14 @@ type Counts = Pick<
   "attemptCount" | "budgetUsed" | "failuresSinceEntry" | "lastStartAtMs" | "nextRetryAtMs"
 >;
 
-/** What the retries of a stay depend on, whether it is parked or not. */
+/** What the retries of an invocation depend on, whether it is parked or not. */
 export type Retries = Counts &
   Pick<
     ActiveInvocation,
     "partitionId" | "lastDeploymentId" | "retryPolicy" | "schemaVersion" | "keepsLimitSlots"
   >;
 
-/** What many parked stays have in common. */
+/** What many parked invocations have in common. */
 interface Kind {
   readonly host: InvokerHost;
   readonly target: InvocationTarget;
@@ -43,7 +43,7 @@ interface Kind {
   readonly keepsLimitSlots: boolean;
 }
 
-/** The value of a row. Stays without a key and a scope share one. */
+/** The value of a row. Invocations without a key and a scope share one. */
 interface Particulars {
   readonly kind: Kind;
   readonly key: string | undefined;
@@ -62,17 +62,17 @@ export interface ParkingParts {
   readonly deadlines: Deadlines;
   /** Counts a due retry as failed and gives the delay of the next; undefined if it must be made. */
   shareFailure(retries: Retries): number | undefined;
-  /** A stay has left the table. It backs off, but has no deadline. */
-  onUnparked(stay: ActiveInvocation): void;
-  /** Makes the retry of a stay that has just left the table. */
-  retry(stay: ActiveInvocation): void;
+  /** An invocation has left the table. It backs off, but has no deadline. */
+  onUnparked(active: ActiveInvocation): void;
+  /** Makes the retry of an invocation that has just left the table. */
+  retry(active: ActiveInvocation): void;
 }
 
 /**
- * Stays that back off from an unreachable deployment, as rows instead of objects with timers. A
- * row holds all that such a stay knows, and becomes a stay again when anything is to be done to it.
+ * Invocations that back off from an unreachable deployment, as rows instead of objects with timers.
+ * A row holds all that the object knew, and becomes one again when anything is to be done to it.
  */
-export class ParkedStays {
+export class ParkedInvocations {
   readonly #parts: ParkingParts;
   readonly #rows = new ParkedRows<Particulars>();
   readonly #deployments = new Map<DeploymentId | undefined, Map<string, Service>>();
@@ -96,15 +96,15 @@ export class ParkedStays {
     }
   }
 
-  /** Takes the place of a stay whose retry is due after this delay. */
-  park(stay: ActiveInvocation, delayMs: number): void {
-    const { backlog, kinds } = this.#serviceOf(stay);
-    const particulars = particularsOf(stay, kinds);
-    const row = this.#rows.add(backlog.listAfter(delayMs), stay.invocationId, particulars);
+  /** Takes the place of an invocation whose retry is due after this delay. */
+  park(active: ActiveInvocation, delayMs: number): void {
+    const { backlog, kinds } = this.#serviceOf(active);
+    const particulars = particularsOf(active, kinds);
+    const row = this.#rows.add(backlog.listAfter(delayMs), active.invocationId, particulars);
     backlog.count++;
-    this.#rows.setNumber(row, NUMBER.token, stay.token);
-    this.#rows.setNumber(row, NUMBER.failingSinceMs, stay.failingSinceMs ?? 0);
-    this.#writeCounts(row, stay);
+    this.#rows.setNumber(row, NUMBER.token, active.token);
+    this.#rows.setNumber(row, NUMBER.failingSinceMs, active.failingSinceMs ?? 0);
+    this.#writeCounts(row, active);
   }
 
   unpark(id: InvocationId): ActiveInvocation | undefined {
@@ -115,7 +115,7 @@ export class ParkedStays {
   /** Unparks one that waits for a deployment: if possible, one whose retry is due. */
   unparkNext(
     deploymentId: DeploymentId | undefined,
-  ): { readonly stay: ActiveInvocation; readonly isDue: boolean } | undefined {
+  ): { readonly active: ActiveInvocation; readonly isDue: boolean } | undefined {
     const services = this.#deployments.get(deploymentId);
     const [first] = services ?? [];
     if (first === undefined) return undefined;
@@ -125,13 +125,13 @@ export class ParkedStays {
     services?.set(name, service);
     const { firstDue } = service.backlog;
     const row = firstDue ?? (service.backlog.firstEarly as Row);
-    return { stay: this.#unpark(row), isDue: firstDue !== undefined };
+    return { active: this.#unpark(row), isDue: firstDue !== undefined };
   }
 
-  /** A stay to look at, which nothing else knows; the invocation stays parked. */
+  /** A copy to look at; the invocation stays parked. */
   copyOf(id: InvocationId): ActiveInvocation | undefined {
     const row = this.#rows.find(id);
-    return row === undefined ? undefined : this.#stayAt(row, id);
+    return row === undefined ? undefined : this.#activeAt(row, id);
   }
 
   idsOf(selects: (host: InvokerHost) => boolean): Iterable<InvocationId> {
@@ -152,9 +152,9 @@ export class ParkedStays {
       deadlines: this.#parts.deadlines,
       shareFailure: (row) => this.#shareFailure(row),
       retry: (row) => {
-        const stay = this.#unpark(row);
-        this.#parts.retry(stay);
-        return stay;
+        const active = this.#unpark(row);
+        this.#parts.retry(active);
+        return active;
       },
     });
     const service = { backlog, kinds: new Map() };
@@ -170,35 +170,35 @@ export class ParkedStays {
   }
 
   #unpark(row: Row, id = this.#rows.idOf(row)): ActiveInvocation {
-    const stay = this.#stayAt(row, id);
-    const { backlog } = this.#serviceOf(stay);
+    const active = this.#activeAt(row, id);
+    const { backlog } = this.#serviceOf(active);
     this.#rows.remove(row);
     if (--backlog.count === 0) {
       backlog.close();
-      const services = this.#deployments.get(stay.lastDeploymentId);
-      services?.delete(stay.service);
-      if (services?.size === 0) this.#deployments.delete(stay.lastDeploymentId);
+      const services = this.#deployments.get(active.lastDeploymentId);
+      services?.delete(active.service);
+      if (services?.size === 0) this.#deployments.delete(active.lastDeploymentId);
     }
-    this.#parts.onUnparked(stay);
-    return stay;
+    this.#parts.onUnparked(active);
+    return active;
   }
 
-  #stayAt(row: Row, invocationId: InvocationId): ActiveInvocation {
+  #activeAt(row: Row, invocationId: InvocationId): ActiveInvocation {
     const { kind, key, scope, ownerScope } = this.#rows.valueAt(row);
     const token = this.#rows.number(row, NUMBER.token);
     const handover = { invocationId, token, target: { ...kind.target, key, scope } };
-    const stay = new ActiveInvocation(this.#parts.driver, kind.host, handover);
+    const active = new ActiveInvocation(this.#parts.driver, kind.host, handover);
     const { partitionId: _, ...retries } = this.#retriesAt(row);
-    Object.assign(stay, retries);
+    Object.assign(active, retries);
     // The next attempt reads the rest of the owner again.
-    if (ownerScope !== scope) stay.owner = { scope: ownerScope };
-    stay.phase = "backing-off";
-    stay.isFailing = true;
-    stay.failingSinceMs = this.#rows.number(row, NUMBER.failingSinceMs);
-    if (kind.isLimited) stay.limits = new StayLimits(stay, this.#parts.deadlines);
-    stay.lastServer = kind.lastServer;
-    stay.lastFailure = kind.lastFailure;
-    return stay;
+    if (ownerScope !== scope) active.owner = { scope: ownerScope };
+    active.phase = "backing-off";
+    active.isFailing = true;
+    active.failingSinceMs = this.#rows.number(row, NUMBER.failingSinceMs);
+    if (kind.isLimited) active.limits = new InvocationLimits(active, this.#parts.deadlines);
+    active.lastServer = kind.lastServer;
+    active.lastFailure = kind.lastFailure;
+    return active;
   }
 
   #retriesAt(row: Row): Retries {
@@ -229,10 +229,10 @@ export class ParkedStays {
   }
 }
 
-function particularsOf(stay: ActiveInvocation, kinds: Map<string, Particulars>): Particulars {
-  const { target, host, lastDeploymentId, lastServer, lastFailure, retryPolicy } = stay;
-  const { schemaVersion, keepsLimitSlots } = stay;
-  const isLimited = stay.limits !== undefined;
+function particularsOf(active: ActiveInvocation, kinds: Map<string, Particulars>): Particulars {
+  const { target, host, lastDeploymentId, lastServer, lastFailure, retryPolicy } = active;
+  const { schemaVersion, keepsLimitSlots } = active;
+  const isLimited = active.limits !== undefined;
   const limits = `${isLimited} ${keepsLimitSlots}`;
   const handler = `${target.serviceType} ${target.handlerType} ${target.handler} ${limits}`;
   const name = `${host.partitionId} ${schemaVersion} ${handler} ${lastFailure?.failure.message}`;
@@ -245,7 +245,7 @@ function particularsOf(stay: ActiveInvocation, kinds: Map<string, Particulars>):
     kinds.set(name, shared);
   }
   const { key, scope } = target;
-  const ownerScope = stay.owner.scope;
+  const ownerScope = active.owner.scope;
   if (key === undefined && scope === undefined && ownerScope === undefined) return shared;
   return { kind: shared.kind, key, scope, ownerScope };
 }

@@ -16,9 +16,9 @@ const RETRY_AFTER_MS_MAX = 3_600_000;
 const REJECTIONS_MAX = 20;
 const RETRY_AFTER = /retry-after\s*[=:]\s*(\d{1,9}(?:\.\d+)?)/i;
 
-/** What the invoker knows of the limits of one stay. */
-export class StayLimits implements Deadline {
-  readonly #stay: ActiveInvocation;
+/** What the invoker knows of the limits of one invocation. */
+export class InvocationLimits implements Deadline {
+  readonly #active: ActiveInvocation;
   readonly #deadlines: Deadlines;
   #backOffOn: readonly string[] = [];
   #askNumber: number | undefined;
@@ -36,8 +36,8 @@ export class StayLimits implements Deadline {
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  constructor(stay: ActiveInvocation, deadlines: Deadlines) {
-    this.#stay = stay;
+  constructor(active: ActiveInvocation, deadlines: Deadlines) {
+    this.#active = active;
     this.#deadlines = deadlines;
   }
 
@@ -49,7 +49,7 @@ export class StayLimits implements Deadline {
   /** Asks the limits for a retry. The number tells their answer from one to an earlier leader. */
   ask(random: Random): void {
     this.#askNumber = random.nextBelow(2 ** 30);
-    this.#stay.report([{ kind: "ask-limits", number: this.#askNumber }]);
+    this.#active.report([{ kind: "ask-limits", number: this.#askNumber }]);
   }
 
   /** Takes a grant; true if it is the answer that the retry has waited for. */
@@ -60,7 +60,7 @@ export class StayLimits implements Deadline {
     this.#backOffOn = backOffOn;
     this.grantedAtMs = owesReport ? atMs : undefined;
     // A permit that comes between two attempts is charged again before the retry.
-    const { phase } = this.#stay;
+    const { phase } = this.#active;
     if (!owesReport || (!isAnswer && (phase === "recording" || phase === "backing-off")))
       return isAnswer;
     this.#owedIndex = index;
@@ -70,14 +70,14 @@ export class StayLimits implements Deadline {
 
   /** Called by `Deadlines`. */
   fire(): void {
-    const { stream } = this.#stay;
+    const { stream } = this.#active;
     const upTo = this.#seenIndex;
     const hasBegun =
       stream !== undefined && (stream.hasHead || ++this.#silentLooks >= SILENT_LOOKS_MAX);
     if (upTo === this.#owedIndex) this.#owedIndex = undefined;
     this.#seenIndex = hasBegun ? this.#owedIndex : undefined;
     if (this.#owedIndex !== undefined) this.#deadlines.schedule(this, LOOK_MS);
-    if (upTo !== undefined) this.#stay.report([{ kind: "started", upTo }]);
+    if (upTo !== undefined) this.#active.report([{ kind: "started", upTo }]);
   }
 
   /** The attempt is over, and its last event reports its start. */
@@ -99,7 +99,7 @@ export class StayLimits implements Deadline {
   ): Rejection | undefined {
     const word = this.#backOffOn.find((each) => hasWord(failure.message, each));
     if (word === undefined) return undefined;
-    const sinceMs = this.#stay.failingSinceMs;
+    const sinceMs = this.#active.failingSinceMs;
     if (this.#rejections === undefined || this.#rejections.sinceMs !== sinceMs) {
       this.#rejections = { sinceMs, count: 0 };
     }
@@ -112,14 +112,14 @@ export class StayLimits implements Deadline {
 
 export type Rejection = Pick<FailureNote, "word" | "delayMs">;
 
-/** What the limits of a stay are told of its failed attempt. */
+/** What the limits of an invocation are told of its failed attempt. */
 export function failureNoteOf(
-  stay: ActiveInvocation,
+  active: ActiveInvocation,
   waitMs: number,
   rejection: Rejection | undefined,
 ): FailureNote {
   const freesSlots = rejection !== undefined || waitMs >= FREES_SLOTS_MS;
-  return { freesSlots, neverStarted: stay.unreachableAtMs !== undefined, ...rejection };
+  return { freesSlots, neverStarted: active.unreachableAtMs !== undefined, ...rejection };
 }
 
 /** `429` is no word of `14290`, nor of the id `a429b`. */
