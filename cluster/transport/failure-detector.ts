@@ -45,7 +45,7 @@ export class FailureDetector {
 
   /** The same with less patience, for a peer that may lead partitions. */
   expectDelay(untilMs: number): void {
-    this.#delayedUntilMs = untilMs;
+    this.#delayedUntilMs = Math.max(this.#delayedUntilMs, untilMs);
   }
 
   /** When something came from the peer last, or the detector started over. */

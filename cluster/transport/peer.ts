@@ -21,7 +21,9 @@ const CROWDED_BYTES = 8 * 1024 * 1024;
 const PROMPT_SHARE = 0.5;
 /** Nodes of one machine start together and keep each other waiting for so long. */
 const CROWDED_START_MS = 10_000;
-/** A peer that is this busy so soon after a restart applies what it has missed, in long turns. */
+/** After a long pause, a node needs up to this long to work off its backlog and connect again. */
+const THAW_MS = 10_000;
+/** A peer that is this busy so soon after its return applies what it has missed, in long turns. */
 const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000 };
 
 /** Messages that keep or elect a leader. They pass the entries that wait, as pings do. */
@@ -80,7 +82,7 @@ export class Peer {
   readonly #news = new NewsLog();
   /** When it went down for its silence, if that was the last thing to happen. */
   #silencedAtMs: number | undefined;
-  #restartedAtMs = Number.NEGATIVE_INFINITY;
+  #returnedAtMs = Number.NEGATIVE_INFINITY;
   #generation: number;
   #lastPing: { readonly sentAtUs: number; readonly receivedAtUs: number } | undefined;
   #rttMs = 0;
@@ -283,7 +285,7 @@ export class Peer {
     const { settings } = this.#environment;
     this.#detector.excuse(pauseMs);
     // The peer has probably given this node up, and needs time to connect again.
-    if (pauseMs > settings.silenceMs) this.#detector.expectDelay(nowMs + SLOW_MS_MAX);
+    if (pauseMs > settings.silenceMs) this.#detector.expectDelay(nowMs + THAW_MS);
     // Part of a large message: pings and echoes wait behind it, and the peer is well.
     const bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
     if (bytesRead > this.#bytesRead) this.#detector.restart(nowMs);
@@ -418,6 +420,7 @@ export class Peer {
     const nowMs = this.#nowMs();
     const silencedAtMs = this.#silencedAtMs ?? Number.NEGATIVE_INFINITY;
     if (nowMs - silencedAtMs < SLOW_MS_MAX) this.#detector.regret(nowMs);
+    else if (this.#silencedAtMs !== undefined) this.#returnedAtMs = nowMs;
     this.#detector.restart(nowMs);
     this.#change("up", "connected");
   }
@@ -429,7 +432,7 @@ export class Peer {
     this.#silencedAtMs = undefined;
     this.#expectCrowd();
     if (!isKnown) return;
-    this.#restartedAtMs = this.#nowMs();
+    this.#returnedAtMs = this.#nowMs();
     this.#closeInbound();
     this.#raft.clear();
     if (this.#dialer.isOpen) this.#dialer.restart();
@@ -499,7 +502,7 @@ export class Peer {
     const nowMs = this.#nowMs();
     const nowUs = Math.round(nowMs * 1000);
     this.#lastPing = { sentAtUs, receivedAtUs: nowUs };
-    const isNew = nowMs - this.#restartedAtMs < CATCHING_UP.withinMs;
+    const isNew = nowMs - this.#returnedAtMs < CATCHING_UP.withinMs;
     if (isNew && this.#busyShare >= CATCHING_UP.busyShare) {
       this.#detector.expectDelay(nowMs + SLOW_MS_MAX);
     }

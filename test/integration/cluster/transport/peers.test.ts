@@ -252,6 +252,28 @@ describe("peers", () => {
     expect((await patienceOf(first, second)) > LONG_PATIENCE_MS).toBe(each.isLong);
   });
 
+  test.each([1, 0.5])("get more time only while busy after a long silence: %d", async (share) => {
+    time.heldAtMs = clock.monotonicMs();
+    const first = await start({ nodeId: 1 }, { settings: QUICK });
+    const load = { share: 0 };
+    const second = await start({ nodeId: 2 }, { settings: QUICK, busyShare: () => load.share });
+    await meet(first, second);
+    await patienceOf(first, second);
+    // The node now ticks on whole seconds. A later tick would count as a pause of its own.
+    for (let step = 0; step < 4; step++) {
+      time.heldAtMs = (Math.floor(time.heldAtMs / 1_000) + 1) * 1_000;
+      await new Promise((resolve) => setTimeout(resolve, 1_100));
+    }
+
+    load.share = share;
+    first.relay.thaw();
+    second.relay.thaw();
+    await first.untilUp([second]);
+    await expect.poll(() => first.transport.peers()[0]?.busyShare).toBe(share);
+
+    expect((await patienceOf(first, second)) > LONG_PATIENCE_MS).toBe(share === 1);
+  });
+
   test("that do not hear are down too, though they are heard", async () => {
     const settings = { pingMs: 40, silenceMs: 250 };
     const first = await start({ nodeId: 1 }, { settings });
