@@ -265,10 +265,10 @@ describe("peers", () => {
       await new Promise((resolve) => setTimeout(resolve, 1_100));
     }
 
-    load.share = share;
     first.relay.thaw();
     second.relay.thaw();
     await first.untilUp([second]);
+    load.share = share;
     await expect.poll(() => first.transport.peers()[0]?.busyShare).toBe(share);
 
     expect((await patienceOf(first, second)) > LONG_PATIENCE_MS).toBe(share === 1);
