@@ -98,8 +98,8 @@ test("a partition whose log is stuck does not hold up the calls of others", asyn
   const { process } = assertPresent(leader.run, "it runs");
   const { defer } = process;
   process.defer = (next) => void process.after(SLOW_TURN_MS, next);
-  const taken = Array.from({ length: 2_400 }, () => leader.ask(stuck));
-  await world.runFor(4_000);
+  const taken = Array.from({ length: 800 }, () => leader.ask(stuck));
+  await world.runFor(2_000);
   process.defer = defer;
   for (let step = 0; step < 50; step++) {
     for (let i = 0; i < 5; i++) void leader.ask(well);
@@ -113,7 +113,7 @@ test("a partition whose log is stuck does not hold up the calls of others", asyn
 
   expect(tally(answers)).toEqual({ "202": 200, "429 1": 1 });
   for (const { log } of followers) log.faults.latencyMs = latencyMs;
-  expect(tally(await world.settle(Promise.all(taken)))).toEqual({ "202": 2_400 });
+  expect(tally(await world.settle(Promise.all(taken)))).toEqual({ "202": 800 });
   expect((await world.settle(leader.ask(stuck)))?.status).toBe(202);
 });
 

@@ -14,18 +14,15 @@ export interface AdmissionOptions {
 
 /** Turns are kept shorter: a message between nodes takes several, and 1.2 s count as silence. */
 const TURN_MS = 120;
-/**
- * Invocations that start in one turn. Refusals and the work for other leaders also make turns long,
- * so with a smaller minimum an overloaded node would hardly start any.
- */
-const QUOTA = { first: 256, min: 128, max: 1_024, shrinkMax: 0.5, grow: 1.2 };
+/** Invocations that start in one turn. The least is for nodes whose turns are long anyway. */
+const QUOTA = { first: 256, min: 32, max: 1_024, shrinkMax: 0.5, grow: 1.2 };
 /**
  * While so many quotas of records wait for disks or followers, invocations start only in a trickle:
  * all of them may be committed at once, and then make one turn on each replica.
  */
 const WINDOW_QUOTAS = 16;
 /** It shows which partitions still work, and bounds the time of each wait. */
-const TRICKLE = { count: 4, everyMs: 10, belowRoom: 32 };
+const TRICKLE = { count: 4, everyMs: 10 };
 /** Time between two looks at the line of calls. A longer turn is a stall, and counts as this. */
 const LOOK_MS = 500;
 /** A long line that has not shrunk at so many looks is an overload, and no burst. */
@@ -186,7 +183,7 @@ export class Admission {
     this.#overload.noteTurn(durationMs, started, this.waitingCount);
     const startedRecords = this.#records.advance(credit);
     if (room > 0) this.#startedCount += started + startedRecords;
-    this.#isTrickling = room < TRICKLE.belowRoom;
+    this.#isTrickling = room < QUOTA.min;
     if (this.#isTrickling) this.#options.onLogBehind?.();
     if (this.#isAnyWaiting) this.#awaitTurn();
   }

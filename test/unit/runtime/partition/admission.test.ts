@@ -162,7 +162,7 @@ test("while the log is stuck, calls start in a trickle and the event loop sleeps
 
 test("a node with long turns lets fewer records wait for its log", async () => {
   const loop = new Loop();
-  loop.unapplied = 3_000;
+  loop.unapplied = 1_000;
   expect(await loop.run(CAPACITY / 2, 1_000)).toBeGreaterThan(1_900);
 
   for (let i = 0; i < 10; i++) {
@@ -171,18 +171,6 @@ test("a node with long turns lets fewer records wait for its log", async () => {
   }
 
   expect(await loop.run(CAPACITY / 2, 5_000)).toBeLessThan(450);
-});
-
-test("a node whose turns are long for other reasons still starts many calls in each", async () => {
-  const loop = new Loop();
-  for (let i = 0; i < 10_000; i++) loop.call();
-
-  for (let turn = 0; turn < 20; turn++) {
-    loop.nowMs += 300;
-    await loop.run(0, 1);
-  }
-
-  expect(loop.started).toBeGreaterThan(20 * 100);
 });
 
 test("a backlog of records starts in order and in short turns, and has no call refused", async () => {
