@@ -1,34 +1,37 @@
-import type { ProgressStatus } from "#raft";
+import type { RawNode } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
-import type { LogStore } from "../log-store/log-store.ts";
-import type { ReplicaLimits } from "./replica-host.ts";
+import type { GroupMembers } from "./group-members.ts";
+import type { CutReason } from "./partition-log.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
-/** What cutting a log asks of the replica. */
-export interface CompactionHost {
-  readonly store: LogStore;
+/** The parts of the replica whose log is cut. */
+export interface CompactedGroup {
   readonly log: GroupLog;
-  readonly limits: Pick<ReplicaLimits, "keptTailBytes" | "keptForFollowersBytesMax">;
-  /** Other members that answer, if this replica leads; `undefined` if it is the only member. */
-  liveFollowers(): readonly ProgressStatus[] | undefined;
+  readonly members: GroupMembers;
+  node(): RawNode | undefined;
 }
 
 /**
  * Decides how far a log is cut, of what its state machine holds durably.
  *
- * The only member keeps nothing. In a group of several a short tail stays, for the next leader
- * and finds a member a little behind. A leader keeps what a live member lacks, up to a bound, since
- * beyond it a snapshot is cheaper. For members whose node does not answer nothing is kept.
+ * The only member keeps nothing. In a group of several a short tail stays, since the next leader
+ * may find a member a little behind. A leader keeps what a member lacks, up to a bound beyond which
+ * a snapshot is cheaper. If the member's node is down, it does that for as long as a restart takes.
  */
 export class Compaction {
-  readonly #host: CompactionHost;
+  readonly #host: ReplicaHost;
+  readonly #group: CompactedGroup;
   /** The state machine holds everything up to here durably. */
   #flushedIndex = 0;
   /** Bytes up to there that stay for others. */
   #heldBytes = 0;
+  /** A cut up to here was requested, so it does not wait for nodes that are down. */
+  #requestedIndex = 0;
   #isHolding = false;
 
-  constructor(host: CompactionHost) {
+  constructor(host: ReplicaHost, group: CompactedGroup) {
     this.#host = host;
+    this.#group = group;
   }
 
   /** True while something stays that can go when a member has caught up or its node is lost. */
@@ -38,40 +41,46 @@ export class Compaction {
 
   /** Payload bytes that the state machine could make superfluous by flushing. */
   get pendingBytes(): number {
-    const { store, log } = this.#host;
+    const { log } = this.#group;
     // A group that pins old segments for others is not helped by a flush.
-    if (this.#heldBytes === 0) return store.bytesToCompact(log);
+    if (this.#heldBytes === 0) return this.#host.store.bytesToCompact(log);
     return Math.max(0, log.appendedBytes - this.#heldBytes);
   }
 
   /** Notes what is durable, and cuts; true if something went. */
-  flushed(index: number): boolean {
+  flushed(index: number, reason: CutReason): boolean {
+    if (reason === "request") this.#requestedIndex = Math.max(this.#requestedIndex, index);
     this.#flushedIndex = Math.max(this.#flushedIndex, index);
     return this.cut();
   }
 
   /** Cuts what has become superfluous since; true if something went. */
   cut(): boolean {
-    const { store, log } = this.#host;
+    const { log } = this.#group;
     const limit = this.#limit();
     this.#heldBytes =
       limit < this.#flushedIndex
         ? log.recordBytesUpTo(this.#flushedIndex) - log.recordBytesUpTo(limit)
         : 0;
     if (limit <= log.compacted.index) return false;
-    store.compact(log, limit);
+    this.#host.store.compact(log, limit);
     return true;
   }
 
   #limit(): number {
-    const { log, limits } = this.#host;
-    const followers = this.#host.liveFollowers();
+    const { limits, isDiskFull } = this.#host;
+    const { log, members, node } = this.#group;
+    const followers = members.followers(node());
     this.#isHolding = false;
     if (followers === undefined) return this.#flushedIndex;
     let limit = Math.min(this.#flushedIndex, log.indexBelowNewest(limits.keptTailBytes));
     const boundary = log.indexBelowNewest(limits.keptForFollowersBytesMax);
-    for (const { match, pendingSnapshot } of followers) {
-      const needed = Math.max(match, pendingSnapshot, boundary);
+    for (const { id, match, pendingSnapshot } of followers) {
+      let needed = Math.max(match, pendingSnapshot, boundary);
+      if (!members.isAlive(id)) {
+        if (isDiskFull || members.downForMs(id) >= limits.keptForDownNodesMs) continue;
+        needed = Math.max(needed, this.#requestedIndex);
+      }
       if (needed >= limit) continue;
       limit = needed;
       this.#isHolding = true;

@@ -13,6 +13,7 @@ export class GroupMembers {
   readonly #host: ReplicaHost;
   readonly #group: number;
   readonly #replicaId: number;
+  readonly #downAtMs = new Map<number, number>();
   #confState: ConfState = EMPTY_CONF_STATE;
   #peers: readonly number[] = [];
   #isMember = false;
@@ -44,6 +45,7 @@ export class GroupMembers {
     this.#confState = confState;
     this.#isMember = all.delete(this.#replicaId);
     this.#peers = [...all];
+    for (const id of this.#downAtMs.keys()) if (!all.has(id)) this.#downAtMs.delete(id);
   }
 
   /** True for a change after which this replica, a voter now, is none. */
@@ -76,12 +78,24 @@ export class GroupMembers {
     return this.#peers.every((id) => this.isAlive(id)) ? this.#peers : undefined;
   }
 
-  /** What a leader knows of the others that answer; `undefined` if there are no others. */
-  liveFollowers(node: RawNode | undefined): readonly ProgressStatus[] | undefined {
+  /** What a leader knows of the others; `undefined` if there are no others. */
+  followers(node: RawNode | undefined): readonly ProgressStatus[] | undefined {
     if (this.#peers.length === 0) return undefined;
     if (node?.role !== "leader") return [];
-    const { progress } = node.status();
-    return progress.filter(({ id }) => id !== this.#replicaId && this.isAlive(id));
+    return node.status().progress.filter(({ id }) => id !== this.#replicaId);
+  }
+
+  liveFollowers(node: RawNode | undefined): readonly ProgressStatus[] | undefined {
+    return this.followers(node)?.filter(({ id }) => this.isAlive(id));
+  }
+
+  noteDown(replicaId: number): void {
+    this.#downAtMs.set(replicaId, this.#host.nowMs());
+  }
+
+  /** The time since a member's node last went down; infinite if this process has not seen that. */
+  downForMs(replicaId: number): number {
+    return this.#host.nowMs() - (this.#downAtMs.get(replicaId) ?? Number.NEGATIVE_INFINITY);
   }
 
   /** Remembers where a message came from. */

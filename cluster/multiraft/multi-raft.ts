@@ -82,6 +82,7 @@ const DEFAULT_LIMITS: ReplicaLimits = {
   busyProposals: 3,
   keptTailBytes: 1024 * 1024,
   keptForFollowersBytesMax: 128 * 1024 * 1024,
+  keptForDownNodesMs: 5 * 60_000,
 };
 
 interface AwaitedAppend {

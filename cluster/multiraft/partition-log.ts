@@ -51,7 +51,10 @@ export interface PartitionLog {
   /** Asks the leader to hand over to the replica on `nodeId`; no effect when it cannot. */
   transferLeadership(nodeId: number): void;
   /** States that the store has durably flushed everything up to `index`: the log below may go. */
-  compact(index: number): void;
+  compact(index: number, reason?: CutReason): void;
   /** Payload bytes appended above the last `compact` index. */
   appendedBytesSinceCompaction(): number;
 }
+
+/** A cut for `size` spares what a node needs that has just gone down. The default is `request`. */
+export type CutReason = "request" | "size";

@@ -81,6 +81,8 @@ export interface ReplicaLimits {
   readonly busyProposals: number;
   /** Log bytes that any replica of several keeps for members that are a little behind. */
   readonly keptTailBytes: number;
-  /** Log bytes that a leader keeps for a member that lags and answers; beyond, a snapshot. */
+  /** Log bytes that a leader keeps for a member that lags; beyond that, it sends a snapshot. */
   readonly keptForFollowersBytesMax: number;
+  /** How long it keeps them after the node of that member has gone down. */
+  readonly keptForDownNodesMs: number;
 }

@@ -19,7 +19,7 @@ import { createCore } from "./core.ts";
 import { GroupMembers } from "./group-members.ts";
 import { LeaderLoss } from "./leader-loss.ts";
 import { Leadership } from "./leadership.ts";
-import type { CommittedPage, PartitionLog, ProposeResult } from "./partition-log.ts";
+import type { CommittedPage, CutReason, PartitionLog, ProposeResult } from "./partition-log.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ElectionWatch, observeApply } from "./raft-metrics.ts";
@@ -85,12 +85,8 @@ export class Replica implements PartitionLog {
       send: (message) => this.#send(message),
       onWake: () => host.schedule(this),
     });
-    this.#compaction = new Compaction({
-      store: host.store,
-      log,
-      limits: host.limits,
-      liveFollowers: () => this.#members.liveFollowers(this.#node),
-    });
+    const group = { log, members: this.#members, node: () => this.#node };
+    this.#compaction = new Compaction(host, group);
   }
 
   get partitionId(): number {
@@ -231,8 +227,8 @@ export class Replica implements PartitionLog {
     this.#host.schedule(this);
   }
 
-  compact(index: number): void {
-    if (!this.#compaction.flushed(Math.min(index, this.appliedIndex))) return;
+  compact(index: number, reason: CutReason = "request"): void {
+    if (!this.#compaction.flushed(Math.min(index, this.appliedIndex), reason)) return;
     this.#host.metrics.logTruncations.add();
     this.#host.schedule(this);
   }
@@ -297,6 +293,7 @@ export class Replica implements PartitionLog {
       const node = this.#node;
       const peerId = this.#members.on(nodeId);
       if (node === undefined || peerId === undefined) return;
+      this.#members.noteDown(peerId);
       this.#quiescence.wake(node);
       if (node.role === "leader") node.reportUnreachable(peerId);
       else if (node.leaderId === peerId) {

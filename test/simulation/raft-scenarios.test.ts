@@ -563,6 +563,34 @@ describe("the log", () => {
     expect(segmentsMax).toBeLessThan(8);
   });
 
+  test.each([
+    { reason: "size", downMs: 50_000, count: 80, isKept: true },
+    { reason: "size", downMs: 70_000, count: 80, isKept: false },
+    { reason: "size", downMs: 1_000, count: 400, isKept: false },
+    { reason: "request", downMs: 1_000, count: 80, isKept: false },
+  ] as const)("is kept for a node that is down, within bounds: %o", async (each) => {
+    const limits = { keptForFollowersBytesMax: 40 * 1024, keptForDownNodesMs: 60_000 };
+    await startCluster({ limits });
+    await fill(0, 40);
+    const old = await cluster.elected(GROUP);
+    const { led } = ends(old);
+    const { lastIndex } = old.status();
+    const rest = VOTERS.filter((id) => id !== led);
+    cluster.crash(led);
+    await fill(40, each.count, rest);
+
+    for (const nodeId of rest) await cluster.compact(GROUP, nodeId, each.reason);
+    await world.runFor(each.downMs);
+
+    const leader = await cluster.elected(GROUP);
+    expect(leader.status().firstIndex <= lastIndex + 1).toBe(each.isKept);
+    await cluster.start(led);
+    await fill(40 + each.count, 20);
+    await world.runFor(1_000);
+    expectSame();
+    expect(leader.status().firstIndex).toBeGreaterThan(lastIndex + 1);
+  });
+
   test("is kept for a live member that is behind, up to a bound", async () => {
     const limits = { keptForFollowersBytesMax: 40 * 1024 };
     await startCluster({ limits });

@@ -114,7 +114,7 @@ export class LogCompaction {
       const durableIndex = this.#durableIndex(log);
       const archived = isOver ? undefined : archivedIndex?.(log.partitionId);
       const index = Math.min(durableIndex, archived ?? durableIndex);
-      log.compact(index);
+      log.compact(index, "size");
       if (index < durableIndex) heldBytes += log.appendedBytesSinceCompaction();
     }
     this.#heldBytes = heldBytes;

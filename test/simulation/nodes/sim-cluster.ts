@@ -319,6 +319,8 @@ function drawSettings(random: SimRandom): ServerSettings {
     digestIntervalMs: random.pick([0, 2_000, 5_000]),
     concurrentAttemptsMax: random.pick([2, 1_000]),
     groupLimits: {
+      // Some faults are shorter than this, and nodes need snapshots after the others.
+      keptForDownNodesMs: 1_000,
       keptTailBytes: random.pick([0, 1024, 64 * 1024]),
       messageBytesMax: random.pick([500, 4096, 1024 * 1024]),
       applyingBytesMax: random.pick([200, 4096, 1024 * 1024]),
