@@ -5,6 +5,7 @@ import type { Tracer } from "#connectors/tracing/tracer";
 import type { ContentCaches } from "#core/model/index";
 import type { StetConfiguration } from "#platform/config/index";
 import type { Metrics } from "#platform/telemetry/index";
+import type { InvokerLimits } from "#runtime/invoker/index";
 import type { PartitionHostOptions } from "#runtime/partition/index";
 import type { Certificates } from "#security/tls/certificates";
 import type { NodeWorld } from "./world.ts";
@@ -47,6 +48,7 @@ export interface CachingOptions extends NodeOptions {
 export interface NodeTuning {
   readonly groupLimits?: NonNullable<ClusterOptions["groupLimits"]>;
   readonly timing?: NonNullable<ClusterOptions["timing"]>;
+  readonly invoker?: Partial<InvokerLimits>;
   readonly partitions?: Pick<
     PartitionHostOptions,
     "compactionBytes" | "digestIntervalMs" | "onDigestReport"

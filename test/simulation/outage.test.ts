@@ -1,19 +1,18 @@
 // Method: whole nodes under virtual time, which park all but a few of the invocations that wait
 // for a deployment. `unit/runtime/invoker/parked-invocations.test.ts` has the times and the pace.
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import type { InvocationId } from "#core/model/index";
-import { INVOKER_LIMITS } from "#runtime/invoker/index";
 import { leaderOf } from "./nodes/node-checks.ts";
 import { SubscribedCluster } from "./nodes/subscribed-cluster.ts";
 
 const CALLS = 60;
 
-test.for([1, 2])("parked calls run once, whoever leads (seed %i)", async (seed) => {
-  const { unparkedMax } = INVOKER_LIMITS;
-  onTestFinished(() => void Object.assign(INVOKER_LIMITS, { unparkedMax }));
-  Object.assign(INVOKER_LIMITS, { unparkedMax: 2 });
-  const settings = { nodeCopies: 3, digestIntervalMs: 0 };
+const CASES = [1, 2].flatMap((seed) => [CALLS, 4].map((waitingMax) => ({ seed, waitingMax })));
+
+test.for(CASES)("parked and stored calls run once, whoever leads: %o", async (each) => {
+  const { seed, waitingMax } = each;
+  const settings = { nodeCopies: 3, digestIntervalMs: 0, invoker: { unparkedMax: 2, waitingMax } };
   const run = await SubscribedCluster.start({ seed, machines: 3, settings });
   const { world, cluster, deployment, caller } = run;
   const changeLeader = async (partitionId: number): Promise<void> => {
@@ -21,14 +20,17 @@ test.for([1, 2])("parked calls run once, whoever leads (seed %i)", async (seed) 
     await world.runFor(5_000);
     await cluster.recover();
   };
-  /** Waits until the invokers have so many invocations, parked or not. */
+  /** Waits until the invokers have so many invocations in memory, or fewer if some are stored. */
   const untilHeld = (count: number): Promise<void> => {
-    const held = () =>
-      cluster.servers.flatMap((server) => [...(server.run?.node?.invoker.attempts() ?? [])]).length;
+    const invokers = () => cluster.servers.flatMap((server) => server.run?.node?.invoker ?? []);
+    const held = () => invokers().flatMap((invoker) => [...invoker.attempts()]).length;
+    const counted = () => invokers().reduce((sum, one) => sum + one.statistics().invocations, 0);
+    const isStored = count > waitingMax;
     return cluster.until(
-      () => held() === count,
+      () =>
+        isStored ? held() < count && counted() >= count : held() === count && counted() === count,
       1_000,
-      () => `${held()} are held, not ${count}`,
+      () => `${held()} are held and ${counted()} counted, of ${count}`,
     );
   };
   await cluster.recover();

@@ -3,78 +3,27 @@
 // combinations of faults, which raft-simulation.test.ts makes; the real transport and disk.
 import { afterEach, describe, expect, test } from "vitest";
 
-import { type ConfChangeOperation, EMPTY_BYTES } from "#raft";
-import type { Replica } from "../../cluster/multiraft/replica.ts";
-import { RaftCluster, type RaftClusterOptions } from "./raft-cluster.ts";
-import { SimWorld } from "./sim-world.ts";
+import {
+  change,
+  cluster,
+  compactAll,
+  createCluster,
+  ends,
+  expectSame,
+  fill,
+  GROUP,
+  startCluster,
+  textOf,
+  texts,
+  VOTERS,
+  world,
+} from "./raft-group.ts";
 
-const GROUP = 1;
-const VOTERS = [1, 2, 3];
 const LATE = 9;
-
-let cluster: RaftCluster;
-let world: SimWorld;
 
 afterEach(() => {
   expect(cluster.failures).toEqual([]);
 });
-
-async function startCluster(options: Partial<RaftClusterOptions> = {}): Promise<void> {
-  world = new SimWorld(7);
-  cluster = new RaftCluster(world, { nodeIds: VOTERS, ...options });
-  cluster.declareGroup(GROUP, VOTERS);
-  await cluster.startAll();
-  // Until all nodes are connected.
-  await world.runFor(500);
-}
-
-function texts(from: number, count: number): string[] {
-  return Array.from({ length: count }, (_, i) => `r${from + i}`.padEnd(200, "."));
-}
-
-function textOf(number: number): string {
-  return `r${number}`.padEnd(200, ".");
-}
-
-/** Proposes in portions, as a product would, and lets each be applied. */
-async function fill(from: number, count: number, nodeIds?: readonly number[]): Promise<void> {
-  for (let at = from; at < from + count; at += 20) {
-    await cluster.proposeAll(GROUP, texts(at, Math.min(20, from + count - at)), nodeIds);
-  }
-}
-
-async function compactAll(): Promise<void> {
-  for (const nodeId of cluster.nodes.keys()) await cluster.compact(GROUP, nodeId);
-  await world.runFor(50);
-}
-
-function expectSame(): void {
-  for (const nodeId of cluster.nodes.keys()) {
-    expect(cluster.machine(GROUP, nodeId).texts).toEqual(cluster.model.texts(GROUP));
-  }
-}
-
-async function change(operations: readonly ConfChangeOperation[]): Promise<void> {
-  const leader = await cluster.elected(GROUP);
-  const before = JSON.stringify(leader.status().confState);
-  const request = { version: 2, transition: "auto", operations, context: EMPTY_BYTES } as const;
-  expect(leader.proposeConfChange(request)).toBe("accepted");
-  await world.runUntil(
-    () => {
-      const { confState, applied, commit } = (cluster.leader(GROUP) ?? leader).status();
-      const isApplied = applied === commit && confState.votersOutgoing.length === 0;
-      return isApplied && JSON.stringify(confState) !== before;
-    },
-    10_000,
-    "the change of members",
-  );
-}
-
-/** The node that leads, and one that does not. */
-function ends(leader: Replica): { readonly led: number; readonly other: number } {
-  const led = cluster.nodeOf(leader);
-  return { led, other: [...cluster.nodes.keys()].find((id) => id !== led) as number };
-}
 
 describe("agreement", () => {
   test("holds under lost, doubled, delayed and overtaking messages", async () => {
@@ -146,8 +95,7 @@ describe("agreement", () => {
   });
 
   test("leadership is handed over right after the first election", async () => {
-    world = new SimWorld(8);
-    cluster = new RaftCluster(world, { nodeIds: VOTERS });
+    createCluster(8);
     const groups = Array.from({ length: 40 }, (_, i) => i + 1);
     for (const group of groups) cluster.declareGroup(group, VOTERS);
     cluster.network.faults.delayMs = [5, 15];
@@ -544,82 +492,3 @@ describe("rest", () => {
     await world.runUntil(() => cluster.leader(GROUP) !== undefined, 1_000, "another leader");
   });
 });
-
-describe("the log", () => {
-  test("stays bounded while a member is dead", async () => {
-    await startCluster();
-    await fill(0, 20);
-    cluster.crash(3);
-    await world.runFor(5_000);
-    let segmentsMax = 0;
-    for (let from = 20; from < 1_020; from += 100) {
-      await fill(from, 100, [1, 2]);
-      await compactAll();
-      const { store } = (await leaderNode()).multiRaft;
-      segmentsMax = Math.max(segmentsMax, store.segmentCount);
-    }
-    const { firstIndex, lastIndex } = (await cluster.elected(GROUP)).status();
-    expect(lastIndex - firstIndex).toBeLessThan(120);
-    expect(segmentsMax).toBeLessThan(8);
-  });
-
-  test.each([
-    { reason: "size", downMs: 50_000, count: 80, isKept: true },
-    { reason: "size", downMs: 70_000, count: 80, isKept: false },
-    { reason: "size", downMs: 1_000, count: 400, isKept: false },
-    { reason: "request", downMs: 1_000, count: 80, isKept: false },
-  ] as const)("is kept for a node that is down, within bounds: %o", async (each) => {
-    const limits = { keptForFollowersBytesMax: 40 * 1024, keptForDownNodesMs: 60_000 };
-    await startCluster({ limits });
-    await fill(0, 40);
-    const old = await cluster.elected(GROUP);
-    const { led } = ends(old);
-    const { lastIndex } = old.status();
-    const rest = VOTERS.filter((id) => id !== led);
-    cluster.crash(led);
-    await fill(40, each.count, rest);
-
-    for (const nodeId of rest) await cluster.compact(GROUP, nodeId, each.reason);
-    await world.runFor(each.downMs);
-
-    const leader = await cluster.elected(GROUP);
-    expect(leader.status().firstIndex <= lastIndex + 1).toBe(each.isKept);
-    await cluster.start(led);
-    await fill(40 + each.count, 20);
-    await world.runFor(1_000);
-    expectSame();
-    expect(leader.status().firstIndex).toBeGreaterThan(lastIndex + 1);
-  });
-
-  test("is kept for a live member that is behind, up to a bound", async () => {
-    const limits = { keptForFollowersBytesMax: 40 * 1024 };
-    await startCluster({ limits });
-    await fill(0, 40);
-    const leader = await cluster.elected(GROUP);
-    const { led, other } = ends(leader);
-    // Alive for the failure detector, but nothing that is sent to it arrives.
-    const follower = cluster.node(other).multiRaft.replica(GROUP) as Replica;
-    follower.step = () => undefined;
-    const rest = VOTERS.filter((id) => id !== other);
-    await fill(40, 80, rest);
-    await cluster.compact(GROUP, led);
-    await world.runFor(50);
-    const { match } = progressOf(leader, other);
-    expect(leader.status().firstIndex).toBeLessThanOrEqual(match + 1);
-    expect(leader.appendedBytesSinceCompaction()).toBeLessThan(4_000);
-    await fill(120, 400, rest);
-    await cluster.compact(GROUP, led);
-    await world.runFor(50);
-    expect(leader.status().firstIndex).toBeGreaterThan(match + 1);
-  });
-});
-
-function progressOf(leader: Replica, id: number): { readonly match: number } {
-  const found = leader.status().progress.find((peer) => peer.id === id);
-  if (found === undefined) throw new Error(`${id} is no member`);
-  return found;
-}
-
-async function leaderNode() {
-  return cluster.node(cluster.nodeOf(await cluster.elected(GROUP)));
-}

@@ -125,7 +125,7 @@ function transportSettings(invoker: NodeOptions["configuration"]["invoker"]) {
   };
 }
 
-function invokerSettings({ configuration, world, logger }: NodeOptions) {
+function invokerSettings({ configuration, world, logger, tuning }: NodeOptions) {
   const { invoker, node } = configuration;
   return {
     suspects: world.openSuspects(join(node.baseFolder, node.folderName, "suspects")),
@@ -137,6 +137,7 @@ function invokerSettings({ configuration, world, logger }: NodeOptions) {
     features: flowFeatures(configuration),
     protocolVersionMax: protocolVersionMax(configuration),
     limits: {
+      ...tuning?.invoker,
       concurrentAttemptsMax: invoker.concurrentAttemptsMax,
       messageBytesMax: invoker.messageBytesMax + FRAMING_BYTES,
       eagerStateBytesMax: invoker.eagerStateBytesMax,

@@ -1,16 +1,23 @@
 /** Counts the invocations that each deployment runs, or that wait for it. */
 import { sleep } from "#async/sleep";
-import type { DeploymentId } from "#core/model/index";
+import type { DeploymentId, InvocationTarget } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { lastChangeOf } from "#runtime/schema/release";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import type { ParkedInvocations } from "./parked-invocations.ts";
+import type { StoredQueues } from "./stored-queues.ts";
 
 /** `awaiting`: its request is open, but the handler has said that it waits. */
 export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as const;
 export type WorkState = (typeof WORK_STATES)[number];
 export type WorkCounts = Record<WorkState, number>;
+
+/** The invocations that are no objects. */
+interface CountedInvocations {
+  readonly parked: Pick<ParkedInvocations, "counts">;
+  readonly stored: Pick<StoredQueues, "all">;
+}
 
 /** Invocations that are counted before the event loop serves others. */
 const AT_ONCE_MAX = 10_000;
@@ -18,26 +25,25 @@ const AT_ONCE_MAX = 10_000;
 /** Visits the invocations, but no parked rows. Deployments without work are missing. */
 export async function countWork(
   invocations: readonly ActiveInvocation[],
-  parked: Pick<ParkedInvocations, "counts">,
+  { parked, stored }: CountedInvocations,
   options: Pick<InvokerOptions, "schema" | "scheduler">,
 ): Promise<ReadonlyMap<DeploymentId, WorkCounts>> {
   const work = new Map<DeploymentId, WorkCounts>();
   const unplanned = new Map<string, Map<string, WorkCounts>>();
+  const countsOf = (id: DeploymentId | undefined, { service, handler }: InvocationTarget) => {
+    if (id !== undefined) return countsIn(work, id);
+    const handlers = unplanned.get(service) ?? new Map<string, WorkCounts>();
+    if (handlers.size === 0) unplanned.set(service, handlers);
+    return countsIn(handlers, handler);
+  };
   let visited = 0;
   for (const active of invocations) {
     if (++visited % AT_ONCE_MAX === 0) await sleep(options.scheduler, 0);
     const state = stateOf(active);
     if (state === undefined) continue;
-    const id = active.lastDeploymentId ?? active.pinnedId;
-    if (id !== undefined) {
-      countsIn(work, id)[state]++;
-      continue;
-    }
-    const { service, handler } = active.target;
-    const handlers = unplanned.get(service) ?? new Map<string, WorkCounts>();
-    if (handlers.size === 0) unplanned.set(service, handlers);
-    countsIn(handlers, handler)[state]++;
+    countsOf(active.lastDeploymentId ?? active.pinnedId, active.target)[state]++;
   }
+  for (const { pinnedId, target, count } of stored.all()) countsOf(pinnedId, target).ready += count;
   for (const [id, count] of parked.counts()) countsIn(work, id)["backing-off"] += count;
   for (const [service, handlers] of unplanned) {
     for (const [handler, counts] of handlers) {
@@ -69,14 +75,19 @@ function partsOf(
 ): readonly (readonly [DeploymentId, part: number])[] {
   const split = schema.splitOf?.(service, handler);
   if (split === undefined) {
-    const latest = (schema.forAcceptedCalls ?? schema).resolveHandler(service, handler);
-    return latest === undefined ? [] : [[latest.deploymentId, 1]];
+    const latest = latestDeploymentOf(schema, service, handler);
+    return latest === undefined ? [] : [[latest, 1]];
   }
   const part = lastChangeOf(split.release).percent / 100;
   return [
     [split.release.deploymentId, part],
     [split.oldId, 1 - part],
   ];
+}
+
+/** Where an accepted call without a pin runs, unless a gradual release takes it. */
+export function latestDeploymentOf(schema: SchemaView, service: string, handler: string) {
+  return (schema.forAcceptedCalls ?? schema).resolveHandler(service, handler)?.deploymentId;
 }
 
 function countsIn<Key>(all: Map<Key, WorkCounts>, key: Key): WorkCounts {

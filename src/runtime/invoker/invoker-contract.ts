@@ -20,12 +20,14 @@ export interface Handover {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
-  /** Its pin, for metrics. An attempt reads the pin from the store. */
+  /** Its pin, for counting. An attempt reads the pin from the store. */
   readonly pinnedId?: DeploymentId | undefined;
   /** Its limits have let it go. */
   readonly grant?: LimitGrant;
   /** It is under a limit, and ran under an earlier leader: its next attempt counts as a retry. */
   readonly mustAsk?: boolean;
+  /** The invoker had left it in the store, where a pass has found it. */
+  readonly isFromPass?: boolean;
 }
 
 /** What an attempt needs from the partition when it starts. */
@@ -90,6 +92,8 @@ export interface InvokerHost {
   confirm?(): Promise<void> | undefined;
   /** Those of some invocations whose slots in a limit others wait for. Never rejects. */
   findInTheWay(invocationIds: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>>;
+  /** The invoker begins to leave invocations in the store; the host then makes passes over it. */
+  onLeftInStore?(): void;
   /** A handler waits: `status` says for what, and no event does. */
   onAwaiting(invocationId: InvocationId): void;
 }

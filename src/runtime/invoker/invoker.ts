@@ -1,7 +1,6 @@
 import { ChurningMap } from "#base/churning-map";
 import type {
   AttemptEvent,
-  AttemptFailure,
   InvocationId,
   IsDestroyed,
   JournalEntry,
@@ -9,6 +8,7 @@ import type {
 } from "#core/model/index";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
+import { decideAfterFailure, type FailedAttempt } from "./after-failure.ts";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import { AttemptStarter } from "./attempt-starter.ts";
@@ -34,8 +34,8 @@ import type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoke
 import { Outages } from "./outages.ts";
 import { Quota } from "./quota.ts";
 import { RepeatedSuspensions } from "./repeated-suspensions.ts";
-import { decideRetry } from "./retry-policy.ts";
 import { SlotRelief } from "./slot-relief.ts";
+import { StoredQueues } from "./stored-queues.ts";
 import { windDown } from "./wind-down.ts";
 
 /** A new leader is told of this many running handlers, and does not wait for further ones. */
@@ -49,6 +49,7 @@ export function createInvoker(options: InvokerOptions): NodeInvoker {
 }
 
 class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
+  readonly stored: StoredQueues;
   readonly #options: InvokerOptions;
   readonly #limits: InvokerLimits;
   readonly #observer: InvokerObserver;
@@ -82,6 +83,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       unparkedMax: this.#limits.unparkedMax,
       retry: (active) => this.#retry(active),
     });
+    this.stored = new StoredQueues(
+      this.#limits.waitingMax,
+      (to) => quota.waitingOf(to.target.service) + this.#outages.parkedFor(to),
+    );
     this.#failures = new FailureLog(options.logger, options.clock, options.scheduler);
     const { schema, clock, random, features = ALL_FLOW_FEATURES, suspects } = options;
     const { partitions } = options;
@@ -132,6 +137,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#deactivate(previous);
     }
     this.#lastReports.forget(invocationId);
+    if (this.stored.keeps(host, handover)) return;
     const active = new ActiveInvocation(this, host, handover);
     this.#invocations.set(invocationId, active);
     this.#observer.onEnqueued?.(host.partitionId);
@@ -282,6 +288,12 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     }
     for (const id of this.#outages.parked.idsOf((each) => each === host)) this.abort(id);
     this.#lastReports.forgetAll(host);
+    this.stored.forget(host);
+  }
+
+  has(id: InvocationId): boolean {
+    const active = this.#invocations.get(id) ?? this.#lastReports.activeOf(id);
+    return active !== undefined || this.#outages.parked.has(id);
   }
 
   retryNow(invocationId: InvocationId): boolean {
@@ -367,7 +379,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   statistics(): InvokerStatistics {
     return {
-      invocations: this.#invocations.size + this.#outages.parked.size,
+      invocations: this.#invocations.size + this.#outages.parked.size + this.stored.count,
       waiting: this.#quota.waitingCount,
       concurrentAttemptsMax: this.#limits.concurrentAttemptsMax,
       heldBytes: this.#environment.memory.heldBytes,
@@ -376,7 +388,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   work() {
-    return countWork(this.#invocations.values(), this.#outages.parked, this.#options);
+    const counted = { parked: this.#outages.parked, stored: this.stored };
+    return countWork(this.#invocations.values(), counted, this.#options);
   }
 
   /** Called by an invocation whose retry is due. */
@@ -454,42 +467,14 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     else this.#repeated.note(invocationId, journalLength, this.#options.clock.monotonicMs());
   }
 
-  #fail(
-    active: ActiveInvocation,
-    events: AttemptEvent[],
-    failed: { readonly cause: AttemptFailure; readonly retryDelayMs: number | undefined },
-  ): void {
+  #fail(active: ActiveInvocation, events: AttemptEvent[], failed: FailedAttempt): void {
     const { cause } = failed;
-    const isRepeated = active.lastFailure?.documentedCode === cause.documentedCode;
-    const wasFailing = active.lastFailure !== undefined;
-    active.lastFailure = cause;
-    if (!active.isFailing) active.failingSinceMs = active.lastStartAtMs;
-    active.isFailing = true;
-    // A limit that backs off decides when the retry comes, and no policy counts the attempt.
-    const rejection = active.limits?.findRejection(cause, failed.retryDelayMs);
-    if (rejection !== undefined)
-      active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
-    const decision = decideRetry(
-      active.retryPolicy,
-      {
-        budgetUsed: active.budgetUsed,
-        requestedDelayMs: rejection === undefined ? failed.retryDelayMs : (rejection.delayMs ?? 0),
-        attemptCount: active.attemptCount,
-      },
-      this.#options.random,
+    const { decision, rejection } = decideAfterFailure(
+      active,
+      failed,
+      this.#options,
+      this.#failures,
     );
-    this.#failures.note({
-      invocationId: active.invocationId,
-      deploymentId: active.lastDeploymentId,
-      attempt: active.attemptCount,
-      traceParent: active.traceParent,
-      cause,
-      next:
-        decision.kind === "retry"
-          ? { retryInMs: Math.ceil(decision.delayMs) }
-          : decision.onMaxAttempts,
-      isRepeated: wasFailing && isRepeated,
-    });
     this.#observeEnd(active, "failed", decision.kind === "retry");
     if (decision.kind === "exhausted") {
       events.push(exhaustedEvent(decision.onMaxAttempts, cause));

@@ -22,8 +22,11 @@ export interface InvokerLimits {
   readonly drainTimeoutMs: number;
   /** Invocations that wait for one unreachable deployment as objects; further ones are parked. */
   readonly unparkedMax: number;
+  /** Invocations of a service that are parked or wait for a slot; more stay in the store. */
+  readonly waitingMax: number;
 }
 
+const WAITING_MAX = 200_000;
 const MEBIBYTE = 1024 * 1024;
 /**
  * What a message may have beside its value: a value as large as a request body may be has to pass.
@@ -40,4 +43,5 @@ export const INVOKER_LIMITS: InvokerLimits = {
   memoryBytesMax: 1536 * MEBIBYTE,
   drainTimeoutMs: 5000,
   unparkedMax: 1000,
+  waitingMax: WAITING_MAX,
 };

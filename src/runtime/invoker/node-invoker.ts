@@ -1,9 +1,13 @@
 import type { DeploymentId, InvocationId, IsDestroyed } from "#core/model/index";
 import type { WorkCounts } from "./deployment-work.ts";
 import type { AttemptToken, Invoker, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
+import type { StoredQueues } from "./stored-queues.ts";
 
 /** An invoker as its owner sees it. */
 export interface NodeInvoker extends Invoker {
+  readonly stored: Pick<StoredQueues, "beginPass" | "hasRoom" | "endPass">;
+  /** Whether it has the invocation in memory, or waits for its last report to be applied. */
+  has(invocationId: InvocationId): boolean;
   /** The oldest report of the current attempt that was not applied yet is applied. */
   reportApplied(invocationId: InvocationId, token: AttemptToken): void;
   /** Bytes of reports wait for the log: less is read from deployments until `releaseReports`. */
@@ -34,7 +38,7 @@ export interface NodeInvoker extends Invoker {
   repeatAttempt(invocationId: InvocationId): void;
   /**
    * All invocations, or those of one partition, including those whose last report is not yet
-   * applied. There may be millions, so the caller reads them bit by bit, and only once.
+   * applied. There may be very many, so the caller reads them bit by bit, and only once.
    */
   attempts(partitionId?: number): Iterable<KnownAttempt>;
   /** Forgets the failures of destroyed scopes, and has their invocations end without a backoff. */

@@ -3,6 +3,7 @@ import type { DeploymentId, InvocationId } from "#core/model/index";
 import type { ActiveInvocation, ActiveInvocationDriver } from "./active-invocation.ts";
 import { LATE_MS_MAX } from "./backlog.ts";
 import type { Deadlines } from "./deadlines.ts";
+import { latestDeploymentOf } from "./deployment-work.ts";
 import { FREES_SLOTS_MS } from "./invocation-limits.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { Line } from "./line.ts";
@@ -10,6 +11,7 @@ import type { KnownAttempt } from "./node-invoker.ts";
 import { ParkedInvocations, type Retries } from "./parked-invocations.ts";
 import type { Waiting } from "./quota.ts";
 import { decideRetry } from "./retry-policy.ts";
+import type { Destination } from "./stored-queues.ts";
 
 /** Fewer invocations than this retry by themselves, which costs little. */
 const MANY = 100;
@@ -101,6 +103,13 @@ export class Outages {
     invocations.delete(active.invocationId);
     // Its row carries on. A deadline that is already due must not start this object.
     active.end();
+  }
+
+  /** Counts the invocations of a service that are parked for the deployment of another one. */
+  parkedFor({ target: { service, handler }, pinnedId }: Destination): number {
+    if (this.parked.size === 0) return 0;
+    const id = pinnedId ?? latestDeploymentOf(this.#parts.options.schema(), service, handler);
+    return this.parked.countOf(id, service);
   }
 
   /** Makes a parked invocation active again; undefined if it is not. */

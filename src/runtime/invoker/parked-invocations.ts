@@ -85,6 +85,14 @@ export class ParkedInvocations {
     return this.#rows.size;
   }
 
+  has(id: InvocationId): boolean {
+    return this.#rows.find(id) !== undefined;
+  }
+
+  countOf(deploymentId: DeploymentId | undefined, service: string): number {
+    return this.#deployments.get(deploymentId)?.get(service)?.backlog.count ?? 0;
+  }
+
   hasAny(deploymentId: DeploymentId | undefined): boolean {
     return this.#deployments.has(deploymentId);
   }

@@ -18,6 +18,7 @@ const FREE_SLOT_MULTIPLE = 63;
 interface Share {
   readonly service: string;
   usedCount: number;
+  waitingCount: number;
   /** It is in the list of those that wait for their turn. */
   hasTurn: boolean;
   /** One line per partition that has invocations waiting, the next one first. */
@@ -28,9 +29,8 @@ interface Share {
 /**
  * Slots for attempts of a node.
  *
- * At the limit callers wait. Services take turns, and within a service partitions do: who wants
- * much waits for itself and starves no other. The lines hold what the invoker holds anyway; they
- * have no limit of their own.
+ * At the limit callers wait. Services take turns, and within a service partitions do, so a long
+ * line starves no other. `StoredQueues` bounds the lines.
  */
 export class Quota {
   readonly #slotCount: number;
@@ -60,9 +60,13 @@ export class Quota {
   get waitingCount(): number {
     let count = this.#waitingCount;
     for (const share of this.#turns) {
-      if (this.#isAtLimit(share)) for (const line of share.lines) count -= line.count;
+      if (this.#isAtLimit(share)) count -= share.waitingCount;
     }
     return count;
+  }
+
+  waitingOf(service: string): number {
+    return this.#waitingCount === 0 ? 0 : (this.#shares.get(service)?.waitingCount ?? 0);
   }
 
   /** Starts `waiting` when there is a slot for it: at once, or when its turn comes. */
@@ -90,13 +94,21 @@ export class Quota {
   abandon(waiting: Waiting): void {
     if (waiting.line === undefined) return;
     waiting.line.remove(waiting);
+    this.#shareOf(waiting.service).waitingCount--;
     this.#waitingCount--;
   }
 
   #shareOf(service: string): Share {
     let share = this.#shares.get(service);
     if (share === undefined) {
-      share = { service, usedCount: 0, hasTurn: false, lines: [], byPartition: new Map() };
+      share = {
+        service,
+        usedCount: 0,
+        waitingCount: 0,
+        hasTurn: false,
+        lines: [],
+        byPartition: new Map(),
+      };
       this.#shares.set(service, share);
     }
     return share;
@@ -128,6 +140,7 @@ export class Quota {
     if (line.count === 0 && !share.lines.includes(line)) share.lines.push(line);
     this.#giveTurn(share);
     line.join(waiting);
+    share.waitingCount++;
     this.#waitingCount++;
   }
 
@@ -152,6 +165,7 @@ export class Quota {
         continue;
       }
       refusals = 0;
+      share.waitingCount--;
       this.#waitingCount--;
       this.#start(share, waiting);
     }

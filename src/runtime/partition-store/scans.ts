@@ -137,6 +137,14 @@ export class PartitionTables {
     for await (const row of this.#rows(TABLES.invoked)) yield invocationIdOfKey(row.key);
   }
 
+  /** The next of them in the order of their ids. No iterator stays open between two pages. */
+  async invokedAfter(after: InvocationId | undefined, limit: number): Promise<InvocationId[]> {
+    const prefix = tablePrefix(this.#partitionId, TABLES.invoked);
+    const start = after === undefined ? prefix : keyAfter(invocationKey(prefix, after));
+    const rows = await this.#reader.scan({ start, end: prefixEnd(prefix) }, { limit });
+    return rows.map((row) => invocationIdOfKey(row.key));
+  }
+
   async invocation(id: InvocationId): Promise<InvocationStatus | undefined> {
     const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
     const row = await this.#reader.get(invocationKey(prefix, id));

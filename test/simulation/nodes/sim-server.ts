@@ -61,6 +61,7 @@ export interface ServerSettings {
   readonly groupLimits: NonNullable<ClusterOptions["groupLimits"]>;
   readonly timing: NonNullable<ClusterOptions["timing"]>;
   readonly concurrentAttemptsMax: number;
+  readonly invoker?: NonNullable<NodeOptions["tuning"]>["invoker"];
 }
 
 /** What is said on the command line. */
@@ -284,6 +285,8 @@ export class SimServer {
       tuning: {
         groupLimits,
         timing,
+        // Where slots are few, queues reach into the store.
+        invoker: { waitingMax: settings.concurrentAttemptsMax, ...settings.invoker },
         partitions: {
           compactionBytes,
           digestIntervalMs,

@@ -85,6 +85,11 @@ const HANDLERS: readonly Limit[] = [
     "they wait",
   ],
   [
+    "waiting invocations of a service in memory, on one node",
+    ["src/runtime/invoker/limits.ts", "WAITING_MAX"],
+    "they [wait on disk](sizing.md#long-queues)",
+  ],
+  [
     "a request to a [Lambda function](lambda.md#payload-limits), compressed and in base64",
     ["src/runtime/invoker/transport/lambda/lambda-event.ts", "LAMBDA_PAYLOAD_BYTES_MAX"],
     "the attempt fails",

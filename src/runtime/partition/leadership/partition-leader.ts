@@ -45,7 +45,7 @@ import type { DeliveryOutcome, OutboxShuffle } from "./outbox-shuffle.ts";
 import { PausedServices, UnusedGrants } from "./paused-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { LARGE_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
-import { recoverAttempts } from "./recover-attempts.ts";
+import { type AttemptRecovery, drainStoredQueues, recoverAttempts } from "./recover-attempts.ts";
 import { aborted, notPaused, refusalOf } from "./refusals.ts";
 import { selectState } from "./select-state.ts";
 import { cleanerTask } from "./tasks/cleaner-task.ts";
@@ -104,6 +104,7 @@ export class PartitionLeader implements InvokerHost {
   /** Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
   readonly #unusedGrants = new UnusedGrants();
+  readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
   // Each request passes these on, so they are made only once.
   readonly #read: PartitionStore["read"] = (question) => this.#options.store.read(question);
@@ -181,7 +182,7 @@ export class PartitionLeader implements InvokerHost {
 
   /** Takes up what a former leader left: attempts, timers, outbox. */
   start(): void {
-    this.#recover().catch((error: unknown) => this.#fail(error));
+    this.#recover().then(this.#recovered.resolve, (error: unknown) => this.#fail(error));
   }
 
   /**
@@ -363,6 +364,14 @@ export class PartitionLeader implements InvokerHost {
     });
   }
 
+  onLeftInStore(): void {
+    const recovery = this.#recoveryOf((service) => this.#hold?.released.has(service) !== false);
+    // Until then, the handlers of an earlier leader may be at work.
+    this.#recovered.promise
+      .then(() => drainStoredQueues(recovery))
+      .catch((error: unknown) => this.#fail(error));
+  }
+
   onAwaiting(invocationId: InvocationId): void {
     this.#tellChange(invocationId);
   }
@@ -509,18 +518,18 @@ export class PartitionLeader implements InvokerHost {
 
   /** Starts the attempts of the services that are not paused, except for those in `running`. */
   async #startAttempts(running?: ReadonlySet<string>, written?: Promise<void>): Promise<void> {
-    const { services, store } = this.#options;
     const released = this.#hold?.released;
     if (released?.size === 0) return;
-    await (written ?? services.flush());
-    await recoverAttempts({
-      leader: this,
-      services,
-      store,
-      includes: (service) => released?.has(service) !== false && running?.has(service) !== true,
-      unusedGrants: this.#unusedGrants,
-      isClosed: () => this.#isClosed,
-    });
+    await (written ?? this.#options.services.flush());
+    await recoverAttempts(
+      this.#recoveryOf((service) => released?.has(service) !== false && !running?.has(service)),
+    );
+  }
+
+  #recoveryOf(includes: (service: string) => boolean): AttemptRecovery {
+    const { services, store } = this.#options;
+    const isClosed = () => this.#isClosed;
+    return { leader: this, services, store, includes, unusedGrants: this.#unusedGrants, isClosed };
   }
 
   #fail(error: unknown): void {

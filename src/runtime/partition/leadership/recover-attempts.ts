@@ -8,6 +8,9 @@ import type { UnusedGrants } from "./paused-services.ts";
 /** Looks at handlers that an earlier leader has left at work; they get five seconds to end. */
 const BUSY_LOOK_MS = 50;
 const BUSY_LOOKS_MAX = 120;
+/** Stored invocations that are read at a time, and the shortest pause while there is no room. */
+const PAGE_ROWS = 256;
+const ROOM_LOOK_MS = 100;
 
 /** What the recovery of attempts works with. */
 export interface AttemptRecovery {
@@ -38,6 +41,34 @@ export async function recoverAttempts(recovery: AttemptRecovery): Promise<void> 
   if (waiting.length > 0) await recoverWhenIdle(recovery, waiting);
 }
 
+/** Hands over the invocations that the invoker has left in the store, as it gets room for them. */
+export async function drainStoredQueues(recovery: AttemptRecovery): Promise<void> {
+  const { services, store, leader, isClosed } = recovery;
+  const { invoker, scheduler, random } = services;
+  // With equal pauses, the same partition would always come first and take all the room.
+  const pause = () => sleep(scheduler, ROOM_LOOK_MS + random.nextBelow(ROOM_LOOK_MS));
+  do {
+    await pause();
+    if (isClosed()) return;
+    invoker.stored.beginPass(leader);
+    await services.flush();
+    let ids: InvocationId[] = [];
+    do {
+      if (isClosed()) return;
+      ids = await services.tables(leader.partitionId).invokedAfter(ids.at(-1), PAGE_ROWS);
+      const stored = ids.filter((id) => !invoker.has(id));
+      if (isClosed()) return;
+      store.trim();
+      await store.invocations.preload(stored);
+      for (const id of stored) {
+        while (!isClosed() && !invoker.stored.hasRoom(leader)) await pause();
+        if (isClosed()) return;
+        await recoverAttempt(recovery, id, true);
+      }
+    } while (ids.length > 0);
+  } while (invoker.stored.endPass(leader));
+}
+
 async function recoverWhenIdle(
   recovery: AttemptRecovery,
   ids: readonly InvocationId[],
@@ -53,9 +84,18 @@ async function recoverWhenIdle(
   }
 }
 
-async function recoverAttempt(recovery: AttemptRecovery, id: InvocationId): Promise<void> {
+async function recoverAttempt(
+  recovery: AttemptRecovery,
+  id: InvocationId,
+  isFromPass = false,
+): Promise<void> {
   const { services, store, leader } = recovery;
-  const status = await store.readStored((state) => state.invocations.get(id));
+  const read = () => store.readStored((state) => state.invocations.get(id));
+  // No record may be applied between reading the status and handing it over.
+  let status = read();
+  for (; status instanceof Promise; status = read()) await status;
+  // An attempt that has just ended is still stored as running, until its report is applied.
+  if (services.invoker.has(id)) return;
   if (status?.kind !== "invoked" || recovery.isClosed()) return;
   const { token, metadata, isPausing } = status;
   if (!recovery.includes(metadata.target.service)) return;
@@ -71,5 +111,6 @@ async function recoverAttempt(recovery: AttemptRecovery, id: InvocationId): Prom
   const grant = recovery.unusedGrants.take(id, token);
   const limits = grant === undefined ? mustAsk && { mustAsk } : { grant };
   const pinnedId = status.pin?.deploymentId;
-  services.invoker.invoke(leader, { invocationId: id, token, target, pinnedId, ...limits });
+  const handover = { invocationId: id, token, target, pinnedId, isFromPass, ...limits };
+  services.invoker.invoke(leader, handover);
 }

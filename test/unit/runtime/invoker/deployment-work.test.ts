@@ -93,8 +93,9 @@ test("a long queue is counted in parts, between which timers run", async () => {
     return { cancel: () => clearImmediate(timer) };
   };
   const options = { schema: () => node.schema, scheduler: { after } };
+  const others = { parked: { counts: () => [] }, stored: { all: () => [] } };
 
-  const work = await countWork(Array(25_000).fill(stay), { counts: () => [] }, options);
+  const work = await countWork(Array(25_000).fill(stay), others, options);
 
   expect([work.get(DEPLOYMENT)?.ready, pauses]).toEqual([25_000, 2]);
 });

@@ -1,0 +1,52 @@
+import type { AttemptFailure } from "#core/model/index";
+import type { ActiveInvocation } from "./active-invocation.ts";
+import type { FailureLog } from "./failure-log.ts";
+import type { InvokerOptions } from "./invoker-options.ts";
+import { decideRetry } from "./retry-policy.ts";
+
+export interface FailedAttempt {
+  readonly cause: AttemptFailure;
+  /** What the handler or a proxy has asked for. */
+  readonly retryDelayMs: number | undefined;
+}
+
+/** Notes a failure in the invocation and the log, and asks the retry policy what follows. */
+export function decideAfterFailure(
+  active: ActiveInvocation,
+  failed: FailedAttempt,
+  { random }: Pick<InvokerOptions, "random">,
+  log: FailureLog,
+) {
+  const { cause } = failed;
+  const isRepeated = active.lastFailure?.documentedCode === cause.documentedCode;
+  const wasFailing = active.lastFailure !== undefined;
+  active.lastFailure = cause;
+  if (!active.isFailing) active.failingSinceMs = active.lastStartAtMs;
+  active.isFailing = true;
+  // A limit that backs off decides when the retry comes, and no policy counts the attempt.
+  const rejection = active.limits?.findRejection(cause, failed.retryDelayMs);
+  if (rejection !== undefined)
+    active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
+  const decision = decideRetry(
+    active.retryPolicy,
+    {
+      budgetUsed: active.budgetUsed,
+      requestedDelayMs: rejection === undefined ? failed.retryDelayMs : (rejection.delayMs ?? 0),
+      attemptCount: active.attemptCount,
+    },
+    random,
+  );
+  log.note({
+    invocationId: active.invocationId,
+    deploymentId: active.lastDeploymentId,
+    attempt: active.attemptCount,
+    traceParent: active.traceParent,
+    cause,
+    next:
+      decision.kind === "retry"
+        ? { retryInMs: Math.ceil(decision.delayMs) }
+        : decision.onMaxAttempts,
+    isRepeated: wasFailing && isRepeated,
+  });
+  return { decision, rejection };
+}

@@ -1,0 +1,95 @@
+import type { Handover, InvokerHost } from "./invoker-contract.ts";
+
+/** What decides where an invocation runs. */
+export type Destination = Pick<Handover, "target" | "pinnedId">;
+
+/** The invocations of one handler and pin that a partition keeps for the invoker. */
+export interface StoredQueue extends Destination {
+  /** It includes those that have ended in the store, until the end of the next pass. */
+  count: number;
+  /** Those that were left in the store since the present pass began. */
+  leftInPass: number;
+}
+
+/**
+ * Bounds the memory for invocations that wait for a slot or for an unreachable deployment. Beyond
+ * the bound, the invoker only counts them. Their partition has them stored as running, and its
+ * leader hands them over again in passes over that table.
+ */
+export class StoredQueues {
+  readonly #waitingMax: number;
+  readonly #countWaiting: (destination: Destination) => number;
+  readonly #hosts = new Map<InvokerHost, Map<string, StoredQueue>>();
+
+  /** @param countWaiting counts the invocations in memory behind which another one would wait */
+  constructor(waitingMax: number, countWaiting: (destination: Destination) => number) {
+    this.#waitingMax = waitingMax;
+    this.#countWaiting = countWaiting;
+  }
+
+  get count(): number {
+    return this.all().reduce((sum, queue) => sum + queue.count, 0);
+  }
+
+  all(): StoredQueue[] {
+    return [...this.#hosts.values()].flatMap((queues) => [...queues.values()]);
+  }
+
+  /** Returns true if the invocation is to stay in the store for now. */
+  keeps(host: InvokerHost, handover: Handover): boolean {
+    const queue = this.#hosts.get(host)?.get(keyOf(handover));
+    const isCounted = queue !== undefined && handover.isFromPass === true;
+    // New invocations get only half of the room, or they would starve the stored ones.
+    const room = queue === undefined || isCounted ? this.#waitingMax : this.#waitingMax / 2;
+    // A grant is not stored, and the invocation would have to pay for another one.
+    if (handover.grant !== undefined || this.#countWaiting(handover) < room) {
+      if (isCounted && queue.count > 0) queue.count--;
+      return false;
+    }
+    const kept = queue ?? this.#add(host, handover);
+    kept.leftInPass++;
+    if (!isCounted) kept.count++;
+    return true;
+  }
+
+  /** Whether the invoker would take some of a partition's stored invocations now. */
+  hasRoom(host: InvokerHost): boolean {
+    const queues = this.#hosts.get(host)?.values();
+    return queues?.some((queue) => this.#countWaiting(queue) < this.#waitingMax) === true;
+  }
+
+  beginPass(host: InvokerHost): void {
+    for (const queue of this.#hosts.get(host)?.values() ?? []) queue.leftInPass = 0;
+  }
+
+  /**
+   * Notes that each invocation that was stored at `beginPass` has been handed over again.
+   *
+   * @returns true if another pass is needed
+   */
+  endPass(host: InvokerHost): boolean {
+    const queues = this.#hosts.get(host);
+    for (const [key, queue] of queues ?? []) {
+      queue.count = Math.min(queue.count, queue.leftInPass);
+      if (queue.leftInPass === 0) queues?.delete(key);
+    }
+    if (queues?.size === 0) this.forget(host);
+    return this.#hosts.has(host);
+  }
+
+  forget(host: InvokerHost): void {
+    this.#hosts.delete(host);
+  }
+
+  #add(host: InvokerHost, { target, pinnedId }: Destination): StoredQueue {
+    const queue = { target, pinnedId, count: 0, leftInPass: 0 };
+    const known = this.#hosts.get(host);
+    this.#hosts.set(host, (known ?? new Map<string, StoredQueue>()).set(keyOf(queue), queue));
+    if (known === undefined) host.onLeftInStore?.();
+    return queue;
+  }
+}
+
+function keyOf({ target, pinnedId }: Destination): string {
+  return `${target.service}/${target.handler} ${pinnedId}`;
+}
