@@ -74,7 +74,8 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const sorted = sortKeys([...readFlagLayer(sources.defaults ?? {}), ...kept, ...flags]);
   const isRequired = isTrue(sorted.used.get("require-protection")?.value);
   const production = sources.production === true || isRequired;
-  const parsed = fileSchema.safeParse(nest(sorted.used, production));
+  // Compiling a parser takes longer than its only use.
+  const parsed = fileSchema.safeParse(nest(sorted.used, production), { jitless: true });
   if (!parsed.success) {
     sorted.problems.push(...parsed.error.issues.map((issue) => describe(issue, sorted.used)));
   }

@@ -57,6 +57,10 @@ const clusterStatus = route({
   },
 });
 
+const answeringNode = z.object({
+  node: z.coerce.number().int().min(1).optional().describe("Id of the node that answers"),
+});
+
 /** What commands for operators ask, answered as on the node port. */
 const operatorServices: readonly Route[] = [...SERVICES.values()]
   // Nodes that belong to no cluster yet have no admin API either.
@@ -70,9 +74,7 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
       subject: service.subject,
       summary: service.text,
       tag: "cluster",
-      query: z.object({
-        node: z.coerce.number().int().min(1).optional().describe("Id of the node that answers"),
-      }),
+      query: answeringNode,
       ...takenBy(service.name),
       replies: { 200: "As the command reads it" },
       errors: [400, 404, 409, 503],
