@@ -43,6 +43,7 @@ export interface ClusterNode {
 
 const READY_TIMEOUT_MS = 90_000;
 const POLL_MS = 100;
+const POLL_MS_MAX = 500;
 const LOG_TAIL_CHARACTERS = 2_000;
 /** Copies that are durable before a call counts, where there are enough nodes. */
 const REPLICATION = 2;
@@ -154,11 +155,12 @@ export class TestCluster extends Harness {
   async waitUntilSettled(): Promise<void> {
     const giveUpAtMs = Date.now() + READY_TIMEOUT_MS;
     let reason: string | undefined = "not asked yet";
-    while (Date.now() < giveUpAtMs) {
+    // Each look connects anew and has all nodes report, which would hold up a slow start.
+    for (let pauseMs = POLL_MS; Date.now() < giveUpAtMs; pauseMs *= 1.5) {
       reason = await isSettled(this).catch(String);
       if (reason === undefined) return;
       if (this.nodes.some(({ process }) => !process.isRunning)) break;
-      await sleep(POLL_MS);
+      await sleep(Math.min(pauseMs, POLL_MS_MAX));
     }
     const logs = this.nodes.map((node) => `${node.name}: ${this.logTail(node.index)}`);
     throw new Error(`${this.target} did not settle: ${reason}\n${logs.join("\n")}`);
