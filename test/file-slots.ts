@@ -1,6 +1,6 @@
 import { cpus } from "node:os";
 
-const SLOTS_MIN = 3;
+const SLOTS_MIN = 2;
 /** Files that wait now may all work later, so their number stays small. */
 export const SLOTS_MAX = 6;
 const LOOK_MS = 1_000;
