@@ -255,9 +255,13 @@ export class LogStore {
    * old segments from being reused.
    */
   bytesToCompact(log: GroupLog): number {
-    const oldest = log.oldestSegment ?? this.#writer.currentSegment;
-    const isPinning = this.#writer.bytesSince(oldest) > this.#pinnedBytesMax;
+    const isPinning = this.bytesPinnedBy(log) > this.#pinnedBytesMax;
     return isPinning ? Math.max(log.appendedBytes, this.#segmentBytes) : log.appendedBytes;
+  }
+
+  /** Bytes of the segments from the oldest one that this group needs. */
+  bytesPinnedBy(log: GroupLog): number {
+    return this.#writer.bytesSince(log.oldestSegment ?? this.#writer.currentSegment);
   }
 
   /** Starts writing what has been appended, unless a write is under way. */

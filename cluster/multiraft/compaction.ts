@@ -68,7 +68,7 @@ export class Compaction {
   }
 
   #limit(): number {
-    const { limits, isDiskFull } = this.#host;
+    const { limits, store } = this.#host;
     const { log, members, node } = this.#group;
     const followers = members.followers(node());
     this.#isHolding = false;
@@ -78,8 +78,12 @@ export class Compaction {
     for (const { id, match, pendingSnapshot } of followers) {
       let needed = Math.max(match, pendingSnapshot, boundary);
       if (!members.isAlive(id)) {
-        if (isDiskFull || members.downForMs(id) >= limits.keptForDownNodesMs) continue;
-        needed = Math.max(needed, this.#requestedIndex);
+        needed = Math.max(needed, this.#requestedIndex, log.compacted.index);
+        // A new leader does not know how far the member has come.
+        const needsSnapshot = match > 0 && needed > match;
+        const isTooMuch = store.bytesPinnedBy(log) > limits.pinnedForDownNodesBytesMax;
+        if (needsSnapshot || isTooMuch) members.giveUpOn(id);
+        if (!members.isExpectedBack(id)) continue;
       }
       if (needed >= limit) continue;
       limit = needed;

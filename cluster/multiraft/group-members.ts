@@ -93,9 +93,14 @@ export class GroupMembers {
     this.#downAtMs.set(replicaId, this.#host.nowMs());
   }
 
-  /** The time since a member's node last went down; infinite if this process has not seen that. */
-  downForMs(replicaId: number): number {
-    return this.#host.nowMs() - (this.#downAtMs.get(replicaId) ?? Number.NEGATIVE_INFINITY);
+  giveUpOn(replicaId: number): void {
+    this.#downAtMs.delete(replicaId);
+  }
+
+  /** Whether a member's node has gone down so recently that the log is kept for it. */
+  isExpectedBack(replicaId: number): boolean {
+    const downAtMs = this.#downAtMs.get(replicaId) ?? Number.NEGATIVE_INFINITY;
+    return this.#host.nowMs() - downAtMs < this.#host.limits.keptForDownNodesMs;
   }
 
   /** Remembers where a message came from. */

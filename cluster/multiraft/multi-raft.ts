@@ -83,6 +83,7 @@ const DEFAULT_LIMITS: ReplicaLimits = {
   keptTailBytes: 1024 * 1024,
   keptForFollowersBytesMax: 128 * 1024 * 1024,
   keptForDownNodesMs: 5 * 60_000,
+  pinnedForDownNodesBytesMax: 512 * 1024 * 1024,
 };
 
 interface AwaitedAppend {

@@ -85,4 +85,6 @@ export interface ReplicaLimits {
   readonly keptForFollowersBytesMax: number;
   /** How long it keeps them after the node of that member has gone down. */
   readonly keptForDownNodesMs: number;
+  /** It stops sooner if they pin this many bytes of segments, which all groups share. */
+  readonly pinnedForDownNodesBytesMax: number;
 }

@@ -248,8 +248,8 @@ export class Replica implements PartitionLog {
       snapshots.tick();
       this.#reads.tick(2 * this.#host.limits.electionTicks, () => notLeader(this.group));
       releaseEntries(this.log, applier.appliedIndex, { members: this.#members, node });
+      if (this.#compaction.isHolding) this.#compaction.cut();
       if (node.role === "leader") {
-        if (this.#compaction.isHolding) this.#compaction.cut();
         this.#quiescence.tickLeader(node, !this.#proposals.isEmpty || !this.#reads.isEmpty);
       }
       this.#host.schedule(this);
