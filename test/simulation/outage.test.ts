@@ -27,9 +27,9 @@ test.for(CASES)("parked and stored calls run once, whoever leads: %o", async (ea
     const counted = () => invokers().reduce((sum, one) => sum + one.statistics().invocations, 0);
     const isStored = count > waitingMax;
     return cluster.until(
-      () =>
-        isStored ? held() < count && counted() >= count : held() === count && counted() === count,
-      1_000,
+      () => counted() === count && (isStored ? held() < count : held() === count),
+      // Stored invocations are counted again in two passes, with pauses.
+      isStored ? 3_000 : 1_000,
       () => `${held()} are held and ${counted()} counted, of ${count}`,
     );
   };

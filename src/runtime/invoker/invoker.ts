@@ -280,6 +280,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#repeated.forget(invocationId);
     const active = this.#wake(invocationId);
     if (active !== undefined) this.#deactivate(active);
+    else if (!this.has(invocationId)) this.stored.recount();
   }
 
   abortAll(host: InvokerHost): void {

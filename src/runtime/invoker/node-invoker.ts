@@ -5,7 +5,7 @@ import type { StoredQueues } from "./stored-queues.ts";
 
 /** An invoker as its owner sees it. */
 export interface NodeInvoker extends Invoker {
-  readonly stored: Pick<StoredQueues, "beginPass" | "hasRoom" | "endPass">;
+  readonly stored: Pick<StoredQueues, "beginPass" | "wantsMore" | "endPass">;
   /** Whether it has the invocation in memory, or waits for its last report to be applied. */
   has(invocationId: InvocationId): boolean;
   /** The oldest report of the current attempt that was not applied yet is applied. */

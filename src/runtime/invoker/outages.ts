@@ -105,11 +105,13 @@ export class Outages {
     active.end();
   }
 
-  /** Counts the invocations of a service that are parked for the deployment of another one. */
+  /** Counts the parked invocations that have the same service and deployment. */
   parkedFor({ target: { service, handler }, pinnedId }: Destination): number {
     if (this.parked.size === 0) return 0;
-    const id = pinnedId ?? latestDeploymentOf(this.#parts.options.schema(), service, handler);
-    return this.parked.countOf(id, service);
+    const schema = this.#parts.options.schema();
+    // In a gradual release, it may go to the side that is healthy.
+    if (pinnedId === undefined && schema.splitOf?.(service, handler) !== undefined) return 0;
+    return this.parked.countOf(pinnedId ?? latestDeploymentOf(schema, service, handler), service);
   }
 
   /** Makes a parked invocation active again; undefined if it is not. */

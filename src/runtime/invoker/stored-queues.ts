@@ -9,6 +9,8 @@ export interface StoredQueue extends Destination {
   count: number;
   /** Those that were left in the store since the present pass began. */
   leftInPass: number;
+  /** Passes that have to end, with or without room, before the count is right again. */
+  passesToRecount: number;
 }
 
 /**
@@ -41,8 +43,9 @@ export class StoredQueues {
     const isCounted = queue !== undefined && handover.isFromPass === true;
     // New invocations get only half of the room, or they would starve the stored ones.
     const room = queue === undefined || isCounted ? this.#waitingMax : this.#waitingMax / 2;
-    // A grant is not stored, and the invocation would have to pay for another one.
-    if (handover.grant !== undefined || this.#countWaiting(handover) < room) {
+    // Only an attempt gives back the slots of a limit, for which other services may wait.
+    const isLimited = handover.grant !== undefined || handover.mustAsk === true;
+    if (isLimited || this.#countWaiting(handover) < room) {
       if (isCounted && queue.count > 0) queue.count--;
       return false;
     }
@@ -52,10 +55,16 @@ export class StoredQueues {
     return true;
   }
 
-  /** Whether the invoker would take some of a partition's stored invocations now. */
-  hasRoom(host: InvokerHost): boolean {
-    const queues = this.#hosts.get(host)?.values();
-    return queues?.some((queue) => this.#countWaiting(queue) < this.#waitingMax) === true;
+  /** An invocation was killed or paused that may be in any queue, behind the present pass too. */
+  recount(): void {
+    for (const queue of this.all()) queue.passesToRecount = 2;
+  }
+
+  /** Whether a pass should go on: the invoker has room, or has to count again. */
+  wantsMore(host: InvokerHost): boolean {
+    const wants = (queue: StoredQueue) =>
+      queue.passesToRecount > 0 || this.#countWaiting(queue) < this.#waitingMax;
+    return this.#hosts.get(host)?.values().some(wants) === true;
   }
 
   beginPass(host: InvokerHost): void {
@@ -71,6 +80,7 @@ export class StoredQueues {
     const queues = this.#hosts.get(host);
     for (const [key, queue] of queues ?? []) {
       queue.count = Math.min(queue.count, queue.leftInPass);
+      if (queue.passesToRecount > 0) queue.passesToRecount--;
       if (queue.leftInPass === 0) queues?.delete(key);
     }
     if (queues?.size === 0) this.forget(host);
@@ -82,7 +92,7 @@ export class StoredQueues {
   }
 
   #add(host: InvokerHost, { target, pinnedId }: Destination): StoredQueue {
-    const queue = { target, pinnedId, count: 0, leftInPass: 0 };
+    const queue = { target, pinnedId, count: 0, leftInPass: 0, passesToRecount: 0 };
     const known = this.#hosts.get(host);
     this.#hosts.set(host, (known ?? new Map<string, StoredQueue>()).set(keyOf(queue), queue));
     if (known === undefined) host.onLeftInStore?.();

@@ -11,6 +11,8 @@ const BUSY_LOOKS_MAX = 120;
 /** Stored invocations that are read at a time, and the shortest pause while there is no room. */
 const PAGE_ROWS = 256;
 const ROOM_LOOK_MS = 100;
+/** A pass also reads the queues that have no room. The pause after it limits what that costs. */
+const PUT_BACK_PER_MS = 2;
 
 /** What the recovery of attempts works with. */
 export interface AttemptRecovery {
@@ -47,8 +49,11 @@ export async function drainStoredQueues(recovery: AttemptRecovery): Promise<void
   const { invoker, scheduler, random } = services;
   // With equal pauses, the same partition would always come first and take all the room.
   const pause = () => sleep(scheduler, ROOM_LOOK_MS + random.nextBelow(ROOM_LOOK_MS));
+  let putBack = 0;
   do {
     await pause();
+    await sleep(scheduler, Math.floor(putBack / PUT_BACK_PER_MS));
+    putBack = 0;
     if (isClosed()) return;
     invoker.stored.beginPass(leader);
     await services.flush();
@@ -61,9 +66,10 @@ export async function drainStoredQueues(recovery: AttemptRecovery): Promise<void
       store.trim();
       await store.invocations.preload(stored);
       for (const id of stored) {
-        while (!isClosed() && !invoker.stored.hasRoom(leader)) await pause();
+        while (!isClosed() && !invoker.stored.wantsMore(leader)) await pause();
         if (isClosed()) return;
         await recoverAttempt(recovery, id, true);
+        if (!invoker.has(id)) putBack++;
       }
     } while (ids.length > 0);
   } while (invoker.stored.endPass(leader));

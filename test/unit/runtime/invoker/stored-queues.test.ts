@@ -30,7 +30,7 @@ test("invocations beyond the bound are only counted, and hold up no other servic
 
 test("room goes to stored invocations before new ones, and passes go on until none is left", () => {
   const { node, invoker, stored, finishOne, pass } = overfill();
-  expect(invoker.stored.hasRoom(node)).toBe(false);
+  expect(invoker.stored.wantsMore(node)).toBe(false);
 
   finishOne();
   const all = [...stored, node.invoke()];
@@ -69,6 +69,27 @@ test("parked invocations fill the room of their own deployment only", () => {
 
   const pinnedId = OTHER_DEPLOYMENT;
   node.invoker.invoke(node, { invocationId, token: 2, target: SERVICE, pinnedId });
+
+  expect(node.invoker.has(invocationId)).toBe(true);
+});
+
+test("an invocation that may hold the slots of a limit is always taken", () => {
+  const { node, invoker, stored } = overfill();
+  const invocationId = stored[0] as InvocationId;
+
+  invoker.invoke(node, { invocationId, token: 2, target: SERVICE, mustAsk: true });
+
+  expect(invoker.has(invocationId)).toBe(true);
+});
+
+test("the outage of one side of a gradual release holds up no new invocation", () => {
+  const { node, ids } = new Outage(50, 10, { limits: { unparkedMax: 10, waitingMax: 20 } });
+  const invocationId = ids[49] as InvocationId;
+  // The attempt does not get as far as choosing its side.
+  Object.assign(node, { readInput: () => new Promise(() => {}) });
+  Object.assign(node.schema, { splitOf: () => ({ oldId: DEPLOYMENT }) });
+
+  node.invoker.invoke(node, { invocationId, token: 2, target: SERVICE });
 
   expect(node.invoker.has(invocationId)).toBe(true);
 });
