@@ -10,6 +10,8 @@ const RESERVE_SHARE = 8;
 const LOOK_MS = 50;
 /** Looks for which a queue may stand while a connection is being opened. */
 const CONNECTING_LOOKS_MAX = 4;
+/** The same while connections have free slots, so that the deployment is only slow to answer. */
+const FREE_SLOTS_LOOKS_MAX = 40;
 /** A wait that is younger may be over before the handler has suspended. */
 export const WAIT_MS_MIN = 100;
 /** Silence after which a handler counts as waiting though it does not say so. */
@@ -74,7 +76,7 @@ export class SlotRelief implements Deadline {
     this.#forgetUnwilling();
     this.#ask(this.#missingSlots() - this.#asked.count);
     for (const [transport, looks] of this.#transports) {
-      const { streamsQueued, connecting } = transport.stats();
+      const { streamsQueued, connecting, hasFreeSlots } = transport.stats();
       if (streamsQueued === 0) {
         this.#transports.delete(transport);
         continue;
@@ -82,6 +84,7 @@ export class SlotRelief implements Deadline {
       this.#transports.set(transport, looks + 1);
       // If another connection opens soon, no invocation has to suspend.
       if (connecting > 0 && looks < CONNECTING_LOOKS_MAX) continue;
+      if (hasFreeSlots === true && looks < FREE_SLOTS_LOOKS_MAX) continue;
       this.#ask(streamsQueued - this.#asked.count, transport);
     }
     if (this.#missingSlots() > 0 || this.#transports.size > 0) {

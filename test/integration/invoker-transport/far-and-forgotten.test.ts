@@ -150,6 +150,9 @@ describe("a connection that was forgotten on the way", () => {
     }
 
     expect(pings).toHaveLength(2);
+    const waiting = exchange(Buffer.alloc(10));
+    expect(transport.stats()).toMatchObject({ streamsQueued: 1, hasFreeSlots: true });
+    await waiting;
   });
 });
 

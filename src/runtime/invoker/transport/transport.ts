@@ -145,6 +145,8 @@ export interface TransportStats {
   readonly connecting: number;
   readonly streamsActive: number;
   readonly streamsQueued: number;
+  /** Queued streams then wait for the answer to a ping, or for a connection that is less busy. */
+  readonly hasFreeSlots?: boolean;
   readonly connectionsOpenedTotal: number;
 }
 

@@ -264,6 +264,7 @@ export class FakeNode implements InvokerHost {
   nowMs = 1_700_000_000_000;
   /** Streams that wait for a connection, as the transport says. */
   streamsQueued = 0;
+  hasFreeSlots = false;
   #timers: { readonly dueMs: number; readonly run: () => void }[] = [];
   #idCount = 0;
   readonly clock = { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs - 1_000_000 };
@@ -281,7 +282,11 @@ export class FakeNode implements InvokerHost {
       return stream.side;
     },
     close: () => Promise.resolve(),
-    stats: () => ({ ...NO_STATS, streamsQueued: this.streamsQueued }),
+    stats: () => ({
+      ...NO_STATS,
+      streamsQueued: this.streamsQueued,
+      hasFreeSlots: this.hasFreeSlots,
+    }),
   };
 
   constructor(options: Partial<InvokerOptions> = {}) {

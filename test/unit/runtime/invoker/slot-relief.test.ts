@@ -121,3 +121,15 @@ test("streams that wait for a connection make others suspend, though there are s
 
   expect(askedOf(node)).toEqual([0, 1]);
 });
+
+test("streams that wait beside free slots of a connection make others suspend only late", () => {
+  const node = waitingNode(5, 100);
+  node.streamsQueued = 1;
+  node.hasFreeSlots = true;
+  node.invoke();
+
+  node.pass(1_500);
+  expect(askedOf(node)).toEqual([]);
+  node.pass(1_000);
+  expect(askedOf(node)).toEqual([0]);
+});

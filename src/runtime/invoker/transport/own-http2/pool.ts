@@ -103,6 +103,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       connecting,
       streamsActive: connections.reduce((sum, { streamsActive }) => sum + streamsActive, 0),
       streamsQueued: this.#queuedCount,
+      hasFreeSlots: this.#connections.some(({ freeSlots }) => freeSlots > 0),
       connectionsOpenedTotal: this.#serial,
     };
   }
