@@ -8,7 +8,6 @@ import { afterAll, expect, test, vi } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-import { Pace } from "#fixtures/pace";
 import {
   deploy,
   followOverGrpc,
@@ -96,7 +95,6 @@ test(
       .catch(() => follow(third))
       .catch((error: unknown) => troubles.push(error));
 
-    const pace = new Pace();
     let calls = 0;
     let isLoading = true;
     const load = Array.from({ length: CLIENTS }, async () => {
@@ -106,18 +104,17 @@ test(
         const input = handler === "empty" ? undefined : `item-${n % 3}`;
         const answer = await send(`${second.ingress}/Shelf/k${n % 20}/${handler}`, input);
         expect(answer.status, await answer.text()).toBe(200);
-        await pace.pause();
       }
     });
     const phase = async (): Promise<void> => {
       const goal = calls + CALLS_PER_PHASE;
-      await pace.during(() => vi.waitUntil(() => calls >= goal, PATIENCE));
+      await vi.waitUntil(() => calls >= goal, PATIENCE);
     };
     await phase();
     await vi.waitUntil(() => overSse.length > 0 && overGrpc.length > 0, PATIENCE);
     const interrupted = send(`${victim.admin}/stet/change-feed/export`).catch(() => undefined);
     await phase();
-    await pace.during(() => victim.end("SIGKILL"));
+    await victim.end("SIGKILL");
     await interrupted;
     await phase();
     victim.spawn();

@@ -69,10 +69,7 @@ test("the lists of a batch are joined, and its result is divided", async () => {
 test("errors can be read and searched", async () => {
   expect((await call("Echo/stumble", SECRET)).answer).toBe(SECRET);
 
-  // On a slow machine, earlier calls have suspended, which is an event too.
-  const events = await rows(
-    "SELECT event_json FROM sys_journal_events WHERE event_type <> 'Suspended'",
-  );
+  const events = await rows("SELECT event_json FROM sys_journal_events");
   expect(String(events[0]?.["event_json"])).toContain(`${SECRET}-stumbled`);
   const failed =
     "SELECT completion_failure FROM sys_invocation WHERE completion_result = 'failure'";
