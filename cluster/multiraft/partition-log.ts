@@ -56,5 +56,5 @@ export interface PartitionLog {
   appendedBytesSinceCompaction(): number;
 }
 
-/** A cut for `size` spares what a node needs that has just gone down. The default is `request`. */
+/** A cut for `size` keeps the entries for a node that has just gone down. Default: `request`. */
 export type CutReason = "request" | "size";

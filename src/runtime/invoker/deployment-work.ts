@@ -13,7 +13,7 @@ export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as co
 export type WorkState = (typeof WORK_STATES)[number];
 export type WorkCounts = Record<WorkState, number>;
 
-/** The invocations that are no objects. */
+/** Parked and stored invocations, which are counted without visiting each. */
 interface CountedInvocations {
   readonly parked: Pick<ParkedInvocations, "counts">;
   readonly stored: Pick<StoredQueues, "all">;

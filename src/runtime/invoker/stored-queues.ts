@@ -55,7 +55,7 @@ export class StoredQueues {
     return true;
   }
 
-  /** An invocation was killed or paused that may be in any queue, behind the present pass too. */
+  /** Counts all queues again. That takes two passes, since the present one is partly done. */
   recount(): void {
     for (const queue of this.all()) queue.passesToRecount = 2;
   }
