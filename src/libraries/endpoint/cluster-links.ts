@@ -16,7 +16,7 @@ type Purpose = "given" | "told" | "search" | "room";
 interface Held {
   readonly link: NodeLink;
   readonly purpose: Purpose;
-  /** For people. */
+  /** The name of the link in messages. */
   label: string;
   /** The address that a node has told. */
   readonly ingress?: string;
@@ -31,11 +31,17 @@ interface Member extends KnownNode {
 }
 
 const LOOK_MS = 1_000;
-/** Nodes that are not reached by then are told of; those that start take their time. */
+/** The user is warned of a node that has not been reached by then. */
 const PATIENCE_MS = 10_000;
-const START_PATIENCE_MS = 60_000;
+/** The same for a node that is starting, or while the quick searches go on. */
+const LONG_PATIENCE_MS = 60_000;
 /** Nodes that have just started tell their address soon. */
 const SEARCH_AFTER_MS = 2_000;
+/**
+ * Searches without a delay, for each node of the cluster. A load balancer that chooses at random
+ * misses one node that often in less than one case of 3,000.
+ */
+const QUICK_SEARCHES_PER_NODE = 8;
 const SEARCH_BACKOFF = { firstMs: 500, maxMs: 60_000 };
 const ROOM_LINKS_MAX = 32;
 const ROOM_KEPT_MS = 30_000;
@@ -48,6 +54,7 @@ export class ClusterLinks {
   /** Nodes that nothing leads to, with the address that they tell, since when. */
   readonly #missing = new Map<string, number>();
   readonly #looks: NodeJS.Timeout;
+  #quickSearchesLeft = 0;
   #searchRetries = 0;
   #nextSearchAtMs = 0;
   #searchCount = 0;
@@ -133,13 +140,13 @@ export class ClusterLinks {
     const reached = this.#reached();
     const missing = [...members].filter(([key]) => !reached.has(key));
     const missingKeys = missing.map(([key, { ingress }]) => `${key} ${ingress}`);
-    this.#noteMissing(missingKeys);
+    this.#noteMissing(missingKeys, members.size);
     for (const [index, [, member]] of missing.entries()) {
       const sinceMs = this.#missing.get(missingKeys[index] ?? "") ?? 0;
       const missingMs = performance.now() - sinceMs;
       this.#reach(member, missingMs > SEARCH_AFTER_MS);
-      const patienceMs = member.ingress === "" ? START_PATIENCE_MS : PATIENCE_MS;
-      if (missingMs > patienceMs) this.#warn(member);
+      const mayBeFound = member.ingress === "" || this.#quickSearchesLeft > 0;
+      if (missingMs > (mayBeFound ? LONG_PATIENCE_MS : PATIENCE_MS)) this.#warn(member);
     }
     this.#makeRoom();
   }
@@ -166,7 +173,7 @@ export class ClusterLinks {
     return new Set(held.flatMap(({ link }) => keysOf(link)));
   }
 
-  /** Gives up links that nothing comes of. */
+  /** Closes links that are unused, lead nowhere, or lead to a node that another link reaches. */
   #leave(members: ReadonlyMap<string, Member>): void {
     const addresses = new Set([...members.values()].map(({ ingress }) => ingress));
     const now = performance.now();
@@ -184,7 +191,7 @@ export class ClusterLinks {
         (each) => each === held || (purpose === "told" && each.purpose === "search"),
       );
       const isDouble = link.known !== undefined && keysOf(link).every((key) => others.has(key));
-      if (purpose === "search") this.#noteSearch(held, !isLost && !isDouble);
+      if (purpose === "search" && !isLost && !isDouble) this.#noteFound(held);
       if (!isLost && !isDouble) continue;
       if (isLost && held.wasConnected) this.#options.onLeft(label);
       this.#drop(link);
@@ -219,13 +226,14 @@ export class ClusterLinks {
     const way = ways[this.#searchCount % ways.length]?.way;
     if (way === undefined) return;
     this.#searchCount += 1;
-    this.#nextSearchAtMs = now + backoffMs(SEARCH_BACKOFF, this.#searchRetries++);
+    if (this.#quickSearchesLeft > 0) this.#quickSearchesLeft -= 1;
+    else this.#nextSearchAtMs = now + backoffMs(SEARCH_BACKOFF, this.#searchRetries++);
     this.#add(way, { purpose: "search", label: way.label }, cluster);
   }
 
-  #noteSearch(held: Held, hasFound: boolean): void {
+  #noteFound(held: Held): void {
     const { link } = held;
-    if (!hasFound) return;
+    // Another node that is missing may soon be behind the same load balancer.
     this.#searchRetries = 0;
     held.label = `N${link.nodeIds.join(", N")} through ${link.way.label}`;
     this.#options.onChange(held.label, undefined);
@@ -243,10 +251,16 @@ export class ClusterLinks {
     }
   }
 
-  #noteMissing(keys: readonly string[]): void {
+  #noteMissing(keys: readonly string[], nodeCount: number): void {
     for (const key of this.#missing.keys()) if (!keys.includes(key)) this.#missing.delete(key);
     const now = performance.now();
-    for (const key of keys) if (!this.#missing.has(key)) this.#missing.set(key, now);
+    for (const key of keys) {
+      if (this.#missing.has(key)) continue;
+      this.#missing.set(key, now);
+      this.#quickSearchesLeft = QUICK_SEARCHES_PER_NODE * nodeCount;
+      this.#searchRetries = 0;
+      this.#nextSearchAtMs = 0;
+    }
   }
 
   #warn({ nodeId, ingress }: Member): void {

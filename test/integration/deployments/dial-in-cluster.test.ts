@@ -111,8 +111,15 @@ test("handlers serve nodes that join later, and leave those that stop", async ()
   expect(await connection.end()).toBe(0);
 });
 
+/** As bad luck would have it: twelve connections in a row lead to the first node. */
+const balanceUnevenly: typeof balanceConnections = (certificate, servers) => {
+  const first = servers.slice(0, 1).flatMap((server) => Array.from({ length: 11 }, () => server));
+  const later = Array.from({ length: 100 }, () => servers).flat();
+  return balanceConnections(certificate, [...first, ...later]);
+};
+
 test.each([
-  ["connections", balanceConnections],
+  ["connections", balanceUnevenly],
   ["requests", balanceRequests],
 ])("one address with TLS leads to every node: a load balancer of %s", async (_, balance) => {
   const running = nodes.filter(({ isRunning }) => isRunning);
