@@ -10,6 +10,7 @@ import {
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { quote } from "../engine/query-engine.ts";
 import type { TableFacts } from "../table.ts";
+import { CHUNK_ROWS } from "./column-buffer.ts";
 import { SQL_INDEX_COLUMNS } from "./index-columns.ts";
 import { SQL_INDEX } from "./index-paths.ts";
 import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from "./payload-table.ts";
@@ -326,7 +327,10 @@ export class SqlIndexStore {
     const payloads = await this.#openPayloads();
     const dropped: bigint[] = [];
     this.#unwrittenRows += rows.length;
+    let count = 0;
     for (const { change, beforeMs, withInput } of rows) {
+      // The engine's appender would hold a second copy of all rows, outside of the budget.
+      if (count++ % CHUNK_ROWS === 0) appender.flush();
       const added = change.kind === "removed" ? undefined : this.#addRow(appender, change);
       if (added !== undefined) this.marks.noteAdded(added.state, added.completedAtMs);
       const input = added?.keepsInput

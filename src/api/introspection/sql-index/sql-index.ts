@@ -85,6 +85,10 @@ const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
  * to merge them. With its defaults, which are three to four times larger, that exceeds the budget.
  */
 const FILE_LAYOUT = "BLOCK_SIZE 65536, ROW_GROUP_SIZE 40960";
+/** The file is written when new rows take this share of the budget. */
+const UNWRITTEN_SHARE = 3 / 4;
+/** Blocks that were just written keep only this share, so that the next rows fit beside them. */
+const WRITTEN_SHARE = 1 / 8;
 /** An idle index leaves the rest of its budget to the heap and the buffers of the process. */
 const IDLE_SHARE = 1 / 3;
 /** Between a use of the index and giving back the memory beyond its budget. */
@@ -424,8 +428,7 @@ export class SqlIndex {
     this.#found?.flush();
     this.#options.send({ kind: "index-saved", places: await store.checkpoint() });
     if (!this.#isFile) this.#requireMemoryFor(await store.countRows());
-    // While rows are read, the timer gets no turn.
-    await this.#trim();
+    await this.#trim(WRITTEN_SHARE);
   }
 
   #trimSoon(): void {
@@ -450,7 +453,7 @@ export class SqlIndex {
 
   #isCheckpointDue({ unwrittenBytes }: SqlIndexStore): boolean {
     // An index in memory needs its budget for the rows that are packed.
-    const bytesMax = this.#options.bytesMax * (this.#isFile ? 3 / 4 : 1 / 4);
+    const bytesMax = this.#options.bytesMax * (this.#isFile ? UNWRITTEN_SHARE : 1 / 4);
     return unwrittenBytes > Math.min(bytesMax, UNWRITTEN_BYTES_MAX);
   }
 
