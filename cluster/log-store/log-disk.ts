@@ -52,6 +52,8 @@ export interface Preallocation {
 
 /** The disk below the log: an interface, so that simulations and fault tests bring their own. */
 export interface LogDisk {
+  /** What the log could still have written at the last `checkSpace`; undefined if unknown. */
+  readonly spareBytes?: number | undefined;
   list(): LogFileInfo[];
   /** Opens a file, which is created when it is missing. */
   open(name: string): LogFile;
@@ -78,6 +80,7 @@ const LOOK_INTERVAL_MS = 250;
 
 /** The real disk. Every callback runs in a later turn of the event loop. */
 export class DirectoryLogDisk implements LogDisk {
+  spareBytes: number | undefined;
   readonly #directory: string;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -93,7 +96,9 @@ export class DirectoryLogDisk implements LogDisk {
     }
     statfs(this.#directory, (error, found) => {
       // Not every file system tells; then a write has to fail first.
-      const isLow = error === null && found.bavail * found.bsize < reserveOf(found);
+      const isKnown = error === null && found.blocks > 0;
+      this.spareBytes = isKnown ? found.bavail * found.bsize - reserveOf(found) : undefined;
+      const isLow = (this.spareBytes ?? 0) < 0;
       if (!isLow) this.#lookedAtMs = nowMs;
       callback(isLow ? Object.assign(new Error("Too little space"), { code: "ENOSPC" }) : null);
     });

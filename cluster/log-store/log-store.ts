@@ -71,6 +71,7 @@ const REWRITE_SEGMENT_SHARE = 1 / 8;
  */
 export class LogStore {
   readonly #options: LogStoreOptions;
+  readonly #disk: LogDisk;
   readonly #segmentBytes: number;
   readonly #logs = new Map<number, GroupLog>();
   readonly #salt: number;
@@ -90,6 +91,7 @@ export class LogStore {
 
   private constructor(options: LogStoreOptions, disk: LogDisk) {
     this.#options = options;
+    this.#disk = disk;
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     const recovered = recoverLog(disk, (record, place) => this.#recover(record, place));
     for (const log of this.#logs.values()) assertComplete(log, recovered);
@@ -257,6 +259,11 @@ export class LogStore {
   bytesToCompact(log: GroupLog): number {
     const isPinning = this.bytesPinnedBy(log) > this.#pinnedBytesMax;
     return isPinning ? Math.max(log.appendedBytes, this.#segmentBytes) : log.appendedBytes;
+  }
+
+  /** Bytes by which the log can grow before its disk is full. */
+  get spareBytes(): number {
+    return this.#disk.spareBytes ?? Number.POSITIVE_INFINITY;
   }
 
   /** Bytes of the segments from the oldest one that this group needs. */

@@ -81,8 +81,8 @@ export class Compaction {
         needed = Math.max(needed, this.#requestedIndex, log.compacted.index);
         // A new leader does not know how far the member has come.
         const needsSnapshot = match > 0 && needed > match;
-        const isTooMuch = store.bytesPinnedBy(log) > limits.pinnedForDownNodesBytesMax;
-        if (needsSnapshot || isTooMuch) members.giveUpOn(id);
+        const pinnedBytesMax = Math.min(limits.pinnedForDownNodesBytesMax, store.spareBytes);
+        if (needsSnapshot || store.bytesPinnedBy(log) > pinnedBytesMax) members.giveUpOn(id);
         if (!members.isExpectedBack(id)) continue;
       }
       if (needed >= limit) continue;

@@ -67,24 +67,29 @@ describe("the log", () => {
   test.each([
     ["they pin too much", { pinnedForDownNodesBytesMax: 20 * 1024 }],
     ["it needs a snapshot anyway", { keptForFollowersBytesMax: 60 * 1024 }],
+    ["disk space is short", {}, 20 * 1024],
     ["another node leads", undefined],
-  ])("loses the entries for a node that is down when %s", async (_, limits) => {
-    await startCluster({ limits: limits ?? {} });
-    await fill(0, 40);
-    const leader = await cluster.elected(GROUP);
-    const { led, other } = ends(leader);
-    const third = VOTERS.find((id) => id !== led && id !== other) ?? 0;
-    cluster.crash(other);
-    await world.runFor(5_000);
-    await fill(40, 600, [led, third]);
+  ])(
+    "loses the entries for a node that is down when %s",
+    async (_, limits, spareBytes?: number) => {
+      await startCluster({ limits: limits ?? {} });
+      await fill(0, 40);
+      const leader = await cluster.elected(GROUP);
+      const { led, other } = ends(leader);
+      const third = VOTERS.find((id) => id !== led && id !== other) ?? 0;
+      cluster.crash(other);
+      await world.runFor(5_000);
+      await fill(40, 600, [led, third]);
+      cluster.disksOf(led).log.faults.spareBytes = spareBytes;
 
-    await cluster.compact(GROUP, led, "size");
-    if (limits === undefined) leader.transferLeadership(third);
-    await world.runFor(2_000);
+      await cluster.compact(GROUP, led, "size");
+      if (limits === undefined) leader.transferLeadership(third);
+      await world.runFor(2_000);
 
-    const { firstIndex, lastIndex } = leader.status();
-    expect(lastIndex - firstIndex).toBeLessThan(120);
-  });
+      const { firstIndex, lastIndex } = leader.status();
+      expect(lastIndex - firstIndex).toBeLessThan(120);
+    },
+  );
 
   test("is kept for a live member that is behind, up to a bound", async () => {
     const limits = { keptForFollowersBytesMax: 40 * 1024 };

@@ -12,6 +12,8 @@ import type { SimProcess, SimWorld } from "./sim-world.ts";
 export interface SimDiskFaults {
   /** Refuses what would take more space: files and what makes them longer. */
   isFull: boolean;
+  /** The free space that the disk reports. */
+  spareBytes?: number | undefined;
   /** Virtual milliseconds of one operation, at least and at most. */
   latencyMs: readonly [number, number];
   /** Fails the next operation with this code. */
@@ -56,7 +58,11 @@ export class SimDisk {
 
   /** The disk as one run of a process sees it. */
   mount(process: SimProcess): LogDisk {
+    const { faults } = this;
     return {
+      get spareBytes() {
+        return faults.spareBytes;
+      },
       list: () => this.#list(),
       open: (name) => this.#open(process, name),
       preallocate: (request, callback) => this.#preallocate(process, request, callback),
