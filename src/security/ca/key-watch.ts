@@ -1,7 +1,7 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Conditions } from "#base/conditions";
 
-/** What watching the key of the authority takes. */
+/** Options of `watchAuthorityKey`. */
 export interface KeyWatchOptions {
   readonly scheduler: Scheduler;
   readonly conditions: Conditions;
@@ -20,7 +20,10 @@ export function watchAuthorityKey(options: KeyWatchOptions): () => void {
   const soonMs = Math.min(SOON_MS, intervalMs);
   let next: ScheduledCall | undefined = scheduler.after(soonMs, () => void look());
   async function look(): Promise<void> {
-    const isThere = await isKeyThere().catch(() => false);
+    // The first request may have timed out because this node stood still.
+    const isThere = await isKeyThere()
+      .catch(isKeyThere)
+      .catch(() => false);
     if (next === undefined) return;
     conditions.replace("AUTHORITY_KEY_MISSING", isThere ? [] : [{}]);
     next = scheduler.after(isThere ? intervalMs : soonMs, () => void look());
