@@ -69,7 +69,7 @@ export class ActiveInvocation implements Deadline, Waiting {
   retryPolicy: RetryPolicy = DEFAULT_RETRY_POLICY;
   /** The version of the registry with which the last attempt was planned. */
   schemaVersion = 0;
-  /** When the last attempt failed to connect, in monotonic time; undefined if it did not. */
+  /** When the last attempt found its deployment down, in monotonic time; undefined otherwise. */
   unreachableAtMs: number | undefined;
   /** When the retry was due before which the current attempt was started early. */
   skippedRetryAtMs: number | undefined;

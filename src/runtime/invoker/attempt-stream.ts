@@ -132,6 +132,8 @@ export class AttemptStream
   isDeparting = false;
   /** No connection to the deployment could be opened. */
   isUnreachable = false;
+  /** The response has a status with which proxies say that no server is behind them. */
+  isGatewayError = false;
   onGone: (() => void) | undefined;
 
   constructor(parts: StreamParts, environment: StreamEnvironment) {
@@ -270,6 +272,7 @@ export class AttemptStream
     const { clock, observer } = this.#environment;
     observer.onResponseHead?.(status, this.#mode);
     this.server = headers.get("x-restate-server");
+    this.isGatewayError = status === 502 || status === 503;
     this.#advanceAndSettle({
       kind: "head",
       status,

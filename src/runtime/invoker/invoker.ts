@@ -381,7 +381,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   statistics(): InvokerStatistics {
     return {
       invocations: this.#invocations.size + this.#outages.parked.size + this.stored.count,
-      waiting: this.#quota.waitingCount,
+      waiting: this.#quota.waitingCount + this.stored.count,
       concurrentAttemptsMax: this.#limits.concurrentAttemptsMax,
       heldBytes: this.#environment.memory.heldBytes,
       memoryBytesMax: this.#limits.memoryBytesMax,
@@ -444,7 +444,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#noteRepetition(active, stream, outcome);
     if (outcome.kind === "failed") {
       active.failuresSinceEntry = stream.hasProgress ? 1 : active.failuresSinceEntry + 1;
+      // A proxy that names a delay, and a limit that may back off, decide on each retry themselves.
+      const followsPolicy = outcome.retryDelayMs === undefined && !this.#isLimited(active);
       if (stream.isUnreachable) active.unreachableAtMs = this.#options.clock.monotonicMs();
+      else if (stream.isGatewayError) this.#outages.noteGatewayError(active, followsPolicy);
       else if (stream.hasHead) this.#outages.noteReached(active);
       this.#fail(active, events, outcome);
       return;

@@ -15,17 +15,19 @@ import type { Destination } from "./stored-queues.ts";
 
 /** Fewer invocations than this retry by themselves, which costs little. */
 const MANY = 100;
-/** How long a failure to connect counts for the retries of other invocations. */
+/** How long one failure counts for the retries of other invocations. */
 const SHARED_MS = 2_000;
 /** One retry in this time is made all the same, to find out whether the deployment is back. */
 const PROBE_MS = 100;
+/** A deployment counts as down when its proxy has sent nothing but errors for so long. */
+const GATEWAY_DOWN_MS = 5_000;
 /** Invocations that were started early and have no answer yet. */
 const STARTED_MAX = 128;
 
 interface Outage {
   /** The invocations that back off and are not parked. None of them is in a line of the quota. */
   readonly waiting: Line<Waiting>;
-  /** When a connection last failed, in monotonic time. */
+  /** When an attempt last found the deployment down, in monotonic time. */
   failedAtMs: number;
   /** When the latest attempt began that is known to have reached the deployment. */
   reachedAtMs: number;
@@ -46,7 +48,7 @@ export interface OutageParts {
 }
 
 /**
- * Treats a deployment that takes no connections as one fault, however many invocations wait for it.
+ * Treats a deployment that is down as one fault, however many invocations wait for it.
  *
  * A retry that is due just after another one has failed counts as failed too, without a request or
  * a record. When the deployment answers again, each answer starts further invocations early.
@@ -57,6 +59,8 @@ export class Outages {
   readonly #parts: OutageParts;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
   readonly #started = new Set<ActiveInvocation>();
+  /** When the first gateway error came after a deployment's last response, in monotonic time. */
+  readonly #gatewayErrors = new Map<DeploymentId | undefined, number>();
 
   constructor(parts: OutageParts) {
     this.#parts = parts;
@@ -73,7 +77,7 @@ export class Outages {
     });
   }
 
-  /** An invocation begins to back off, since its attempt could not connect. */
+  /** An invocation begins to back off, since its attempt found the deployment down. */
   add(active: ActiveInvocation, failedAtMs: number): void {
     const known = this.#outages.get(active.lastDeploymentId);
     const outage = known ?? {
@@ -215,8 +219,20 @@ export class Outages {
     return delayMs - lateMs;
   }
 
+  /**
+   * A proxy has answered with 502 or 503. While other attempts get through, the deployment is
+   * overloaded or fails for some calls, and each invocation has to make its own retries.
+   */
+  noteGatewayError(active: ActiveInvocation, mayShare: boolean): void {
+    const nowMs = this.#parts.options.clock.monotonicMs();
+    const sinceMs = this.#gatewayErrors.get(active.lastDeploymentId) ?? nowMs;
+    this.#gatewayErrors.set(active.lastDeploymentId, sinceMs);
+    if (mayShare && nowMs - sinceMs >= GATEWAY_DOWN_MS) active.unreachableAtMs = nowMs;
+  }
+
   /** An attempt of this invocation got a response, so earlier failures no longer count. */
   noteReached(active: ActiveInvocation): void {
+    this.#gatewayErrors.delete(active.lastDeploymentId);
     const outage = this.#outages.get(active.lastDeploymentId);
     if (outage !== undefined) outage.reachedAtMs = Math.max(outage.reachedAtMs, active.startedAtMs);
   }
@@ -224,6 +240,7 @@ export class Outages {
   /** The deployment has answered an attempt of this invocation. */
   noteAnswer(active: ActiveInvocation): void {
     this.remove(active);
+    if (this.#gatewayErrors.size > 0) this.#gatewayErrors.delete(active.lastDeploymentId);
     if (this.#outages.size === 0) return;
     const deploymentId = active.lastDeploymentId;
     const outage = this.#outages.get(deploymentId);

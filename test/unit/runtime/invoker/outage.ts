@@ -6,6 +6,8 @@ import { END, output } from "./messages.ts";
 export class Outage {
   readonly node: FakeNode;
   readonly ids;
+  /** How attempts fail. */
+  fail = (stream: FakeStream): void => stream.fail("CONNECT_FAILED");
   #streamCount = 0;
   #reportCount = 0;
 
@@ -32,12 +34,12 @@ export class Outage {
     return streams;
   }
 
-  /** Refuses every connection for a while, and returns how many were tried. */
+  /** Fails every attempt for a while, and returns how many were tried. */
   stayDown(durationMs: number): number {
     const { node } = this;
     const before = this.#streamCount;
     for (let passedMs = 0; passedMs < durationMs; passedMs++) {
-      for (const stream of this.take()) stream.fail("CONNECT_FAILED");
+      for (const stream of this.take()) this.fail(stream);
       for (const { id, token } of node.reports.slice(this.#reportCount)) {
         node.invoker.attemptFailureRecorded(id, token);
       }

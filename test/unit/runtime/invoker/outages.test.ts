@@ -1,4 +1,4 @@
-/** Many invocations wait for one deployment that takes no connections. */
+/** Many invocations wait for one deployment that is down. */
 import { expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
 import type { FakeStream } from "./fake-node.ts";
@@ -148,4 +148,44 @@ test("an attempt that is repeated is not among the retries that a step counts", 
 
   expect(outage.take()).toHaveLength(1);
   expect(startOf(outage.node).retryCountSinceLastStoredEntry).toBe(0);
+});
+
+function behindProxy(fail: (stream: FakeStream) => void): Outage {
+  const outage = new Outage(0, 100);
+  outage.fail = fail;
+  for (let count = 0; count < 500; count++) outage.node.invoke();
+  return outage;
+}
+
+test.each([502, 503])("a proxy's %i is one fault after five seconds of it", (status) => {
+  const outage = behindProxy((stream) => stream.answer(status));
+
+  expect(outage.stayDown(5_500)).toBe(6 * 500);
+  expect(outage.stayDown(5_000)).toBe(5);
+  outage.comeBack();
+  expect(outage.take()).toHaveLength(128);
+});
+
+test.each([
+  [429, {}],
+  [500, {}],
+  [504, {}],
+  [503, { "retry-after": "1" }],
+])("every retry is made after status %i with the headers %j", (status, headers) => {
+  const outage = behindProxy((stream) => {
+    stream.head(status, headers);
+    stream.end();
+  });
+
+  expect(outage.stayDown(10_500)).toBe(11 * 500);
+});
+
+test("every retry is made, and none early, while other calls get through the proxy", () => {
+  const outage = behindProxy((stream) => stream.answer(503));
+  outage.stayDown(500);
+
+  for (let round = 0; round < 4; round++) {
+    outage.comeBack();
+    expect(outage.stayDown(4_000)).toBe(4 * 500);
+  }
 });
