@@ -11,6 +11,10 @@ const UNTAKEN_MAX = 512;
 const LOOK_MS = 50;
 /** A request counts as taken after this time, since some deployments answer only at the end. */
 const TAKEN_MS = 250;
+/** A deployment with so many retries that have no response is probably behind. */
+const UNANSWERED_MAX = 2_048;
+/** A request that has no response after this time no longer counts: its handler is a long one. */
+const LONG_MS = 10_000;
 /** Due retries that are dealt with before the event loop serves others. */
 const AT_ONCE_MAX = 10_000;
 
@@ -37,7 +41,9 @@ export class Backlog implements Deadline {
   readonly #parts: BacklogParts;
   readonly #batches = new Map<number, Batch>();
   readonly #due: Row;
-  #untaken: ActiveInvocation[] = [];
+  #unanswered: ActiveInvocation[] = [];
+  /** How long that list may get before the next look at it. */
+  #room = UNTAKEN_MAX;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   /** Its owner counts the rows, and closes it with the last one. */
   count = 0;
@@ -96,7 +102,7 @@ export class Backlog implements Deadline {
         return;
       }
       const delayMs = this.#parts.shareFailure(row);
-      if (delayMs === undefined) this.#untaken.push(this.#parts.retry(row));
+      if (delayMs === undefined) this.#unanswered.push(this.#parts.retry(row));
       else rows.move(row, this.listAfter(delayMs));
     }
   }
@@ -123,16 +129,19 @@ export class Backlog implements Deadline {
   }
 
   #hasRoom(): boolean {
-    if (this.#untaken.length < UNTAKEN_MAX) return true;
+    if (this.#unanswered.length < this.#room) return true;
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs - this.#lookedAtMs < LOOK_MS) return false;
     this.#lookedAtMs = nowMs;
-    this.#untaken = this.#untaken.filter((active) => !isTaken(active, nowMs));
-    return this.#untaken.length < UNTAKEN_MAX;
+    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, nowMs - LONG_MS));
+    const taken = this.#unanswered.filter((active) => isTaken(active, nowMs - TAKEN_MS));
+    this.#room = Math.min(UNANSWERED_MAX, taken.length + UNTAKEN_MAX);
+    return this.#unanswered.length < this.#room;
   }
 }
 
-function isTaken({ phase, stream, startedAtMs }: ActiveInvocation, nowMs: number): boolean {
-  if (stream !== undefined) return stream.hasHead || nowMs - startedAtMs >= TAKEN_MS;
+/** True if the attempt has a response, has ended, or was sent by the given time. */
+function isTaken({ phase, stream, startedAtMs }: ActiveInvocation, sentByMs: number): boolean {
+  if (stream !== undefined) return stream.hasHead || startedAtMs <= sentByMs;
   return phase === "over" || phase === "backing-off";
 }

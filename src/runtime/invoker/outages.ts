@@ -21,7 +21,7 @@ const SHARED_MS = 2_000;
 const PROBE_MS = 100;
 /** A deployment counts as down when its proxy has sent nothing but errors for so long. */
 const GATEWAY_DOWN_MS = 5_000;
-/** Invocations that were started early and have no answer yet. */
+/** Invocations of one deployment that were started early and have no answer yet. */
 const STARTED_MAX = 128;
 
 interface Outage {
@@ -35,6 +35,7 @@ interface Outage {
   probe: ActiveInvocation | undefined;
   probedAtMs: number;
   isLarge: boolean;
+  startedCount: number;
 }
 
 export interface OutageParts {
@@ -58,7 +59,7 @@ export class Outages {
   readonly parked: ParkedInvocations;
   readonly #parts: OutageParts;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
-  readonly #started = new Set<ActiveInvocation>();
+  readonly #started = new Map<ActiveInvocation, Outage>();
   /** When the first gateway error came after a deployment's last response, in monotonic time. */
   readonly #gatewayErrors = new Map<DeploymentId | undefined, number>();
 
@@ -87,6 +88,7 @@ export class Outages {
       probe: undefined,
       probedAtMs: 0,
       isLarge: false,
+      startedCount: 0,
     };
     if (known === undefined) this.#outages.set(active.lastDeploymentId, outage);
     outage.waiting.join(active);
@@ -147,7 +149,11 @@ export class Outages {
 
   /** An invocation no longer backs off, or its attempt is over. */
   remove(active: ActiveInvocation): void {
-    if (this.#started.size > 0) this.#started.delete(active);
+    const startedBy = this.#started.size > 0 ? this.#started.get(active) : undefined;
+    if (startedBy !== undefined) {
+      startedBy.startedCount--;
+      this.#started.delete(active);
+    }
     if (this.#outages.size === 0) return;
     const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
     if (waiting === undefined || active.line !== waiting) return;
@@ -247,17 +253,18 @@ export class Outages {
     // A deployment that is stopping still answers on the connections that it has.
     if (outage?.isLarge !== true || active.startedAtMs < outage.failedAtMs) return;
     this.noteReached(active);
-    while (this.#started.size < STARTED_MAX) {
+    while (outage.startedCount < STARTED_MAX) {
       const first = outage.waiting.first as ActiveInvocation | undefined;
       const next = first ? { active: first, isDue: false } : this.parked.unparkNext(deploymentId);
       if (next === undefined) return;
-      this.#start(next.active, next.isDue);
+      this.#start(outage, next.active, next.isDue);
     }
   }
 
-  #start(active: ActiveInvocation, isDue: boolean): void {
+  #start(outage: Outage, active: ActiveInvocation, isDue: boolean): void {
     this.remove(active);
-    this.#started.add(active);
+    this.#started.set(active, outage);
+    outage.startedCount++;
     if (!isDue) {
       // An early attempt is an extra one: the retries of the policy keep their times.
       active.skippedRetryAtMs = active.nextRetryAtMs;

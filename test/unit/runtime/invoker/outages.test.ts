@@ -1,7 +1,7 @@
 /** Many invocations wait for one deployment that is down. */
 import { expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
-import type { FakeStream } from "./fake-node.ts";
+import { DEPLOYMENT, type FakeStream, OTHER_DEPLOYMENT } from "./fake-node.ts";
 import { kindsOf, startOf } from "./observations.ts";
 import { answer, Outage } from "./outage.ts";
 
@@ -55,6 +55,22 @@ test("all start as fast as the deployment answers, each once, and none that has 
   expect(batches).toEqual([128, 128, 128, 66]);
   expect(outage.stayDown(2_000)).toBe(0);
   expect(outage.node.invoker.statistics().invocations).toBe(0);
+});
+
+test("a slow deployment does not hold up the recovery of another", () => {
+  const outage = new Outage(200);
+  const { node } = outage;
+  node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
+  node.schema.latest = OTHER_DEPLOYMENT;
+  for (let count = 0; count < 200; count++) node.invoke();
+  outage.stayDown(1);
+  outage.comeBack();
+  expect(outage.take()).toHaveLength(128);
+
+  node.schema.latest = DEPLOYMENT;
+  outage.comeBack();
+
+  expect(outage.take()).toHaveLength(128);
 });
 
 test("an early attempt that fails does not end the policy", () => {
