@@ -1,14 +1,14 @@
 import type { Indexing as State } from "#core/api-types/lists";
 import { formatCount } from "../../model/format.ts";
 
-/** Says that ended runs are not counted yet, and how far that is. */
+/** Shows the progress of the index. Until it is built, pages see only some of the runs in flight. */
 export function Indexing({ indexing }: { readonly indexing: State | null }) {
   if (indexing === null) return null;
   const { part, invocations } = indexing;
   const percent = Math.floor(part * 100);
   return (
     <p class="soft small" role="status">
-      Only what is in flight is shown: the index of ended runs is {percent} % built
+      Counts are incomplete, and ended runs are missing: the index is {percent} % built
       {invocations > 0 && `, ${formatCount(invocations)} so far`}.
     </p>
   );
