@@ -11,10 +11,8 @@ const UNTAKEN_MAX = 512;
 const LOOK_MS = 50;
 /** A request counts as taken after this time, since some deployments answer only at the end. */
 const TAKEN_MS = 250;
-/** A deployment with so many retries that have no response is probably behind. */
-const UNANSWERED_MAX = 2_048;
-/** A request that has no response after this time no longer counts: its handler is a long one. */
-const LONG_MS = 10_000;
+/** Retries without a response, of any age. More would only slow a deployment that is behind. */
+const UNANSWERED_MAX = 1_024;
 /** Due retries that are dealt with before the event loop serves others. */
 const AT_ONCE_MAX = 10_000;
 
@@ -133,7 +131,7 @@ export class Backlog implements Deadline {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs - this.#lookedAtMs < LOOK_MS) return false;
     this.#lookedAtMs = nowMs;
-    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, nowMs - LONG_MS));
+    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, -Infinity));
     const taken = this.#unanswered.filter((active) => isTaken(active, nowMs - TAKEN_MS));
     this.#room = Math.min(UNANSWERED_MAX, taken.length + UNTAKEN_MAX);
     return this.#unanswered.length < this.#room;

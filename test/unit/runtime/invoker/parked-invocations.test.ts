@@ -109,21 +109,17 @@ test("a deployment that answers only at the end gets all retries, a little later
 
 test("a deployment that is behind gets further retries only as it responds", () => {
   const { outage, node } = start(0);
-  for (let count = 0; count < 3_000; count++) node.invoke();
+  for (let count = 0; count < 1_500; count++) node.invoke();
   outage.stayDown(1);
   node.schema.version++;
 
-  node.pass(8_000);
+  node.pass(20_000);
   const first = outage.take();
-  expect(first).toHaveLength(2_048 + UNPARKED_MAX);
+  expect(first).toHaveLength(1_024 + UNPARKED_MAX);
 
   for (const stream of first.slice(-100)) stream.head();
   node.pass(50);
   expect(outage.take()).toHaveLength(100);
-
-  // Its handlers may just be long ones.
-  node.pass(5_000);
-  expect(outage.take()).toHaveLength(3_000 - first.length - 100);
 });
 
 test("retries wait in the table for a slot, and do not hold up another service", () => {
