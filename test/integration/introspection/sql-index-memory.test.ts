@@ -70,3 +70,23 @@ test("an index without room writes each change to its file, and has the same row
     await engine.close();
   }
 });
+
+test("attempts that take more memory than may wait for the index reach it in pieces", async () => {
+  const life = await IndexedCluster.start();
+  onTestFinished(() => life.close());
+  const { invoker, host } = life.cluster.node(1);
+  const ids = Array.from({ length: 2_400 }, (_, index) => idIn(index % 4, `held ${index}`));
+  await Promise.all(ids.map((id) => life.send(id, "hold")));
+  await Promise.all(ids.map((id) => invoker.whenRunning(id)));
+  // Together they are as large as those of a long outage.
+  const lastAttemptServer = "x".repeat(30_000);
+  const statusOf = invoker.status.bind(invoker);
+  invoker.status = (id) => {
+    const status = statusOf(id);
+    return status && { ...status, lastAttemptServer };
+  };
+
+  const ask = "SELECT count(*) AS n FROM sys_invocation WHERE length(last_attempt_server) > 1000";
+  expect(await rowsOf(life.open(1, true), ask)).toEqual([{ n: ids.length }]);
+  expect(host.feed.hasListener).toBe(true);
+});

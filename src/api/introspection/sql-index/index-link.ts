@@ -115,12 +115,13 @@ export class SqlIndexLink {
       this.#waitingBytes = 0;
       this.#unusedTimer ??= setTimeout(() => this.end(), UNUSED_MS).unref();
       this.#isListening = true;
-      await feed.begin({ onChanges: (bytes) => this.#passOn(bytes) }, request.isResumed);
+      const isBehind = () => this.#waitingBytes > WAITING_BYTES_MAX / 2;
+      await feed.begin({ onChanges: (bytes) => this.#passOn(bytes), isBehind }, request.isResumed);
       // It was closed meanwhile.
       if (!this.#isListening) feed.end();
     } else if (request.ask === "catch-up") {
       this.keep();
-      isWhole = await feed.catchUp();
+      isWhole = await feed.catchUp(request.withAttempts);
     } else if (request.ask === "tell-all") await feed.tellAll(request.partitionId);
     else if (request.ask === "rest" && busyShare() > BUSY_SHARE)
       await sleep(backgroundScheduler, REST_MS);

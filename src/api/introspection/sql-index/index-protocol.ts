@@ -9,8 +9,8 @@ export const STRETCH_MS = 50;
 export type SqlIndexRequest =
   /** Begin to tell changes; resumed, what an earlier process has saved is there. */
   | { readonly ask: "begin"; readonly isResumed: boolean }
-  /** Tell everything that is applied now. */
-  | { readonly ask: "catch-up" }
+  /** Tell everything that is applied now. The index has to merge while it waits for the answer. */
+  | { readonly ask: "catch-up"; readonly withAttempts: boolean }
   /** Tell all rows of a partition that is in no store here. */
   | { readonly ask: "tell-all"; readonly partitionId: number }
   /** Answer when calls can spare the processor for more rows. */

@@ -129,6 +129,7 @@ export class SqlIndex {
   #complete = new Set<number>();
   #refresh: Promise<boolean> | undefined;
   #isMergeDue = false;
+  #onChanges: (() => void) | undefined;
   #others: Promise<unknown> | undefined;
   /** It has shown to be too large for memory. */
   #isFile: boolean;
@@ -226,7 +227,8 @@ export class SqlIndex {
   async #catchUp(): Promise<boolean> {
     const store = this.#store ?? (await this.#begin());
     for (;;) {
-      const answer = await this.#ask({ ask: "catch-up" });
+      // Attempts cannot be merged before the rows of their partitions are read.
+      const answer = await this.#takeChanges(this.#complete.size > 0, () => this.#merge(store));
       if (!answer.isWhole) return false;
       for (const partitionId of this.#pending.takeResets()) this.#complete.delete(partitionId);
       const missing = answer.partitionIds.filter((id) => !this.#complete.has(id));
@@ -237,6 +239,21 @@ export class SqlIndex {
     await this.#merge(store);
     this.progress = { ...this.progress, state: "ready" };
     return true;
+  }
+
+  /** Asks the node for its changes, and merges whenever many have come: the node waits for that. */
+  async #takeChanges(withAttempts: boolean, merge: () => Promise<unknown>) {
+    const asked = this.#ask({ ask: "catch-up", withAttempts });
+    for (;;) {
+      const full = Promise.withResolvers<undefined>();
+      this.#onChanges = () => {
+        if (this.#pending.byteCount > WAITING_BYTES_MAX / 2) full.resolve(undefined);
+      };
+      this.#onChanges();
+      const answer = await Promise.race([asked, full.promise]);
+      if (answer !== undefined) return answer;
+      await merge();
+    }
   }
 
   async #begin(): Promise<SqlIndexStore> {
@@ -326,7 +343,7 @@ export class SqlIndex {
         if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
       // What was new while rows were read may be among them: all of it has to be there first.
-      await this.#ask({ ask: "catch-up" });
+      await this.#takeChanges(false, () => this.#mergeWhileReading(store, result));
     } finally {
       this.#found.close();
       this.#found = undefined;
@@ -473,6 +490,7 @@ export class SqlIndex {
 
   #addChanges(bytes: Uint8Array): void {
     this.#pending.add(bytes, (row) => this.#found?.add(row));
+    this.#onChanges?.();
     const store = this.#store;
     const isDue = this.#isMuchWaiting && this.progress.state === "ready";
     if (!isDue || this.#isMergeDue || store === undefined) return;

@@ -8,6 +8,8 @@ export interface AttemptChange {
   readonly status: InvokerStatus | undefined;
 }
 
+type WatchedAttempt = Omit<AttemptChange, "status"> & { status(): InvokerStatus | undefined };
+
 /** A source of known attempts. */
 export interface AttemptSource {
   /** Those of one partition, or all. */
@@ -21,6 +23,8 @@ const ATTEMPTS_AT_ONCE = 500;
 export class AttemptWatch {
   readonly #source: AttemptSource;
   #known = new Map<InvocationId, AttemptChange>();
+  /** Attempts of the previous look that the present one has not come to. */
+  #unvisited = new Map<InvocationId, AttemptChange>();
   #forgotten = new Set<InvocationId>();
 
   constructor(source: AttemptSource) {
@@ -29,13 +33,16 @@ export class AttemptWatch {
 
   /** The next look finds this attempt, if there is one, whether it has changed or not. */
   forget(id: InvocationId): void {
-    this.#forgotten.add(id);
+    // Others are found anyway. The next look may be days away, so their ids must not gather.
+    if (this.#known.has(id) || this.#unvisited.has(id)) this.#forgotten.add(id);
   }
 
   /** As `forget`, for all attempts of a partition. */
   forgetAll(partitionId: number): void {
-    for (const [id, attempt] of this.#known) {
-      if (attempt.partitionId === partitionId) this.#forgotten.add(id);
+    for (const attempts of [this.#known, this.#unvisited]) {
+      for (const [id, attempt] of attempts) {
+        if (attempt.partitionId === partitionId) this.#forgotten.add(id);
+      }
     }
   }
 
@@ -43,6 +50,7 @@ export class AttemptWatch {
   async *changes(): AsyncGenerator<readonly AttemptChange[]> {
     const known = this.#known;
     const forgotten = this.#forgotten;
+    this.#unvisited = known;
     this.#known = new Map();
     this.#forgotten = new Set();
     const attempts = this.#source.attempts()[Symbol.iterator]();
@@ -56,12 +64,14 @@ export class AttemptWatch {
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
     // If one still counts as invoked, no node runs it any more.
-    yield [...known.values()].map((attempt) => ({ ...attempt, status: undefined }));
+    const gone = known.values().map((attempt) => ({ ...attempt, status: () => undefined }));
+    for (let page = nextPage(gone); page.length > 0; page = nextPage(gone)) yield page;
+    known.clear();
   }
 }
 
 /** The next attempts, as they are now. */
-function nextPage(attempts: Iterator<KnownAttempt>): AttemptChange[] {
+function nextPage(attempts: Iterator<WatchedAttempt>): AttemptChange[] {
   const page: AttemptChange[] = [];
   for (let next = attempts.next(); next.done !== true; next = attempts.next()) {
     if (page.push(withStatus(next.value)) === ATTEMPTS_AT_ONCE) break;
@@ -69,7 +79,7 @@ function nextPage(attempts: Iterator<KnownAttempt>): AttemptChange[] {
   return page;
 }
 
-export function withStatus(attempt: KnownAttempt): AttemptChange {
+export function withStatus(attempt: WatchedAttempt): AttemptChange {
   const { invocationId, partitionId } = attempt;
   return { invocationId, partitionId, status: attempt.status() };
 }

@@ -21,6 +21,8 @@ import type { WatchService } from "./watch-service.ts";
 export interface FeedListener {
   /** Changes in their order; `readChanges` reads them. The listener owns the memory. */
   onChanges(bytes: Uint8Array<ArrayBuffer>): void;
+  /** True while it has much to merge. Only what the stores write is handed over then. */
+  isBehind(): boolean;
 }
 
 export interface InvocationFeedOptions {
@@ -46,6 +48,7 @@ const IN_FLIGHT_MAX = 5_000;
 /** How long a replica may be behind its leader before the leader is read instead. */
 const BEHIND_MS_MAX = 5_000;
 const BEHIND_CHECK_MS = 3;
+const LISTENER_CHECK_MS = 20;
 /** Between two looks at partitions without a replica here: little is to wait at their leaders. */
 const FETCH_MS = 2_000;
 const EMPTY = new Uint8Array(0);
@@ -61,7 +64,7 @@ export class InvocationFeed implements InvocationFollower {
   #teller: RowTeller;
   #leaders: LeaderWatch;
   #fetchTimer: NodeJS.Timeout | undefined;
-  /** One who asks leaders at a time. */
+  /** Leaders are asked in one round at a time. */
   #asking: Promise<unknown> = Promise.resolve();
 
   constructor(options: InvocationFeedOptions) {
@@ -168,8 +171,13 @@ export class InvocationFeed implements InvocationFollower {
     if (notes.begin(partitionId)) processor(partitionId)?.store.requireWrite();
   }
 
-  /** Tells everything that is applied when it is called; false if that cannot be had. */
-  async catchUp(): Promise<boolean> {
+  /**
+   * Hands over everything that is applied when it is called, and returns false if it cannot.
+   *
+   * @param withAttempts adds what the invokers know, which can be very much during an outage
+   */
+  async catchUp(withAttempts: boolean): Promise<boolean> {
+    const listener = this.#listener;
     const { partitionIds, processor, flush } = this.#options;
     const elsewhere = partitionIds.filter((id) => processor(id)?.isLeader !== true);
     this.#leaders.keep(elsewhere);
@@ -182,9 +190,17 @@ export class InvocationFeed implements InvocationFollower {
       throw error;
     }
     await flush();
-    await this.#teller.addChangedAttempts();
+    const mayGoOn = async (): Promise<boolean> => {
+      while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
+      return listener !== undefined && this.#listener === listener;
+    };
+    if (withAttempts && (await mayGoOn())) await this.#teller.addChangedAttempts(mayGoOn);
     this.#handOver();
-    return true;
+    return mayGoOn();
+  }
+
+  #isBehind(listener: FeedListener | undefined): boolean {
+    return this.#listener === listener && listener?.isBehind() === true;
   }
 
   /** Tells all rows of a partition, for those who cannot open the store that has them. */
@@ -240,7 +256,13 @@ export class InvocationFeed implements InvocationFollower {
     }
     if (isNew) this.#teller.reset(partitionId);
     this.#handOver();
-    for (const bytes of rows) this.#listener?.onChanges(new Uint8Array(bytes));
+    const listener = this.#listener;
+    for (const bytes of rows) {
+      while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
+      // A new listener, or a new replica, has the partition read again.
+      if (this.#listener !== listener || this.#options.processor(partitionId)) return false;
+      listener?.onChanges(new Uint8Array(bytes));
+    }
     return true;
   }
 

@@ -90,9 +90,16 @@ export class RowTeller {
     this.writer.add({ kind: "reset", partitionId, ...nothing });
   }
 
-  /** Adds the rows of all attempts that have changed since the last call. */
-  async addChangedAttempts(): Promise<void> {
-    for await (const page of this.#watch.changes()) await this.addAttempts(page);
+  /**
+   * Adds the rows of all attempts that have changed since the last call.
+   *
+   * @param mayGoOn is awaited after each page; false means that this teller is no longer used
+   */
+  async addChangedAttempts(mayGoOn?: () => Promise<boolean>): Promise<void> {
+    for await (const page of this.#watch.changes()) {
+      await this.addAttempts(page);
+      if ((await mayGoOn?.()) === false) return;
+    }
   }
 
   async addAttempts(changes: readonly AttemptChange[]): Promise<void> {
@@ -137,7 +144,7 @@ export class RowTeller {
     return awaits;
   }
 
-  /** One who has just been suspended has its journal in memory. */
+  /** An invocation that has just been suspended has its journal in memory. */
   #awaitedBy(id: InvocationId, partitionId: number, future: Future | undefined): number {
     if (future === undefined) return 0;
     return findAwaited(future, this.#journalOf(id, partitionId) ?? []);
