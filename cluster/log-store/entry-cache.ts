@@ -8,7 +8,8 @@ const TRIM_SLOTS_MIN = 1024;
 
 /** The newest entries of one group: consecutive, up to the last one of its log. */
 export class EntryCache {
-  #entries: Entry[] = [];
+  /** The slots before the head are empty, so that their entries can be collected. */
+  #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;
 
@@ -48,7 +49,7 @@ export class EntryCache {
       const oldest = this.#entries[this.#head] as Entry;
       if (oldest.index > index) break;
       this.#bytes -= oldest.data.length + ENTRY_OVERHEAD_BYTES;
-      this.#head++;
+      this.#entries[this.#head++] = undefined;
     }
     if (this.#head === this.#entries.length) this.clear();
     else if (this.#head >= TRIM_SLOTS_MIN && this.#head * 2 >= this.#entries.length) {
