@@ -55,3 +55,19 @@ test("a follower that is ahead of its leader keeps no old journal", async () => 
 
   expect(await countIn(following)).toBe(2);
 });
+
+test("a row that arrives during the build is there once, though a leader was away", async () => {
+  life = await IndexedCluster.start();
+  const { feed } = life.cluster.node(3).host;
+  const tellAll = feed.tellAll.bind(feed);
+  vi.spyOn(feed, "tellAll").mockImplementationOnce(async (partitionId) => {
+    await life.send(ID, "hold");
+    // This makes the leader write the row.
+    await life.cluster.node(1).host.feed.catchUp(false);
+    await tellAll(partitionId);
+    vi.spyOn(feed, "catchUp").mockResolvedValueOnce(false);
+  });
+
+  const twice = "SELECT id FROM sys_invocation GROUP BY id HAVING count(*) > 1";
+  expect(await rowsOf(life.open(3, true), twice)).toEqual([]);
+});

@@ -71,11 +71,12 @@ test("an index without room writes each change to its file, and has the same row
   }
 });
 
-test("attempts that take more memory than may wait for the index reach it in pieces", async () => {
+// Node 1 leads, and node 3 has no replica.
+test.each([1, 3])("very many attempts reach the index of node %i in pieces", async (nodeId) => {
   const life = await IndexedCluster.start();
   onTestFinished(() => life.close());
-  const { invoker, host } = life.cluster.node(1);
-  const ids = Array.from({ length: 2_400 }, (_, index) => idIn(index % 4, `held ${index}`));
+  const { invoker } = life.cluster.node(1);
+  const ids = Array.from({ length: 2_400 }, (_, index) => idIn(0, `held ${index}`));
   await Promise.all(ids.map((id) => life.send(id, "hold")));
   await Promise.all(ids.map((id) => invoker.whenRunning(id)));
   // Together they are as large as those of a long outage.
@@ -87,6 +88,6 @@ test("attempts that take more memory than may wait for the index reach it in pie
   };
 
   const ask = "SELECT count(*) AS n FROM sys_invocation WHERE length(last_attempt_server) > 1000";
-  expect(await rowsOf(life.open(1, true), ask)).toEqual([{ n: ids.length }]);
-  expect(host.feed.hasListener).toBe(true);
+  expect(await rowsOf(life.open(nodeId, true), ask)).toEqual([{ n: ids.length }]);
+  expect(life.cluster.node(nodeId).host.feed.hasListener).toBe(true);
 });

@@ -35,6 +35,8 @@ export class PendingChanges {
   #resets = new Set<number>();
   /** Bytes of all buffers since the last `take`. */
   byteCount = 0;
+  /** True while rows may come as new that the table has got by reading their partition. */
+  mayRepeat = false;
 
   get rowCount(): number {
     return this.#rows.size;
@@ -118,7 +120,8 @@ export class PendingChanges {
     const before = this.#rows.get(slot);
     if (before === undefined || isVoid(before)) {
       const { beforeMs } = change;
-      this.#rows.set(slot, { change, isStored: kind !== "new", beforeMs, withInput: undefined });
+      const isStored = kind !== "new" || this.mayRepeat;
+      this.#rows.set(slot, { change, isStored, beforeMs, withInput: undefined });
       return;
     }
     const { isStored, beforeMs } = before;

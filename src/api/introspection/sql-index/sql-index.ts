@@ -230,6 +230,7 @@ export class SqlIndex {
       // Attempts cannot be merged before the rows of their partitions are read.
       const answer = await this.#takeChanges(this.#complete.size > 0, () => this.#merge(store));
       if (!answer.isWhole) return false;
+      this.#pending.mayRepeat = false;
       for (const partitionId of this.#pending.takeResets()) this.#complete.delete(partitionId);
       const missing = answer.partitionIds.filter((id) => !this.#complete.has(id));
       if (missing.length === 0) break;
@@ -343,7 +344,8 @@ export class SqlIndex {
         if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
       // What was new while rows were read may be among them: all of it has to be there first.
-      await this.#takeChanges(false, () => this.#mergeWhileReading(store, result));
+      const merge = () => this.#mergeWhileReading(store, result);
+      this.#pending.mayRepeat = !(await this.#takeChanges(false, merge)).isWhole;
     } finally {
       this.#found.close();
       this.#found = undefined;

@@ -163,3 +163,15 @@ export function readChanges(bytes: Uint8Array, onChange: (change: BufferedChange
     start = change.end;
   }
 }
+
+/** Cuts a buffer between changes, into views of about the given size. */
+export function splitChanges(bytes: Uint8Array, pieceBytes: number): Uint8Array[] {
+  const pieces: Uint8Array[] = [];
+  let start = 0;
+  readChanges(bytes, ({ end }) => {
+    if (end - start < pieceBytes && end < bytes.length) return;
+    pieces.push(bytes.subarray(start, end));
+    start = end;
+  });
+  return pieces;
+}

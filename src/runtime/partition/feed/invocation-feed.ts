@@ -12,6 +12,7 @@ import type {
 import type { PartitionProcessor } from "../processor.ts";
 import type { AttemptSource } from "./attempt-watch.ts";
 import { withStatus } from "./attempt-watch.ts";
+import { splitChanges } from "./change-buffer.ts";
 import { type AskLeader, type LeaderNews, LeaderWatch } from "./leader-watch.ts";
 import { RowTeller } from "./row-teller.ts";
 import { readStoredRows } from "./stored-rows.ts";
@@ -178,6 +179,7 @@ export class InvocationFeed implements InvocationFollower {
    */
   async catchUp(withAttempts: boolean): Promise<boolean> {
     const listener = this.#listener;
+    const isListening = () => listener !== undefined && this.#listener === listener;
     const { partitionIds, processor, flush } = this.#options;
     const elsewhere = partitionIds.filter((id) => processor(id)?.isLeader !== true);
     this.#leaders.keep(elsewhere);
@@ -192,11 +194,11 @@ export class InvocationFeed implements InvocationFollower {
     await flush();
     const mayGoOn = async (): Promise<boolean> => {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
-      return listener !== undefined && this.#listener === listener;
+      return isListening();
     };
     if (withAttempts && (await mayGoOn())) await this.#teller.addChangedAttempts(mayGoOn);
     this.#handOver();
-    return mayGoOn();
+    return isListening();
   }
 
   #isBehind(listener: FeedListener | undefined): boolean {
@@ -257,7 +259,7 @@ export class InvocationFeed implements InvocationFollower {
     if (isNew) this.#teller.reset(partitionId);
     this.#handOver();
     const listener = this.#listener;
-    for (const bytes of rows) {
+    for (const bytes of rows.flatMap((all) => splitChanges(all, HAND_OVER_BYTES))) {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
       // A new listener, or a new replica, has the partition read again.
       if (this.#listener !== listener || this.#options.processor(partitionId)) return false;
