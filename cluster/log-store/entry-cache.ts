@@ -5,6 +5,8 @@ import type { Entry } from "#raft";
 const ENTRY_OVERHEAD_BYTES = 64;
 /** Vacated slots at the front before the array is moved. */
 const TRIM_SLOTS_MIN = 1024;
+/** Entries are views of buffers that groups share, so such a buffer counts only in part. */
+const BUFFER_SHARE = 1 / 4;
 
 /** The newest entries of one group: consecutive, up to the last one of its log. */
 export class EntryCache {
@@ -12,10 +14,12 @@ export class EntryCache {
   #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;
+  /** Bytes of the buffers that the entries keep alive. */
+  #bufferBytes = 0;
 
   /** Memory held, roughly. */
   get bytes(): number {
-    return this.#bytes;
+    return Math.max(this.#bytes, this.#bufferBytes * BUFFER_SHARE);
   }
 
   get(index: number): Entry | undefined {
@@ -31,6 +35,7 @@ export class EntryCache {
       "cached entries are consecutive",
     );
     this.#entries.push(entry);
+    this.#bufferBytes += bytesKeptBy(entry, newest);
     this.#bytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
   }
 
@@ -39,17 +44,19 @@ export class EntryCache {
       const newest = this.#entries.at(-1) as Entry;
       if (newest.index < index) break;
       this.#entries.pop();
+      this.#bufferBytes -= bytesKeptBy(newest, this.#entries.at(-1));
       this.#bytes -= newest.data.length + ENTRY_OVERHEAD_BYTES;
     }
   }
 
   /** Drops entries up to `index`, oldest first, while more than `bytesMax` are held. */
   shrink(index: number, bytesMax: number): void {
-    while (this.#bytes > bytesMax && this.#head < this.#entries.length) {
+    while (this.bytes > bytesMax && this.#head < this.#entries.length) {
       const oldest = this.#entries[this.#head] as Entry;
       if (oldest.index > index) break;
       this.#bytes -= oldest.data.length + ENTRY_OVERHEAD_BYTES;
       this.#entries[this.#head++] = undefined;
+      this.#bufferBytes -= bytesKeptBy(oldest, this.#entries[this.#head]);
     }
     if (this.#head === this.#entries.length) this.clear();
     else if (this.#head >= TRIM_SLOTS_MIN && this.#head * 2 >= this.#entries.length) {
@@ -62,5 +69,10 @@ export class EntryCache {
     this.#entries = [];
     this.#head = 0;
     this.#bytes = 0;
+    this.#bufferBytes = 0;
   }
+}
+
+function bytesKeptBy({ data: { buffer } }: Entry, neighbour: Entry | undefined): number {
+  return buffer === neighbour?.data.buffer ? 0 : buffer.byteLength;
 }

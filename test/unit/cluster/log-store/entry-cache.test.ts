@@ -21,3 +21,18 @@ test("the memory of a dropped entry is free at once, while newer entries stay", 
   expect(payloads.map((each) => each.deref()?.length)).toEqual([undefined, undefined, 1_000]);
   expect([1, 2, 3].map((index) => cache.get(index)?.index)).toEqual([undefined, undefined, 3]);
 });
+
+test("small entries count with the large buffers that they keep alive, each buffer once", () => {
+  const cache = new EntryCache();
+  for (const first of [1, 3, 5]) {
+    const data = new Uint8Array(400_000).subarray(0, 10);
+    for (const index of [first, first + 1]) cache.push({ index, term: 1, data } as Entry);
+  }
+  expect(cache.bytes).toBe(300_000);
+
+  cache.truncateFrom(4);
+  expect(cache.bytes).toBe(200_000);
+
+  cache.shrink(3, 150_000);
+  expect([1, 2, 3].map((index) => cache.get(index)?.index)).toEqual([undefined, undefined, 3]);
+});
