@@ -43,6 +43,7 @@ export class NodeLink {
   #problem: string | undefined;
   #isOffering: boolean;
   #isClosed = false;
+  #following: { cancel(): void } | undefined;
 
   constructor(way: NodeWay, handlers: LocalHandlers, options: LinkOptions, keeper: LinkKeeper) {
     this.way = way;
@@ -108,6 +109,7 @@ export class NodeLink {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#streams.stop();
+    this.#following?.cancel();
     // Calls that have begun go on.
     this.#client.close();
   }
@@ -137,6 +139,7 @@ export class NodeLink {
         undefined,
         this.#metadata,
       );
+      this.#following = stream;
       const giveUp = (text: string): void => {
         problem = text;
         stream.cancel();
