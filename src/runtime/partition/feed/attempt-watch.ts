@@ -37,6 +37,13 @@ export class AttemptWatch {
     if (this.#known.has(id) || this.#unvisited.has(id)) this.#forgotten.add(id);
   }
 
+  /** The invocation has ended, so no look has to report that its attempt is gone. */
+  drop(id: InvocationId): void {
+    this.#known.delete(id);
+    this.#unvisited.delete(id);
+    this.#forgotten.delete(id);
+  }
+
   /** As `forget`, for all attempts of a partition. */
   forgetAll(partitionId: number): void {
     for (const attempts of [this.#known, this.#unvisited]) {

@@ -52,6 +52,9 @@ export class RowTeller {
     const { name, key, value, before, isNew } = row;
     // The row that is told here replaces what was told of the attempt.
     if (value?.kind === "invoked") this.#watch.forget(name as InvocationId);
+    else if (!isNew && (value === undefined || value.kind === "completed")) {
+      this.#watch.drop(name as InvocationId);
+    }
     const partitionId = (key[0] as number) * 256 + (key[1] as number);
     const future = value?.kind === "suspended" ? value.awaiting : undefined;
     this.writer.add({

@@ -42,6 +42,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
   readonly #sessions = new Map<string, Session>();
   #tellsRows = false;
   #lastNumber: number;
+  #unusedTimer: NodeJS.Timeout | undefined;
 
   constructor(options: WatchServiceOptions) {
     this.#options = options;
@@ -66,6 +67,9 @@ export class WatchService implements RowFollower<InvocationStatus> {
   async answer(node: number, request: WatchRequest): Promise<WatchReply> {
     const { partitionId, wantsRows } = request;
     this.#forgetUnused();
+    // This may be the last request for days, and sessions have a copy of each attempt.
+    this.#unusedTimer ??= setTimeout(() => this.#forgetUnused(), 2 * UNUSED_MS).unref();
+    this.#unusedTimer.refresh();
     const key = `${node}/${partitionId}`;
     const known = this.#sessions.get(key);
     const isNew = known?.name !== request.session || (known.rows !== undefined) !== wantsRows;
@@ -118,6 +122,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
     for (const [key, { usedAtMs }] of this.#sessions) {
       if (usedAtMs < oldestMs) this.#sessions.delete(key);
     }
+    this.#noteRows();
   }
 
   #noteRows(): void {
