@@ -62,6 +62,8 @@ export interface StreamEnvironment {
   readonly silent: Line<AttemptStream>;
   /** The owner calls `onReportApplied` for each report, so that reading can be held back. */
   readonly countsAppliedReports: boolean;
+  /** Called for the head of each response that is no gateway error. */
+  onResponse(invocationId: InvocationId): void;
 }
 
 export interface StreamParts {
@@ -273,6 +275,7 @@ export class AttemptStream
     observer.onResponseHead?.(status, this.#mode);
     this.server = headers.get("x-restate-server");
     this.isGatewayError = status === 502 || status === 503;
+    if (!this.isGatewayError) this.#environment.onResponse(this.#invocationId);
     this.#advanceAndSettle({
       kind: "head",
       status,

@@ -11,8 +11,10 @@ const UNTAKEN_MAX = 512;
 const LOOK_MS = 50;
 /** A request counts as taken after this time, since some deployments answer only at the end. */
 const TAKEN_MS = 250;
-/** Retries without a response, of any age. More would only slow a deployment that is behind. */
+/** Retries without a response. More would only slow a deployment that is behind. */
 const UNANSWERED_MAX = 1_024;
+/** A request no longer counts among those after this time: its handler is a long one. */
+const LONG_MS = 60_000;
 /** Due retries that are dealt with before the event loop serves others. */
 const AT_ONCE_MAX = 10_000;
 
@@ -131,7 +133,7 @@ export class Backlog implements Deadline {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs - this.#lookedAtMs < LOOK_MS) return false;
     this.#lookedAtMs = nowMs;
-    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, -Infinity));
+    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, nowMs - LONG_MS));
     const taken = this.#unanswered.filter((active) => isTaken(active, nowMs - TAKEN_MS));
     this.#room = Math.min(UNANSWERED_MAX, taken.length + UNTAKEN_MAX);
     return this.#unanswered.length < this.#room;

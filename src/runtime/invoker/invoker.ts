@@ -107,6 +107,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       suspects,
       observer: this.#observer,
       silent,
+      onResponse: (id) => this.#outages.noteResponse(id),
       countsAppliedReports: options.countsAppliedReports ?? false,
     };
     this.#relief = new SlotRelief({ quota, deadlines, silent, slotCount });
@@ -381,7 +382,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   statistics(): InvokerStatistics {
     return {
       invocations: this.#invocations.size + this.#outages.parked.size + this.stored.count,
-      waiting: this.#quota.waitingCount + this.stored.count,
+      waiting: this.#quota.waitingCount,
       concurrentAttemptsMax: this.#limits.concurrentAttemptsMax,
       heldBytes: this.#environment.memory.heldBytes,
       memoryBytesMax: this.#limits.memoryBytesMax,

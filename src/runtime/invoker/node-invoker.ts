@@ -60,7 +60,7 @@ export interface KnownAttempt {
 export interface InvokerStatistics {
   /** Invocations that run, wait for a slot, or wait for a retry. */
   readonly invocations: number;
-  /** Attempts that wait for a slot, in memory or in the store. */
+  /** Attempts that wait for a slot. */
   readonly waiting: number;
   readonly concurrentAttemptsMax: number;
   /** Bytes of incomplete messages and of reports that are not applied. */

@@ -21,6 +21,8 @@ const SHARED_MS = 2_000;
 const PROBE_MS = 100;
 /** A deployment counts as down when its proxy has sent nothing but errors for so long. */
 const GATEWAY_DOWN_MS = 5_000;
+/** Gateway errors that are further apart than usual retries belong to different faults. */
+const GATEWAY_GAP_MS = 120_000;
 /** Invocations of one deployment that were started early and have no answer yet. */
 const STARTED_MAX = 128;
 
@@ -60,8 +62,8 @@ export class Outages {
   readonly #parts: OutageParts;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
   readonly #started = new Map<ActiveInvocation, Outage>();
-  /** When the first gateway error came after a deployment's last response, in monotonic time. */
-  readonly #gatewayErrors = new Map<DeploymentId | undefined, number>();
+  /** When the gateway errors since a deployment's last answer came, in monotonic time. */
+  readonly #gatewayErrors = new Map<DeploymentId | undefined, [firstMs: number, lastMs: number]>();
 
   constructor(parts: OutageParts) {
     this.#parts = parts;
@@ -231,14 +233,20 @@ export class Outages {
    */
   noteGatewayError(active: ActiveInvocation, mayShare: boolean): void {
     const nowMs = this.#parts.options.clock.monotonicMs();
-    const sinceMs = this.#gatewayErrors.get(active.lastDeploymentId) ?? nowMs;
-    this.#gatewayErrors.set(active.lastDeploymentId, sinceMs);
+    const [firstMs, lastMs] = this.#gatewayErrors.get(active.lastDeploymentId) ?? [nowMs, nowMs];
+    const sinceMs = nowMs - lastMs < GATEWAY_GAP_MS ? firstMs : nowMs;
+    this.#gatewayErrors.set(active.lastDeploymentId, [sinceMs, nowMs]);
     if (mayShare && nowMs - sinceMs >= GATEWAY_DOWN_MS) active.unreachableAtMs = nowMs;
+  }
+
+  /** Ends the run of gateway errors at the deployment of this invocation. */
+  noteResponse(id: InvocationId): void {
+    if (this.#gatewayErrors.size === 0) return;
+    this.#gatewayErrors.delete(this.#parts.invocations.get(id)?.lastDeploymentId);
   }
 
   /** An attempt of this invocation got a response, so earlier failures no longer count. */
   noteReached(active: ActiveInvocation): void {
-    this.#gatewayErrors.delete(active.lastDeploymentId);
     const outage = this.#outages.get(active.lastDeploymentId);
     if (outage !== undefined) outage.reachedAtMs = Math.max(outage.reachedAtMs, active.startedAtMs);
   }

@@ -201,7 +201,18 @@ test("every retry is made, and none early, while other calls get through the pro
   outage.stayDown(500);
 
   for (let round = 0; round < 4; round++) {
-    outage.comeBack();
+    // Some handlers work for a long time before their first message.
+    outage.node.invoke();
+    outage.take().forEach(round === 0 ? answer : (stream) => stream.head());
     expect(outage.stayDown(4_000)).toBe(4 * 500);
   }
+});
+
+test("a proxy's error of an hour ago does not count towards the five seconds", () => {
+  const outage = behindProxy((stream) => stream.answer(503));
+  outage.stayDown(1);
+
+  outage.node.nowMs += 3_600_000;
+
+  expect(outage.stayDown(2_500)).toBe(3 * 500);
 });

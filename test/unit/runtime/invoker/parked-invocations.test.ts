@@ -120,6 +120,10 @@ test("a deployment that is behind gets further retries only as it responds", () 
   for (const stream of first.slice(-100)) stream.head();
   node.pass(50);
   expect(outage.take()).toHaveLength(100);
+
+  // Its handlers may just be long ones.
+  node.pass(42_000);
+  expect(outage.take()).toHaveLength(1_500 - first.length - 100);
 });
 
 test("retries wait in the table for a slot, and do not hold up another service", () => {

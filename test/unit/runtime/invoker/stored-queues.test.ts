@@ -24,7 +24,7 @@ test("invocations beyond the bound are only counted, and hold up no other servic
 
   expect(ids.filter((id) => invoker.has(id))).toEqual(ids.slice(0, 5));
   expect((await invoker.work()).get(DEPLOYMENT)).toMatchObject({ running: 1, ready: 6 });
-  expect(invoker.statistics()).toMatchObject({ invocations: 7, waiting: 6 });
+  expect(invoker.statistics()).toMatchObject({ invocations: 7, waiting: 4 });
   expect(invoker.has(node.invoke(OBJECT))).toBe(true);
 });
 
