@@ -53,9 +53,9 @@ minutes has to wait before its next query, or gets status 429.
 
 Between queries, the index keeps no more than
 [its own budget](configuration.md#adminquery-engineindex-memory-size) in memory, and the rest on
-disk. After 30 seconds without use, it keeps a third of the budget. The process itself takes about
-120 MiB beside that, and up to 160 MiB more while it follows many calls. Building the index takes
-more for a while: the process reaches about 500 MiB with 500,000 invocations.
+disk. After 30 seconds without use, it keeps a third of the budget. The budget does not cover
+the process itself, nor what it needs while it builds the index or writes its file; see
+[the figures](performance.md#memory-of-the-query-process).
 
 The dialect is that of Restate, which is Apache DataFusion's, with the same functions, types and
 column names. Stet refuses features that it lacks, such as structures and maps, and names them. Days
