@@ -33,7 +33,9 @@ export function completeSql(
   const owner = /(\w+)\.$/.exec(head)?.[1];
   const isTable = /\b(?:from|join|describe)\s+$/i.test(head);
   if (/^\d/.test(word) || (word === "" && !isAsked && !isTable && !owner)) return undefined;
-  const all = isTable ? named(schema.keys(), "table") : namesIn(blank(text), owner, schema);
+  // The shortest table that fits comes first, since more letters lead to the longer ones.
+  const tables = [...schema.keys()].sort((left, right) => (word ? left.length - right.length : 0));
+  const all = isTable ? named(tables, "table") : namesIn(blank(text), owner, schema);
   const typed = word.toLowerCase();
   const at = ({ name }: { readonly name: string }) => name.toLowerCase().indexOf(typed);
   // What is complete needs no list, unless there are longer names.

@@ -44,3 +44,9 @@ test("a name replaces the whole word around the caret", () => {
 test("names are offered before the first letter on request", () => {
   expect(complete("SELECT | FROM sys_invocation", true)?.names[0]?.name).toBe("id");
 });
+
+test("the shortest table that fits comes first", () => {
+  const schema = new Map(["sys_rule_limits", "sys_rules"].map((name) => [name, []]));
+
+  expect(completeSql("from sys_ru", 11, schema, false)?.names[0]?.name).toBe("sys_rules");
+});
