@@ -8,8 +8,6 @@ export interface AttemptChange {
   readonly status: InvokerStatus | undefined;
 }
 
-type WatchedAttempt = Omit<AttemptChange, "status"> & { status(): InvokerStatus | undefined };
-
 /** A source of known attempts. */
 export interface AttemptSource {
   /** Those of one partition, or all. */
@@ -71,14 +69,17 @@ export class AttemptWatch {
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
     // If one still counts as invoked, no node runs it any more.
-    const gone = known.values().map((attempt) => ({ ...attempt, status: () => undefined }));
-    for (let page = nextPage(gone); page.length > 0; page = nextPage(gone)) yield page;
+    const gone = known
+      .values()
+      .map((attempt) => ({ ...attempt, status: undefined }))
+      .toArray();
+    while (gone.length > 0) yield gone.splice(-ATTEMPTS_AT_ONCE);
     known.clear();
   }
 }
 
 /** The next attempts, as they are now. */
-function nextPage(attempts: Iterator<WatchedAttempt>): AttemptChange[] {
+function nextPage(attempts: Iterator<KnownAttempt>): AttemptChange[] {
   const page: AttemptChange[] = [];
   for (let next = attempts.next(); next.done !== true; next = attempts.next()) {
     if (page.push(withStatus(next.value)) === ATTEMPTS_AT_ONCE) break;
@@ -86,7 +87,7 @@ function nextPage(attempts: Iterator<WatchedAttempt>): AttemptChange[] {
   return page;
 }
 
-export function withStatus(attempt: WatchedAttempt): AttemptChange {
+export function withStatus(attempt: KnownAttempt): AttemptChange {
   const { invocationId, partitionId } = attempt;
   return { invocationId, partitionId, status: attempt.status() };
 }
