@@ -69,5 +69,7 @@ test("a row that arrives during the build is there once, though a leader was awa
   });
 
   const twice = "SELECT id FROM sys_invocation GROUP BY id HAVING count(*) > 1";
-  expect(await rowsOf(life.open(3, true), twice)).toEqual([]);
+  const index = life.open(3, true);
+  expect(await rowsOf(index, twice)).toEqual([]);
+  expect(await rowsOf(index, "SELECT id FROM sys_invocation")).toContainEqual({ id: ID });
 });
