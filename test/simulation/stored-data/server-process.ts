@@ -56,15 +56,20 @@ export class ServerProcess {
   }
 
   /** Resolves when the invocation has the status. */
-  async whenStatus(invocationId: string, status: string): Promise<void> {
-    const sql = `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`;
+  whenStatus(invocationId: string, status: string): Promise<void> {
+    const sql = `SELECT status AS answer FROM sys_invocation WHERE id = '${invocationId}'`;
+    return this.whenAnswer(sql, status);
+  }
+
+  /** Resolves when the column `answer` of the query's first row has the value. */
+  async whenAnswer(sql: string, expected: unknown): Promise<void> {
     let last: unknown;
     for (let i = 0; i < POLLS_MAX; i++) {
-      last = (await this.query(sql))[0]?.["status"];
-      if (last === status) return;
+      last = (await this.query(sql))[0]?.["answer"];
+      if (last === expected) return;
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
-    throw new Error(`${invocationId} is ${last}, not ${status}`);
+    throw new Error(`${sql} gives ${last}, not ${expected}`);
   }
 }
 

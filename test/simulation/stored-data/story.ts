@@ -43,8 +43,8 @@ import { catalogue, STORY_RULE, tenants } from "./object-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 import { links, streams } from "./stream-story.ts";
+import { stuckCalls } from "./stuck-story.ts";
 
-/** Partition that messages come from. */
 const OTHER_PARTITION = 8;
 const SOON_MS = 50;
 const LATER_MS = 86_400_000;
@@ -105,6 +105,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     tenants,
     imports,
     whatStaysOpen,
+    stuckCalls,
   ];
   for (const chapter of chapters) {
     await chapter(partition);

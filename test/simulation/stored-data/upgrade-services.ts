@@ -4,6 +4,7 @@ import type { Http2Server } from "node:http2";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
+import { limited } from "./stuck-services.ts";
 
 /** Longer than anybody runs these tests on one recording. */
 const FOR_EVER = { days: 36_500 };
@@ -95,7 +96,7 @@ export async function serveUpgradeServices({ isFixed }: { readonly isFixed: bool
   readonly url: string;
   readonly server: Http2Server;
 }> {
-  const services = [kept, counter, signup, chain, fragile(isFixed)];
+  const services = [kept, counter, signup, chain, fragile(isFixed), limited];
   const server = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
