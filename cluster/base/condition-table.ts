@@ -4,6 +4,7 @@
  *
  * Codes are public: never renamed, never reused.
  */
+import { SERVICE_NOTICES } from "./service-notices.ts";
 
 /** What is known about one kind of trouble. */
 export interface ConditionKind {
@@ -261,12 +262,7 @@ export const CONDITION_KINDS = {
       "wait. The limit opens by itself once a call succeeds",
     alertAfter: "1m",
   },
-  METADATA_IGNORED: {
-    component: "partition",
-    severity: "notice",
-    meaning: "A service that an earlier version registered has wrong metadata",
-    action: 'Correct it and register the service again, or replace it with "stet services config"',
-  },
+  ...SERVICE_NOTICES,
   CLOCKS_DIFFER: {
     component: "cluster",
     severity: "warning",

@@ -6,6 +6,8 @@ export interface ConditionSubject {
   readonly partition?: number;
   readonly node?: number;
   readonly deployment?: string;
+  /** `Service`, or `Service/handler`. */
+  readonly service?: string;
   /** Complete name, such as `worker.snapshots.destination`. */
   readonly setting?: string;
 }
@@ -65,11 +67,12 @@ export function splitNotices(all: readonly Condition[]): {
 
 /** Names what a condition is about, such as `partition 3`; empty for the whole node. */
 export function describeSubject(subject: ConditionSubject): string {
-  const { partition, node, deployment, setting } = subject;
+  const { partition, node, deployment, service, setting } = subject;
   const parts: string[] = [];
   if (partition !== undefined) parts.push(partition < 0 ? "metadata" : `partition ${partition}`);
   if (node !== undefined) parts.push(`node N${node}`);
   if (deployment !== undefined) parts.push(`deployment ${deployment}`);
+  if (service !== undefined) parts.push(`service ${service}`);
   if (setting !== undefined) parts.push(`setting ${setting}`);
   return parts.join(", ");
 }

@@ -65,9 +65,9 @@ const MARKER_NAME = ".cluster-marker";
  * 1: clusters of one node. 2: unjoined nodes, partition tables with replicas that come and go. 3:
  * large proposals stand in the log in parts, a record carries a payload once, and errors of
  * attempts are journaled also if they repeat themselves. 4: concurrency rules have a row of their
- * own, and invocations say which request made them. 5: see `src/core/records/formats.ts`.
+ * own, and invocations say which request made them. From 5 on: `src/core/records/formats.ts`.
  */
-export const FORMAT_VERSION = 5;
+export const FORMAT_VERSION = 6;
 /** Format from which on large proposals are written in parts. */
 export const PARTS_FORMAT = 3;
 /** Format that is written without a release. */

@@ -92,12 +92,16 @@ const FIRST_FORMATS = {
   releases: 5,
   /** A new cluster can be paused, and filled with the rows of a Restate server. */
   import: 5,
+  /** Services may be confined to their scope. The build before would ignore that. */
+  "confined-scopes": 6,
+  /** The producers and sequences of streams are encrypted. */
+  "encrypted-producers": 6,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;
 
 /** The format that allows everything. */
-export const NEWEST_FORMAT = 5;
+export const NEWEST_FORMAT = 6;
 
 /** Whether nodes may write or do this, given the format that the cluster has released. */
 export function allows(format: number, feature: Feature): boolean {

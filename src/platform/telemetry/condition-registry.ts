@@ -255,6 +255,6 @@ function aboutOf(cases: readonly Case[]): { readonly about?: string; readonly co
   };
 }
 
-function keyOf({ partition, node, deployment, setting }: ConditionSubject): string {
-  return `${partition ?? ""}\0${node ?? ""}\0${deployment ?? ""}\0${setting ?? ""}`;
+function keyOf({ partition, node, deployment, service, setting }: ConditionSubject): string {
+  return [partition, node, deployment, service, setting].join("\0");
 }

@@ -6,7 +6,7 @@ import { decodeNodes, encodeNodes } from "../../../../cluster/membership/nodes-d
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
 const FIRST_FORMAT = 2;
-const NEWEST_FORMAT = 5;
+const NEWEST_FORMAT = 6;
 
 let harness: NodeHarness;
 

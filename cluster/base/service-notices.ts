@@ -1,0 +1,38 @@
+/** The rows of `condition-table.ts` that are about how users have set up their services. */
+const HOUR_MS = 3_600_000;
+
+export const SERVICE_NOTICES = {
+  METADATA_IGNORED: {
+    component: "partition",
+    severity: "notice",
+    meaning: "A service that an earlier version registered has wrong metadata",
+    action: 'Correct it and register the service again, or replace it with "stet services config"',
+  },
+  METADATA_UNKNOWN: {
+    component: "partition",
+    severity: "notice",
+    meaning: "A service has metadata that has no effect",
+    action: "Correct or remove it, and register the service again",
+  },
+  LIMIT_UNMATCHED: {
+    component: "partition",
+    severity: "notice",
+    meaning: "Rules and handlers do not name the same limit or unit, so it limits nothing",
+    action: 'Correct the rule with "stet rules set", or the metadata of the handler',
+  },
+  VALUE_UNREADABLE: {
+    component: "invoker",
+    severity: "notice",
+    meaning: "A template could not read its value in the last hour",
+    action: "Correct the template and register the service again, or have callers send the value",
+    holdsMs: HOUR_MS,
+  },
+  STREAM_OUTSIDE_SCOPE: {
+    component: "invoker",
+    severity: "notice",
+    meaning: "A handler that runs in a scope has used a stream outside it in the last hour",
+    action:
+      'If tenants must not share streams, give the service the metadata stet.scope = "confined"',
+    holdsMs: HOUR_MS,
+  },
+} as const;
