@@ -1,6 +1,6 @@
 /** What is wrong with a cluster, in the words of the table of conditions. */
 import { CONDITION_KINDS } from "#base/condition-table";
-import { describeSubject } from "#base/conditions";
+import { type Condition, describeSubject } from "#base/conditions";
 import { plural } from "#base/plural";
 import type { NodeReport, PartitionReply, StatusNodeReply, StatusReply } from "#cluster";
 import { formatIds, METADATA_PARTITION } from "./count-partitions.ts";
@@ -49,10 +49,10 @@ export function findProblems(status: StatusReply): ClusterProblems {
 export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
   return sayOnce(
     nodes.flatMap((node) =>
-      ((node.isAlive && node.report?.notices) || []).map(({ message, action }) => ({
+      ((node.isAlive && node.report?.notices) || []).map((notice) => ({
         node,
-        text: `: ${message}`,
-        action,
+        text: describeCondition(notice),
+        action: notice.action,
       })),
     ),
   );
@@ -89,13 +89,17 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
     for (const condition of (isAlive ? report?.conditions : undefined) ?? []) {
       // Partitions without a leader are known from all reports together.
       if (condition.code === "PARTITION_WITHOUT_LEADER") continue;
-      const subject = describeSubject(condition);
-      const more = condition.unlistedCount === undefined ? "" : `, ${condition.unlistedCount} more`;
-      const about = subject === "" ? "" : `, ${subject}${more}`;
-      add(node, `${about}: ${condition.message}`, condition.action);
+      add(node, describeCondition(condition), condition.action);
     }
   }
   return sayOnce(findings);
+}
+
+/** The text follows the name of a node. */
+function describeCondition(condition: Condition): string {
+  const subject = describeSubject(condition);
+  const more = condition.unlistedCount === undefined ? "" : `, ${condition.unlistedCount} more`;
+  return `${subject === "" ? "" : `, ${subject}${more}`}: ${condition.message}`;
 }
 
 /** What several nodes say is said once. */
