@@ -1,0 +1,159 @@
+/**
+ * Finds a value in JSON without parsing the rest, so a large input costs one pass and no memory.
+ *
+ * It agrees with `JSON.parse` on all valid JSON, also on escaped and repeated names: the handler
+ * must not see another value than Stet does. It also takes a byte order mark, and the `NaN` and
+ * `Infinity` that Python writes. Of the values that it skips, it checks only where they end.
+ */
+import type { AboutPath } from "./about-fields.ts";
+
+/** The result of a search in bytes that are not JSON. */
+export const NOT_JSON = Symbol("not JSON");
+
+type Path = AboutPath["path"];
+
+/** Gets a value that begins at `start`, and returns its end. Only members have a `nameStart`. */
+type Visit = (start: number, index: number, nameStart: number) => number;
+
+const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
+const [QUOTE, BACKSLASH, COMMA, COLON, SPACE] = [0x22, 0x5c, 0x2c, 0x3a, 0x20];
+/** Takes the place of a position once the bytes have turned out not to be JSON. */
+const FAILED = -1;
+/** The longest way to write one UTF-16 unit of a name is `\uXXXX`. */
+const ESCAPE_BYTES = 6;
+const ABSENT = /^(?:null|NaN|-?Infinity)$/;
+const WORD = /^(?:true|false|null|NaN|-?Infinity|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
+const decoder = new TextDecoder();
+
+/**
+ * The value at a path, as it is written. It is undefined if the bytes are empty or lack the value,
+ * and for `null`, `NaN` and `Infinity`.
+ */
+export function findJsonValue(bytes: Uint8Array, path: Path): string | undefined | typeof NOT_JSON {
+  const hasMark = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
+  const start = skipSpace(bytes, hasMark ? 3 : 0);
+  if (start === bytes.length) return undefined;
+  let found: Uint8Array | undefined;
+
+  function descend(at: number, depth: number): number {
+    const step = path[depth];
+    if (step === undefined) {
+      const end = skipValue(bytes, at);
+      found = bytes.subarray(at, end);
+      return end;
+    }
+    // Of a name that is repeated, the last value counts.
+    found = undefined;
+    if (bytes[at] !== (typeof step === "number" ? OPEN_LIST : OPEN_OBJECT)) {
+      return skipValue(bytes, at);
+    }
+    return walk(bytes, at, (valueAt, index, nameStart) => {
+      const isStep = typeof step === "number" ? index === step : isName(bytes, nameStart, step);
+      return isStep ? descend(valueAt, depth + 1) : skipValue(bytes, valueAt);
+    });
+  }
+
+  const end = descend(start, 0);
+  if (end === FAILED || skipSpace(bytes, end) < bytes.length) return NOT_JSON;
+  if (isWord(bytes[start]) && !WORD.test(decoder.decode(bytes.subarray(start, end)))) {
+    return NOT_JSON;
+  }
+  const text = found && decoder.decode(found);
+  return text === undefined || ABSENT.test(text) ? undefined : text;
+}
+
+/** Parses a result of `findJsonValue`, unless it is a list or an object: those give undefined. */
+export function parseScalar(text: string): string | number | boolean | undefined | typeof NOT_JSON {
+  if (text.startsWith("[") || text.startsWith("{")) return undefined;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return NOT_JSON;
+  }
+}
+
+/** The length of a JSON list; undefined if the bytes are no list. */
+export function countJsonItems(bytes: Uint8Array): number | undefined {
+  const start = skipSpace(bytes, 0);
+  if (bytes[start] !== OPEN_LIST) return undefined;
+  let count = 0;
+  const end = walk(bytes, start, (at) => {
+    count++;
+    return skipValue(bytes, at);
+  });
+  return end !== FAILED && skipSpace(bytes, end) === bytes.length ? count : undefined;
+}
+
+/** Visits the members of the object, or the items of the list, at `start`. Returns its end. */
+function walk(bytes: Uint8Array, start: number, visit: Visit): number {
+  const close = bytes[start] === OPEN_OBJECT ? CLOSE_OBJECT : CLOSE_LIST;
+  let at = skipSpace(bytes, start + 1);
+  if (bytes[at] === close) return at + 1;
+  for (let index = 0; ; index++) {
+    const nameStart = at;
+    if (close === CLOSE_OBJECT) {
+      const end = bytes[at] === QUOTE ? skipString(bytes, at) : FAILED;
+      if (end === FAILED) return FAILED;
+      at = skipSpace(bytes, end);
+      if (bytes[at] !== COLON) return FAILED;
+      at = skipSpace(bytes, at + 1);
+    }
+    at = visit(at, index, nameStart);
+    if (at === FAILED) return FAILED;
+    at = skipSpace(bytes, at);
+    if (bytes[at] === close) return at + 1;
+    if (bytes[at] !== COMMA) return FAILED;
+    at = skipSpace(bytes, at + 1);
+  }
+}
+
+/** Compares byte by byte, and decodes the name only if it has an escape or is not ASCII. */
+function isName(bytes: Uint8Array, start: number, wanted: string): boolean {
+  for (let i = 0; ; i++) {
+    const byte = bytes[start + 1 + i] as number;
+    if (byte === QUOTE) return i === wanted.length;
+    if (byte === BACKSLASH || byte >= 0x80) break;
+    if (byte !== wanted.charCodeAt(i)) return false;
+  }
+  const end = skipString(bytes, start);
+  if (end - start - 2 > wanted.length * ESCAPE_BYTES) return false;
+  return parseScalar(decoder.decode(bytes.subarray(start, end))) === wanted;
+}
+
+function skipValue(bytes: Uint8Array, start: number): number {
+  if (bytes[start] === QUOTE) return skipString(bytes, start);
+  let at = start;
+  if (bytes[at] !== OPEN_LIST && bytes[at] !== OPEN_OBJECT) {
+    while (isWord(bytes[at])) at++;
+    return at === start ? FAILED : at;
+  }
+  for (let depth = 0; at !== FAILED && at < bytes.length; ) {
+    const byte = bytes[at];
+    at = byte === QUOTE ? skipString(bytes, at) : at + 1;
+    if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth++;
+    else if ((byte === CLOSE_LIST || byte === CLOSE_OBJECT) && --depth === 0) return at;
+  }
+  return FAILED;
+}
+
+function skipString(bytes: Uint8Array, start: number): number {
+  for (let at = start + 1; at < bytes.length; at += bytes[at] === BACKSLASH ? 2 : 1) {
+    if (bytes[at] === QUOTE) return at + 1;
+  }
+  return FAILED;
+}
+
+function skipSpace(bytes: Uint8Array, start: number): number {
+  let at = start;
+  while (bytes[at] === SPACE || bytes[at] === 0x0a || bytes[at] === 0x0d || bytes[at] === 0x09)
+    at++;
+  return at;
+}
+
+/** Numbers and words such as `true` have letters, digits, signs and points. */
+function isWord(byte = 0): boolean {
+  const isLetter = (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
+  return (
+    isLetter || (byte >= 0x30 && byte <= 0x39) || byte === 0x2b || byte === 0x2d || byte === 0x2e
+  );
+}
