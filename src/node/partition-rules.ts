@@ -34,7 +34,11 @@ export function declaredRules(book: RuleBook, schema: SchemaSnapshot): readonly 
 }
 
 /** What `stet.expires-after` and `stet.index` ask for. A cluster that encrypts stores no index. */
-export function objectRules(schema: SchemaSnapshot, storesIndex: boolean): readonly ObjectRule[] {
+export function objectRules(
+  schema: SchemaSnapshot,
+  storesIndex: boolean,
+  format: number,
+): readonly ObjectRule[] {
   return schema.latestRevisions().flatMap(({ service }): ObjectRule | never[] => {
     const { expiresAfterMs, handler, fields } = objectSettingsOf(service);
     const isIndexed = storesIndex && fields.length > 0;
@@ -42,7 +46,9 @@ export function objectRules(schema: SchemaSnapshot, storesIndex: boolean): reado
     const sources = isIndexed
       ? [...new Set([KEY_SOURCE, ...fields.map(({ source }) => source)])]
       : [];
-    return { kind: "objects", service: service.name, expiresAfterMs, handler, sources };
+    const marksUnreadable = (isIndexed && allows(format, "unreadable-state")) || undefined;
+    const rule = { service: service.name, expiresAfterMs, handler, sources, marksUnreadable };
+    return { kind: "objects", ...rule };
   });
 }
 

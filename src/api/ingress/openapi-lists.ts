@@ -45,9 +45,13 @@ function operationsOf(fields: readonly string[], isScoped: boolean): JsonObject 
     objects: { type: "array", items: { ...objectOf(listed), required: Object.keys(listed) } },
     cursor: { type: ["string", "null"], description: "Null on the last page" },
     building: { type: "boolean", description: "The index is still being built" },
-    complete: { type: "boolean", description: "False if objects may be missing for that reason" },
+    complete: { type: "boolean", description: "False if objects may be missing" },
   };
-  const content = jsonOf({ ...objectOf(page), required: Object.keys(page) });
+  const unreadable = {
+    ...objectOf({ scope: listed.scope, key: TEXT, field: TEXT }),
+    description: "One object whose state for a condition is not JSON",
+  };
+  const content = jsonOf({ ...objectOf({ ...page, unreadable }), required: Object.keys(page) });
   // The names of handlers have no dots, so these ids are free.
   const operation = (name: string, parameters: readonly JsonObject[]) => ({
     operationId: `objects.${name}${isScoped ? "Scoped" : ""}`,

@@ -33,8 +33,19 @@ export interface ObjectList {
   readonly cursor: string | null;
   /** The index is still being built. */
   readonly building: boolean;
-  /** False if objects may be missing for that reason. */
+  /** False if objects may be missing for that reason, or because their state is not JSON. */
   readonly complete: boolean;
+  /** One such object, and the field of the condition that Stet could not check. */
+  readonly unreadable?: Pick<ListedObject, "scope" | "key"> & { readonly field: string };
+}
+
+/** Says why a list may lack objects; undefined if it is complete. */
+export function describeIncomplete({ complete, unreadable }: ObjectList): string | undefined {
+  if (complete) return undefined;
+  if (unreadable === undefined) return "The index is still being built. Objects may be missing";
+  const { scope, key, field } = unreadable;
+  const object = `${JSON.stringify(key)}${scope === null ? "" : ` in the scope ${scope}`}`;
+  return `Objects may be missing, since the state for ${field} of ${object} is not JSON`;
 }
 
 /** What the admin API answers. */

@@ -1,6 +1,7 @@
 /** What objects say in their metadata about expiry and lists, such as `stet.expires-after`. */
 import { type AboutPath, parseAboutFields } from "./about-fields.ts";
 import type { Parsed } from "./call-template.ts";
+import { findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
 import { parseWholeMs } from "./rate-text.ts";
 import { xxh3 } from "./xxh3.ts";
 
@@ -32,6 +33,12 @@ export const KEY_SOURCE = "[]";
 
 /** What an index keeps of a value. A missing value, a list and an object are `null`. */
 export type IndexValue = string | number | boolean | null;
+
+/**
+ * The index keeps this for a field whose state is not JSON. Lists show it as `null`. No value of a
+ * user equals it, since `asIndexValue` replaces half surrogates.
+ */
+export const UNREADABLE = "\udfff";
 
 const EXPIRY_MS = { min: 1_000, max: 100 * 366 * 24 * 60 * 60_000 };
 /** A longer text is kept as its start and a hash. */
@@ -67,9 +74,14 @@ function findFieldProblem(fields: readonly AboutPath[]): string | undefined {
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
-/** Reads fields from the state of one object. It parses each of its values once. */
+/**
+ * Reads fields from the state of one object. It parses each of its values once.
+ *
+ * @param marksUnreadable false for an index of format 5, which has `null` for all but strict JSON
+ */
 export function fieldReader(
   stateValue: (name: string) => Uint8Array | undefined,
+  marksUnreadable = true,
 ): (source: string) => IndexValue {
   const parsed = new Map<string, unknown>();
   return (source) => {
@@ -77,6 +89,7 @@ export function fieldReader(
     if (typeof name !== "string") return null;
     if (!parsed.has(name)) parsed.set(name, parseValue(stateValue(name)));
     let value = parsed.get(name);
+    if (value === undefined && marksUnreadable) return scanValue(stateValue(name), path);
     for (const step of path) {
       const isThere = typeof value === "object" && value !== null && Object.hasOwn(value, step);
       value = isThere ? (value as Record<string | number, unknown>)[step] : undefined;
@@ -105,6 +118,12 @@ function parseValue(bytes: Uint8Array | undefined): unknown {
   } catch {
     return undefined;
   }
+}
+
+function scanValue(bytes: Uint8Array | undefined, path: AboutPath["path"]): IndexValue {
+  const text = bytes && findJsonValue(bytes, path);
+  const value = typeof text === "string" ? parseScalar(text) : text;
+  return value === NOT_JSON ? UNREADABLE : asIndexValue(value);
 }
 
 /** Filters go through this as well, so they find a long text whole, and as a list shows it. */

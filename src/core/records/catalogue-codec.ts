@@ -20,6 +20,7 @@ import type {
   ObjectTimes,
   TendStep,
 } from "#core/state-machine/objects/catalogue";
+import { callFlowCodec } from "./flow-codec.ts";
 import { invocationIdCodec, retentionCodec } from "./model-codec.ts";
 
 const expiry = { expiresAfterMs: optional(2, uint), handler: optional(3, string) };
@@ -28,6 +29,7 @@ export const objectRuleCodec = message<Omit<ObjectRule, "kind">>({
   service: field(1, string),
   ...expiry,
   sources: repeated(4, string),
+  marksUnreadable: optional(5, bool),
 });
 
 const fieldCodec = message<CataloguedField>({
@@ -49,6 +51,7 @@ export const cataloguedServiceCodec = message<CataloguedService>({
   fields: repeated(5, fieldCodec),
   pass: optional(6, passCodec),
   running: repeated(7, invocationIdCodec),
+  marksUnreadable: optional(8, bool),
 });
 
 export const objectTimesCodec = message<ObjectTimes>({
@@ -60,6 +63,7 @@ const dueCodec = message<DueObject>({
   timeMs: field(1, uint),
   instance: field(2, string),
   callId: optional(3, invocationIdCodec),
+  flow: optional(4, callFlowCodec),
 });
 
 const calleeCodec = message<ExpiryCallee>({

@@ -96,6 +96,12 @@ const FIRST_FORMATS = {
   "confined-scopes": 6,
   /** The producers and sequences of streams are encrypted. */
   "encrypted-producers": 6,
+  /** The calls of `stet.on-expiry` count against the limit of their handler. */
+  "limited-expiry": 6,
+  /** A rerun with another input takes its limit, cost and group from that input. */
+  "limited-reruns": 6,
+  /** The index of objects reads Python's JSON, and marks state that it cannot read. */
+  "unreadable-state": 6,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -33,8 +33,10 @@ export interface ListPage<Values = Record<string, ListValue>> {
   readonly cursor: string | null;
   /** The index is still being built. */
   readonly building: boolean;
-  /** False if objects may be missing for that reason. */
+  /** False if objects may be missing for that reason, or because their state is not JSON. */
   readonly complete: boolean;
+  /** One such object, and the field of the condition that Stet could not check. */
+  readonly unreadable?: { scope: string | null; key: string; field: string };
 }
 
 interface Serde<T> {

@@ -1,5 +1,5 @@
 import { urlPath } from "#base/url-path";
-import type { ObjectList } from "#core/api-types/object-lists";
+import { describeIncomplete, type ObjectList } from "#core/api-types/object-lists";
 import type { IndexedObject, ObjectQuery } from "./api.ts";
 
 /** Reads all pages through the admin API, which lists private services too. */
@@ -19,7 +19,8 @@ export async function readObjects(
     });
     if (!response.ok) throw failure(await response.text());
     const page = (await response.json()) as ObjectList;
-    if (!page.complete) throw failure("the index is still being built");
+    const reason = describeIncomplete(page);
+    if (reason !== undefined) throw failure(reason);
     objects.push(...page.objects);
     cursor = page.cursor;
   } while (cursor !== null);

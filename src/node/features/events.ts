@@ -153,7 +153,7 @@ class NodeEvents {
     const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
     const storesIndex = keys?.encryption.isActive !== true;
     const objects = allows(format, "object-catalogue")
-      ? objectRules(registry.view(), storesIndex)
+      ? objectRules(registry.view(), storesIndex, format)
       : [];
     host.updateRules([...limits, ...declared, ...objects, ...this.#rules, ...last]);
   }

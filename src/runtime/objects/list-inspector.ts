@@ -1,6 +1,7 @@
 /** How the leader of a partition answers its part of a list. */
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
+import { UNREADABLE } from "#core/model/object-settings";
 import type { KeyValueEngine } from "#engine";
 import type { Inspector, PartitionHost } from "#runtime/partition/index";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
@@ -8,7 +9,7 @@ import type { Encryption } from "#security/encryption/index";
 import { countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
 import { ScanQueue } from "./scan-queue.ts";
 import { scanState } from "./scan-state.ts";
-import { searchIndex } from "./search-index.ts";
+import { findUnreadable, searchIndex } from "./search-index.ts";
 
 export const LIST_INSPECTOR = "objects.list";
 
@@ -59,9 +60,13 @@ export function listInspector(options: ListInspectorOptions): Inspector {
     }
     if (service === undefined) return answer({ found: [] }, "incomplete");
     if (!store.catalogue.isIndexWritten) await options.host.flush();
-    const page = await withSnapshot(options, (reader) =>
-      searchIndex({ store, reader, service }, query),
-    );
+    const page = await withSnapshot(options, async (reader) => {
+      const place = { store, reader, service };
+      return {
+        ...(await searchIndex(place, query)),
+        unreadable: await findUnreadable(place, query),
+      };
+    });
     // The rule may have changed meanwhile, and taken entries away.
     const isIntact = service.fields.every(({ number }) =>
       serviceNow()?.fields.some((field) => field.number === number),
@@ -74,7 +79,10 @@ export function listInspector(options: ListInspectorOptions): Inspector {
 function answer(page: Omit<SpaceAnswer, "state">, state: SpaceAnswer["state"]): SpaceAnswer {
   const found = page.found.slice(0, countFitting(page.found));
   const frontier = found.length < page.found.length ? found.at(-1)?.position : page.frontier;
-  return { found, frontier, state };
+  const shown = found.map((each) => {
+    return { ...each, values: each.values.map((value) => (value === UNREADABLE ? null : value)) };
+  });
+  return { found: shown, frontier, state, unreadable: page.unreadable };
 }
 
 async function withSnapshot<T>(

@@ -43,6 +43,8 @@ export interface SpaceAnswer {
   readonly frontier?: string | undefined;
   /** `building`: the index lacks a field, and the answer is right nevertheless. */
   readonly state: "complete" | "building" | "incomplete" | "too-large";
+  /** One object that may match, since the state that a filter asks about is not JSON. */
+  readonly unreadable?: { readonly instance: string; readonly source: string } | undefined;
 }
 
 export function matches(query: SpaceQuery, values: readonly IndexValue[]): boolean {

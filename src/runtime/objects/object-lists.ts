@@ -59,11 +59,13 @@ export class ObjectLists {
       const named = fields.map(({ name, source }) => [name, values[query.sources.indexOf(source)]]);
       return { scope, key, values: Object.fromEntries(named) };
     });
+    const unreadable = findUnreadable(answers, fields);
     return {
       objects,
       cursor: last === undefined ? null : cursorOf(last, query),
       building: answers.some(({ state }) => state !== "complete"),
-      complete: answers.every(({ state }) => state !== "incomplete"),
+      complete: answers.every(({ state }) => state !== "incomplete") && unreadable === undefined,
+      ...(unreadable && { unreadable }),
     };
   }
 
@@ -102,6 +104,17 @@ export class ObjectLists {
     const partitionId = partitions.partitionOfKey(scopePartitionKey(range.scope));
     return [{ partitionId, space: range.scope }];
   }
+}
+
+function findUnreadable(
+  answers: readonly SpaceAnswer[],
+  fields: readonly IndexField[],
+): ObjectList["unreadable"] {
+  const first = answers.find(({ unreadable }) => unreadable !== undefined)?.unreadable;
+  const field = fields.find(({ source }) => source === first?.source);
+  if (first === undefined || field === undefined) return undefined;
+  const { scope = null, key } = splitInstance(first.instance);
+  return { scope, key, field: field.name };
 }
 
 function tooLarge(): ServerError {

@@ -1,6 +1,6 @@
 /** Answers a query by reading the state itself: under encryption, and while an index is built. */
 import { splitInstance } from "#core/model/index";
-import { fieldReader, stateNameOf } from "#core/model/object-settings";
+import { fieldReader, stateNameOf, UNREADABLE } from "#core/model/object-settings";
 import type { KeyValueReader } from "#engine";
 import { ALL_SCOPES, NO_SCOPE, positionOf } from "#runtime/partition-store/index-keys";
 import {
@@ -29,6 +29,11 @@ export interface ScanPlace {
   decryptorOf(scope: string | undefined): ((value: Uint8Array) => Uint8Array) | undefined;
 }
 
+interface StoredObject {
+  readonly instance: string;
+  readonly state: Map<string, Uint8Array>;
+}
+
 /** Undefined if the state is too large to read. */
 export async function scanState(
   place: ScanPlace,
@@ -36,8 +41,19 @@ export async function scanState(
 ): Promise<Omit<SpaceAnswer, "state"> | undefined> {
   const names = new Set(query.sources.map(stateNameOf));
   const all: FoundObject[] = [];
+  let unreadable: SpaceAnswer["unreadable"];
+  const finish = (read: StoredObject | undefined): void => {
+    const found = read && examine(place, query, read);
+    if (found === undefined) return;
+    const { instance, position, values } = found;
+    const unknown = query.filters.find(
+      ({ source }) => values[query.sources.indexOf(source)] === UNREADABLE,
+    );
+    unreadable ??= unknown && { instance, source: unknown.source };
+    if (matches(query, values) && isWithin(position, query.order)) all.push(found);
+  };
   let [rowCount, bytes] = [0, 0];
-  let object: { readonly instance: string; readonly state: Map<string, Uint8Array> } | undefined;
+  let object: StoredObject | undefined;
   const start = prefixOf(place.partitionId, query.space);
   const rows = place.reader.iterate({ start, end: prefixEnd(start) }, { bytesMax: 1024 * 1024 });
   for await (const { key, value } of rows) {
@@ -45,14 +61,14 @@ export async function scanState(
     if (++rowCount > place.bounds.rowsMax || bytes > place.bounds.bytesMax) return undefined;
     const { instance, rest } = readInstanceKey(key);
     if (instance !== object?.instance) {
-      if (object !== undefined) all.push(...examine(place, query, object));
+      finish(object);
       object = { instance, state: new Map() };
     }
     const name = readTextKey(rest);
     if (names.has(name)) object.state.set(name, value);
   }
-  if (object !== undefined) all.push(...examine(place, query, object));
-  return firstOf(all, query);
+  finish(object);
+  return { ...firstOf(all, query), unreadable };
 }
 
 /** The rows of a scope share its partition key. */
@@ -61,21 +77,21 @@ function prefixOf(partitionId: number, space: string): Uint8Array {
   return space === NO_SCOPE || space === ALL_SCOPES ? table : scopePrefix(table, space);
 }
 
+/** Undefined for an object of another service or scope. */
 function examine(
   place: ScanPlace,
   query: SpaceQuery,
-  { instance, state }: { readonly instance: string; readonly state: Map<string, Uint8Array> },
-): readonly FoundObject[] {
+  { instance, state }: StoredObject,
+): FoundObject | undefined {
   const { scope, service } = splitInstance(instance);
   const isInSpace = query.space === (scope ?? NO_SCOPE) || (query.space === ALL_SCOPES && !!scope);
   const decrypt = service === query.service && isInSpace ? place.decryptorOf(scope) : undefined;
-  if (decrypt === undefined) return [];
+  if (decrypt === undefined) return undefined;
   const read = fieldReader((name) => {
     const stored = state.get(name);
     return stored && decrypt(stored);
   });
   const values = query.sources.map(read);
   const position = positionOf(read(query.order.source), instance);
-  const isFound = matches(query, values) && isWithin(position, query.order);
-  return isFound ? [{ position, instance, values }] : [];
+  return { position, instance, values };
 }

@@ -1,8 +1,16 @@
 /** Answers a query from the stored index of one partition. */
+import { UNREADABLE } from "#core/model/object-settings";
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import type { KeyValueReader } from "#engine";
 import type { PartitionStore } from "#runtime/partition-store/index";
-import { entryKey, fieldPrefix, instanceAt, positionOf } from "#runtime/partition-store/index-keys";
+import {
+  behind,
+  encodeValue,
+  entryKey,
+  fieldPrefix,
+  instanceAt,
+  positionOf,
+} from "#runtime/partition-store/index-keys";
 import {
   boundsAfter,
   type FieldFilter,
@@ -62,6 +70,20 @@ export async function searchIndex(
     walked += count;
     rest = { ...rest, ...boundsAfter(last, rest, isDescending) };
   }
+}
+
+/** Finds one object of the space whose state for one of the filters is not JSON. */
+export async function findUnreadable(
+  place: IndexPlace,
+  query: SpaceQuery,
+): Promise<SpaceAnswer["unreadable"]> {
+  const from = encodeValue(UNREADABLE);
+  const first = { from, to: behind(from), count: 1, bytesLeft: WALKED_BYTES_MAX };
+  for (const { source } of query.filters) {
+    const [position] = (await readPositions(place, query, { source, ...first })).positions;
+    if (position !== undefined) return { instance: instanceAt(position, query.service), source };
+  }
+  return undefined;
 }
 
 /** All objects that match; undefined if the filter leaves too many. */

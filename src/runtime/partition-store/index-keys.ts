@@ -3,7 +3,7 @@
  * compare as the keys do, and travel in JSON.
  */
 import { splitInstance } from "#core/model/index";
-import type { IndexValue } from "#core/model/object-settings";
+import { type IndexValue, UNREADABLE } from "#core/model/object-settings";
 import { concat, TABLES, tablePrefix, uint64Key } from "./keys.ts";
 
 /**
@@ -16,12 +16,15 @@ export const ALL_SCOPES = "*";
 /** The first byte of a value. Types sort in this order. */
 const TAGS = { null: "\x01", boolean: "\x02", number: "\x03", string: "\x04" } as const;
 const END_OF_TEXT = "\0\0";
+/** It is among the entries of `null`, where no scope begins with its second byte. */
+const UNREADABLE_VALUE = `${TAGS.null}\x01`;
 
 const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
 
-/** No value is the beginning of another. */
+/** No value is the beginning of another, except that `null` includes what is unreadable. */
 export function encodeValue(value: IndexValue): string {
   if (value === null) return TAGS.null;
+  if (value === UNREADABLE) return UNREADABLE_VALUE;
   if (typeof value === "boolean") return TAGS.boolean + (value ? "\x01" : "\0");
   if (typeof value === "string") return encodeStart(value) + END_OF_TEXT;
   const bytes = Buffer.allocUnsafe(8);
@@ -50,7 +53,8 @@ export function positionOf(value: IndexValue, instance: string): string {
 
 export function instanceAt(position: string, service: string): string {
   const lengths: Record<string, number> = { [TAGS.null]: 1, [TAGS.boolean]: 2, [TAGS.number]: 9 };
-  const start = lengths[position.charAt(0)] ?? position.indexOf(END_OF_TEXT) + END_OF_TEXT.length;
+  const length = position.startsWith(UNREADABLE_VALUE) ? 2 : lengths[position.charAt(0)];
+  const start = length ?? position.indexOf(END_OF_TEXT) + END_OF_TEXT.length;
   const end = position.indexOf("\0", start);
   const key = Buffer.from(position.slice(end + 1), "latin1").toString();
   return `${position.slice(start, end)}/${service}/${key}`;

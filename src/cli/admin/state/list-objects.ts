@@ -1,7 +1,11 @@
 /** `stet state list`. */
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { ListedObject, ObjectListWithFields } from "#core/api-types/object-lists";
+import {
+  describeIncomplete,
+  type ListedObject,
+  type ObjectListWithFields,
+} from "#core/api-types/object-lists";
 import { parseConditions } from "#core/model/object-filters";
 import { runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
@@ -46,7 +50,7 @@ export function listObjectsCommand(): Command {
       const page = await run.client.call<ObjectListWithFields>(path, { method: "POST", body });
       objects.push(...page.objects);
       const building = list.building || page.building;
-      list = { ...page, objects, building, complete: list.complete && page.complete };
+      list = { ...list, ...page, objects, building, complete: list.complete && page.complete };
     } while (list.cursor !== null && objects.length < most);
     const { fields } = list;
     // As JSON, so that the text "7" differs from the number.
@@ -55,7 +59,8 @@ export function listObjectsCommand(): Command {
       ...fields.map((name) => JSON.stringify(values[name] ?? null)),
     ]);
     run.report(list, () => run.table(["SCOPE", "KEY", ...fields], rows));
-    if (!list.complete) run.note("The index is still being built: objects may be missing");
+    const reason = describeIncomplete(list);
+    if (reason !== undefined) run.note(reason);
     else if (list.building) run.note("The index is still being built, but this list is complete");
     if (list.cursor !== null) run.note(`For more, raise --limit, or add --cursor ${list.cursor}`);
     else if (objects.length === 0) run.note("No object matches");

@@ -1,5 +1,9 @@
 /** The objects of a service by the values of its index: filtered, sorted and in pages. */
-import type { ListedObject, ObjectListWithFields } from "#core/api-types/object-lists";
+import {
+  describeIncomplete,
+  type ListedObject,
+  type ObjectListWithFields,
+} from "#core/api-types/object-lists";
 import { parseConditions } from "#core/model/object-filters";
 import { isForbidden, Refusal } from "../../api/client.ts";
 import { findObjects } from "../../api/object-lists.ts";
@@ -49,10 +53,9 @@ export function IndexPage() {
         problem={typeof value === "string" ? value : problem}
         {...(value === undefined ? { waitsFor: "objects" } : {})}
       />
-      {list?.building && (
+      {list && (list.building || !list.complete) && (
         <p class="notice" role="status">
-          The index is still being built
-          {list.complete ? ", but this list is complete." : ". Objects may be missing."}
+          {describeIncomplete(list) ?? "The index is still being built, but this list is complete"}.
         </p>
       )}
       {list && <Found service={service} list={list} sort={query.get("sort") ?? ""} />}

@@ -1,5 +1,5 @@
 /** What a partition keeps of the objects of services that have an expiry or an index. */
-import type { InvocationId, Retention } from "#core/model/index";
+import type { CallFlow, InvocationId, Retention } from "#core/model/index";
 import type { IndexValue } from "#core/model/object-settings";
 
 /** What a service asks for. */
@@ -11,6 +11,8 @@ export interface ObjectRule {
   readonly handler: string | undefined;
   /** The sources of the fields to index, with `KEY_SOURCE`; empty without an index. */
   readonly sources: readonly string[];
+  /** See `fieldReader`. */
+  readonly marksUnreadable?: boolean | undefined;
 }
 
 export interface CataloguedField {
@@ -32,7 +34,8 @@ export interface CataloguePass {
 }
 
 /** A rule as the partition follows it. */
-export interface CataloguedService extends Pick<ObjectRule, "expiresAfterMs" | "handler"> {
+export interface CataloguedService
+  extends Pick<ObjectRule, "expiresAfterMs" | "handler" | "marksUnreadable"> {
   /** When it got its expiry. Writes before that time were not noted, so idleness begins there. */
   readonly sinceMs: number;
   /** Names the rows with the indexed values of its objects; 0 without an index. */
@@ -108,6 +111,8 @@ export type TendStep =
 export interface DueObject extends QueuedObject {
   /** A fresh id for the call of the handler. Without one, the object goes unasked. */
   readonly callId: InvocationId | undefined;
+  /** The limit of that call. */
+  readonly flow?: CallFlow | undefined;
 }
 
 export interface ExpiryCallee {

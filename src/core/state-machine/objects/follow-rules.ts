@@ -24,6 +24,7 @@ function follows(service: CataloguedService | undefined, rule: ObjectRule): bool
     service !== undefined &&
     service.expiresAfterMs === rule.expiresAfterMs &&
     service.handler === rule.handler &&
+    service.marksUnreadable === rule.marksUnreadable &&
     service.fields.length === rule.sources.length &&
     service.fields.every(({ source }) => rule.sources.includes(source))
   );
@@ -38,7 +39,7 @@ export function followRules(turn: Turn): void {
 
 function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | undefined {
   const { catalogue } = state;
-  const { service: name, expiresAfterMs, handler, sources } = rule;
+  const { service: name, expiresAfterMs, handler, sources, marksUnreadable } = rule;
   const before = catalogue.services().get(name);
   const { fields: oldFields = [], epoch: oldEpoch = 0 } = before ?? {};
   const removed = oldFields.filter(({ source }) => !sources.includes(source));
@@ -50,7 +51,9 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
 
   const fields = sources.map((source) => {
     const known = oldFields.find((field) => field.source === source);
-    return known ?? { source, number: state.nextSequence(), isComplete: false };
+    if (known === undefined) return { source, number: state.nextSequence(), isComplete: false };
+    // The entries stay in use while the walk reads their values in the new way.
+    return marksUnreadable === before?.marksUnreadable ? known : { ...known, isComplete: false };
   });
   const beginsToExpire = expiresAfterMs !== undefined && !didExpire;
   const hasNewFields = fields.some((field) => !oldFields.includes(field));
@@ -60,6 +63,7 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
   return {
     expiresAfterMs,
     handler,
+    marksUnreadable,
     sinceMs: didExpire ? before.sinceMs : nowMs,
     epoch: fields.length === 0 ? 0 : oldEpoch || state.nextSequence(),
     fields,
@@ -75,11 +79,12 @@ export function applyPass(turn: Turn, step: TendStep & { readonly kind: "pass" }
   const service = catalogue.services().get(name);
   if (service?.pass?.number !== number) return;
   const enqueues = service.pass.enqueues && service.expiresAfterMs !== undefined;
+  const isStale = () => service.marksUnreadable === true;
   for (const instance of instances) {
     objects.release(instance);
     if (!objects.hasState(instance)) continue;
     const object = { name, service, instance, times: objects.times(instance) };
-    if (service.epoch !== 0) index(turn, object, { hasState: true, isStale: () => false });
+    if (service.epoch !== 0) index(turn, object, { hasState: true, isStale });
     if (!enqueues) continue;
     const { writtenAtMs = 0, queuedAtMs } = object.times ?? {};
     if (queuedAtMs !== undefined) catalogue.dequeue(name, { timeMs: queuedAtMs, instance });

@@ -60,7 +60,10 @@ export function index(turn: Turn, object: TendedObject, { hasState, isStale }: R
   const { catalogue, objects } = turn.state;
   const { service, instance } = object;
   const before = catalogue.values(service.epoch, instance);
-  const read = fieldReader((name) => objects.stateValue(instance, name));
+  const read = fieldReader(
+    (name) => objects.stateValue(instance, name),
+    service.marksUnreadable === true,
+  );
   const after: [number, IndexedValues[number][1]][] = [];
   let hasChanged = false;
   for (const { source, number: field } of service.fields) {

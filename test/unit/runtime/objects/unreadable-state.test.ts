@@ -1,0 +1,56 @@
+// Lists of objects whose state is Python's JSON, or no JSON at all.
+import { expect, test } from "vitest";
+import type { ObjectRule } from "#core/state-machine/objects/catalogue";
+import { listsOf, noteRule, ObjectPartition } from "#fixtures/object-partition";
+import { TestPartition } from "#fixtures/partition";
+import { assertPartitionInvariants } from "#fixtures/partition-invariants";
+
+const INDEX = "order.status, size";
+const RULE = { ...noteRule({ index: INDEX }), marksUnreadable: true };
+const OPEN = { where: { status: "open" } };
+const RAW = { scope: "acme", key: "raw", field: "status" };
+
+async function startWith(...rules: readonly ObjectRule[]) {
+  const notes = new ObjectPartition(await TestPartition.open());
+  await notes.follow(...rules);
+  await notes.walk();
+  await notes.write("acme/Note/python", { order: Buffer.from('{"x": NaN, "status": "open"}') });
+  await notes.write("acme/Note/raw", { order: Buffer.from("status=open"), size: 1 });
+  await notes.write("beta/Note/plain", { order: { status: "open" } });
+  const list = async (scope: string, query: object) => {
+    const page = await listsOf([notes], INDEX).list("Note", { scope }, query);
+    return [page.objects.map(({ key }) => key).join(), page.complete, page.unreadable];
+  };
+  return { notes, list };
+}
+
+test.each([
+  ["the index", [RULE]],
+  ["the state itself", []],
+])("a list from %s names an object that its condition cannot check", async (_, rules) => {
+  const { notes, list } = await startWith(...rules);
+
+  expect(await list("acme", OPEN)).toEqual(["python", false, RAW]);
+  expect(await list("acme", { where: { status: null } })).toEqual(["raw", false, RAW]);
+  expect(await list("acme", { where: { size: 1 } })).toEqual(["raw", true, undefined]);
+  expect(await list("beta", OPEN)).toEqual(["plain", true, undefined]);
+  const all = await listsOf([notes], INDEX).list("Note", { scope: "acme" }, { sort: "status" });
+  expect(all.objects.map(({ values }) => values["status"])).toEqual([null, "open"]);
+
+  await notes.write("acme/Note/raw", { order: { status: "open" } });
+
+  expect(await list("acme", OPEN)).toEqual(["python,raw", true, undefined]);
+  await assertPartitionInvariants(notes.partition);
+});
+
+test("an index of format 5 reads its objects again after the upgrade", async () => {
+  const { notes, list } = await startWith(noteRule({ index: INDEX }));
+  expect(await list("acme", OPEN)).toEqual(["", true, undefined]);
+
+  await notes.follow(RULE);
+  await notes.walk();
+
+  expect(notes.service?.fields.every(({ isComplete }) => isComplete)).toBe(true);
+  expect(await list("acme", OPEN)).toEqual(["python", false, RAW]);
+  await assertPartitionInvariants(notes.partition);
+});
