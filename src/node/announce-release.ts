@@ -104,6 +104,7 @@ async function sendEvents(
       retention: { completionMs: retentionMs, journalMs: retentionMs },
       invokedBy: { kind: "ingress" } as const,
       traceParent: undefined,
+      flow: undefined,
     };
     await host.request(id, { kind: "append-invocation", request, mode: "send", fresh: false });
   }

@@ -169,7 +169,7 @@ export class NodePartitions {
   }
 
   async #readRegistry(cluster: Pick<StartedParts, "metadata" | "format">): Promise<SchemaRegistry> {
-    const { world, logger, configuration, metrics } = this.#node;
+    const { world, logger, configuration, metrics, conditions } = this.#node;
     const registry = await SchemaRegistry.open({
       documents: measuredMetadata(cluster.metadata, metrics),
       format: () => cluster.format,
@@ -179,6 +179,11 @@ export class NodePartitions {
       clock: world.clock,
       random: world.random,
       logger: logger.child({ component: "schema" }),
+      onUnreadable: ({ service, handler, metadata, detail }) => {
+        metrics.limits.unreadable.with(service, handler, metadata).add();
+        const subject = { service: `${service}/${handler}`, setting: metadata };
+        conditions.report("VALUE_UNREADABLE", { ...subject, detail });
+      },
     });
     this.#registry = registry;
     return registry;

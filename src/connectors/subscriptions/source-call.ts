@@ -2,9 +2,9 @@
 
 import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
-import { resolveCall } from "#runtime/calls/resolve-call";
+import { checkLimitKey } from "#runtime/calls/scope-checks";
 import { admitCall, type Entrance } from "#runtime/submit/enter-call";
-import { accept, acceptFlow, acceptGroup } from "#runtime/submit/flow-refusal";
+import { accept, acceptCall } from "#runtime/submit/flow-refusal";
 import { findTraceParent } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { StreamRecord } from "./source.ts";
@@ -58,15 +58,16 @@ export function requestOfRecord(
   const givenKey = textOf(record.idempotencyKey);
   const address = { entry, key, scope, idempotencyKey: givenKey, mayBePrivate: isChosen };
   const { target } = admitCall(address, entrance);
-  const details = {
+  const call = {
+    target,
+    headers,
+    payload,
+    limitKey: accept(checkLimitKey(record.limitKey, target.scope)),
     idempotencyKey: givenKey ?? record.uniqueId,
-    limitKey: record.limitKey,
     mayMissOutcome: false,
     bucket: offset % SERVICE_BUCKET_COUNT,
   };
-  const resolved = accept(resolveCall(entry, { target, details }, entrance));
-  let flow = acceptFlow(entry, { key, scope: target.scope, headers, payload });
-  flow &&= acceptGroup(flow, entry, { target, limitKey: resolved.limitKey, headers, payload });
+  const { id, idempotencyKey, retention, flow } = acceptCall(entry, call, entrance);
   const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
   const given = findTraceParent([
     ...own,
@@ -74,16 +75,16 @@ export function requestOfRecord(
   ]);
   const { tracer } = entrance;
   return {
-    id: resolved.id,
+    id,
     target,
     headers,
     payload,
-    idempotencyKey: resolved.idempotencyKey,
-    limitKey: resolved.limitKey,
+    idempotencyKey,
+    limitKey: call.limitKey,
     executionTimeMs: record.startMs,
-    retention: resolved.retention,
+    retention,
     invokedBy: { kind: "subscription", subscriptionId },
-    traceParent: tracer ? tracer.enter({ id: resolved.id, target, traceParent: given }) : given,
+    traceParent: tracer ? tracer.enter({ id, target, traceParent: given }) : given,
     flow,
   };
 }

@@ -40,7 +40,7 @@ export interface InvocationRequest {
   readonly traceParent: string | undefined;
   /** Set by the state machine; see `core/state-machine/lineage.ts`. */
   readonly lineage?: string | undefined;
-  readonly flow?: CallFlow | undefined;
+  readonly flow: CallFlow | undefined;
 }
 
 /** A callee that the proposer resolved against the latest schema. */
@@ -54,7 +54,7 @@ export interface ResolvedCall {
   readonly retention: Retention;
   /** Trace context of the attempt that calls; undefined: the callee gets that of its caller. */
   readonly traceParent?: string | undefined;
-  readonly flow?: CallFlow | undefined;
+  readonly flow: CallFlow | undefined;
 }
 
 /** Id of a signal: an index (1 is cancel) or a name. */

@@ -32,6 +32,7 @@ import { auditBatchFields } from "./audit-codec.ts";
 import { tendStepCodec } from "./catalogue-codec.ts";
 import { configureChangesFields, moveChangeSinkFields } from "./change-codec.ts";
 import { payloadBytesOf } from "./command-kinds.ts";
+import { callFlowCodec } from "./flow-codec.ts";
 import { allows, NEWEST_FORMAT } from "./formats.ts";
 import { importBatchFields } from "./import-codec.ts";
 import { journalCommandCodec } from "./journal-command.ts";
@@ -211,6 +212,7 @@ const commandCodec: Codec<Command> = union<Command>({
     checksState: optional(10, bool),
     permits: optionalList(11, permitCodec),
     writers: optionalList(12, streamRequestCodec),
+    flow: optional(13, callFlowCodec),
   }),
   "purge-invocation": variant(13, operation),
   "purge-journal": variant(14, operation),

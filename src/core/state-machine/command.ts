@@ -1,5 +1,6 @@
 import type {
   AttemptEvent,
+  CallFlow,
   DeploymentId,
   FlowLimits,
   InvocationId,
@@ -197,6 +198,8 @@ export type Command =
       readonly input?: Uint8Array | undefined;
       /** Content type of that input. */
       readonly inputType?: string | undefined;
+      /** The limit, cost and group of that input. */
+      readonly flow?: CallFlow | undefined;
       /** It fails at its start if the state is no longer what the prefix has seen. */
       readonly checksState?: boolean | undefined;
       /** What the prefix has acquired and not released. */

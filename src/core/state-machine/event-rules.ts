@@ -188,6 +188,7 @@ function sendNotice(
     retention: { completionMs: rule.retentionMs, journalMs: rule.retentionMs },
     invokedBy: { kind: "service", invocationId: id, target: source } as const,
     traceParent,
+    flow: undefined,
   };
   send(turn, { kind: "invoke", request, sink: undefined });
 }

@@ -3,7 +3,7 @@ import type { Discover, Post } from "#api/admin/index";
 import type { EventService } from "#connectors/events/index";
 import { OBJECTS_SERVICE } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
-import type { Home } from "#runtime/calls/resolve-call";
+import type { Home } from "#runtime/calls/call-identity";
 import {
   type BuiltInCalls,
   createInvoker,

@@ -2,20 +2,20 @@
 import {
   asComponent,
   type CallFacts,
-  CallValues,
   findHeaderValue,
   type Parsed,
+  readField,
+  type Template,
+  type UnreadableField,
 } from "#core/model/call-template";
-import {
-  type HandlerFlow,
-  parsePriority,
-  type UnitsTemplate,
-  wholeNumberOf,
-} from "#core/model/flow-metadata";
+import { type HandlerFlow, parsePriority, type UnitsTemplate } from "#core/model/flow-metadata";
 import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
 
-/** What is read of a call. */
-export type FlowFacts = CallFacts & { readonly scope?: string | undefined };
+/** Hears that a template of a handler has found no value. The detail quotes no user's text. */
+export type ReportUnreadable = (
+  metadata: "limit" | "cost" | "used" | "group",
+  detail: string,
+) => void;
 
 /** A handler, as far as flow control goes. */
 export interface FlowSource {
@@ -24,6 +24,7 @@ export interface FlowSource {
   allowsFlow(): boolean;
   /** Whether the limit of some handler may have a name; a scope with another is asked first. */
   mayNameLimit(name: string): boolean;
+  readonly reportUnreadable: ReportUnreadable;
 }
 
 /** The flow control of a call. Its problem quotes no value, since it may be stored in the clear. */
@@ -33,45 +34,80 @@ export interface FoundFlow {
   readonly problem: string | undefined;
 }
 
+/** Stands in the path of a limit for a value that cannot be read. */
+const MISSING = "_";
+const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
+
 /** Undefined for a call that neither its handler nor its caller says anything about. */
-export function findFlow(source: FlowSource, call: FlowFacts): FoundFlow | undefined {
+export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
   if ((declared === undefined && header === undefined) || !source.allowsFlow()) return undefined;
   const asked: Parsed<number | undefined> =
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
-  const values = new CallValues(call);
-  const { units, unreadable } = readUnits(declared?.cost ?? [], values);
+  const { units, problem } = readCost(source, call);
   const { scope } = call;
   const hasBoth = scope !== undefined && declared?.limit !== undefined;
   const flow: CallFlow = {
     ...(hasBoth && !source.mayNameLimit(scope) && { isScopeFirst: true }),
-    limit: declared?.limit?.map((part) => asComponent(values.fill(part))).join("/"),
+    limit: declared?.limit && readLimit(declared.limit, call, source.reportUnreadable),
     cost: units,
     priority: declared?.priority ?? (asked.ok ? asked.value : undefined),
   };
   if (!asked.ok) return { flow, problem: `bad header ${PRIORITY_HEADER}: ${asked.problem}` };
-  return { flow, problem: unreadable && `the cost of the call cannot be read: ${unreadable}` };
+  return { flow, problem };
 }
 
-/** What a result says that its invocation has used; undefined unless all of it can be read. */
-export function readUsed(template: UnitsTemplate, result: Uint8Array): Units | undefined {
-  const values = new CallValues({ key: undefined, headers: [], payload: result });
-  const { units, unreadable } = readUnits(template, values);
-  return unreadable === undefined ? units : undefined;
+function readLimit(parts: readonly Template[], call: CallFacts, report: ReportUnreadable): string {
+  const fill = (part: Template[number]): string => {
+    const value = typeof part === "string" ? part : readField(part, call);
+    if (typeof value === "string") return value;
+    report("limit", `${value.problem}, so such calls count under "${MISSING}"`);
+    return MISSING;
+  };
+  return parts.map((part) => asComponent(part.map(fill).join(""))).join("/");
 }
 
-function readUnits(template: UnitsTemplate, values: CallValues) {
-  let unreadable: string | undefined;
-  const units: Units = template.map(([unit, amount]) => {
-    if (typeof amount === "number") return [unit, amount];
-    const text = values.read(amount);
-    const count = wholeNumberOf(text);
-    if (count === undefined) {
-      const fault = text === undefined ? "is missing" : "is no whole number from 0 on";
-      unreadable ??= `${amount.text} ${fault}, and stet.cost takes the ${unit} from it`;
-    }
-    return [unit, count ?? UNREADABLE_COST];
+function readCost({ flow, reportUnreadable }: FlowSource, call: CallFacts) {
+  let problem: string | undefined;
+  const units: Units = (flow?.cost ?? []).map(([unit, amount]) => {
+    const count = readAmount(amount, call, Number.isSafeInteger);
+    if (typeof count === "number") return [unit, count];
+    const reason = `${count.problem}, and stet.cost takes the ${unit} from it`;
+    reportUnreadable("cost", reason);
+    problem ??= `the cost of the call cannot be read: ${reason}`;
+    return [unit, UNREADABLE_COST];
   });
-  return { units, unreadable };
+  return { units, problem };
+}
+
+/**
+ * The units that a result says its invocation has used. The work is done, so Stet cannot refuse
+ * anything here: it rounds a fraction up, and leaves out a unit that it cannot read.
+ */
+export function readUsed(
+  template: UnitsTemplate,
+  result: Uint8Array,
+  report: ReportUnreadable,
+): Units {
+  const facts = { key: undefined, scope: undefined, headers: [], payload: result };
+  return template.flatMap(([unit, amount]) => {
+    const count = readAmount(amount, facts, (number) => number <= Number.MAX_SAFE_INTEGER);
+    if (typeof count === "number") return [[unit, Math.ceil(count)] as const];
+    report("used", `${count.problem}, so such calls keep their cost in ${unit}, if they have one`);
+    return [];
+  });
+}
+
+/** Programs also write amounts as `1200.0`, `1.2e3` and `"1200"`. */
+function readAmount(
+  amount: UnitsTemplate[number][1],
+  call: CallFacts,
+  isAllowed: (count: number) => boolean,
+): number | UnreadableField {
+  if (typeof amount === "number") return amount;
+  const text = readField(amount, call);
+  if (typeof text !== "string") return text;
+  if (AMOUNT.test(text) && isAllowed(Number(text))) return Number(text);
+  return { problem: `{${amount.text}} is no whole number from 0 on` };
 }

@@ -1,49 +1,71 @@
 /** The group of a call, which must be read before its contents are encrypted. */
-import { CallValues } from "#core/model/call-template";
-import type { HandlerFlow } from "#core/model/flow-metadata";
+import { type CallFacts, readField, type Template } from "#core/model/call-template";
 import {
-  type CallFlow,
+  BATCH_BYTES_MAX,
+  type CallGroup,
   groupIdOf,
   type InvocationRequest,
   isWorkflowRun,
   NO_LIST_PROBLEM,
 } from "#core/model/index";
+import { countJsonItems } from "#core/model/json-scan";
+import type { FlowSource, FoundFlow, ReportUnreadable } from "./call-flow.ts";
 
-/** What decides which group a call is in. */
+/** The parts of a call that decide which group it is in. */
 export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload">;
 
 /** The lists are joined as bytes, so no invalid byte and no mark of the byte order may pass. */
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Adds the group to what `findFlow` has found, if the handler combines calls. */
+/**
+ * Adds the group to what `findFlow` has found, if the handler combines calls. A call that lacks a
+ * value of the group's name gets no group and runs alone, or strangers would share one result.
+ */
 export function withGroup(
-  flow: CallFlow | undefined,
-  declared: HandlerFlow | undefined,
+  found: FoundFlow,
+  source: Pick<FlowSource, "flow" | "reportUnreadable">,
   { target, limitKey, headers, payload }: GroupedCall,
-): CallFlow | undefined {
-  if (flow === undefined || declared?.group === undefined) return flow;
-  const { policy, name } = declared.group;
-  const values = new CallValues({ key: target.key, headers, payload });
-  // Field by field: "{$.a}{$.b}" must not make one group of "1", "23" and "12", "3".
-  const fields = name?.map((part) => (typeof part === "string" ? part : values.read(part)));
-  if (policy.mode === "batch") {
-    // One invocation runs them all, and it has one key and counts against one limit.
-    const id = groupIdOf(target, ["batch", fields, flow.limit, limitKey]);
-    return { ...flow, group: { ...policy, id, items: lengthOf(payload), parts: [] } };
-  }
+): FoundFlow {
+  if (source.flow?.group === undefined) return found;
+  const { policy, name } = source.flow.group;
+  const isBatch = policy.mode === "batch";
+  const items = isBatch ? lengthOf(payload) : undefined;
+  // The group refuses such a call too, but only a caller that waits would hear that.
+  const problem = found.problem ?? (isBatch && items === undefined ? NO_LIST_PROBLEM : undefined);
+  const facts = { key: target.key, scope: target.scope, headers, payload };
+  const fields = name && readName(name, facts, source.reportUnreadable);
+  if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const key = name === undefined && !isWorkflowRun(target) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
-  const id = groupIdOf({ ...target, key }, [kind, fields]);
-  return { ...flow, group: { ...policy, id, items: undefined, parts: [] } };
+  // One invocation runs a whole batch, and it has one key and counts against one limit.
+  const id = isBatch
+    ? groupIdOf(target, ["batch", fields, found.flow.limit, limitKey])
+    : groupIdOf({ ...target, key }, [kind, fields]);
+  const group: CallGroup = { ...policy, id, items, parts: [] };
+  return { flow: { ...found.flow, group }, problem };
 }
 
-/** Why the group will refuse a call. Only a caller that waits would hear that from the group. */
-export function findGroupProblem(flow: CallFlow | undefined): string | undefined {
-  const isNoList = flow?.group?.mode === "batch" && flow.group.items === undefined;
-  return isNoList ? NO_LIST_PROBLEM : undefined;
+/** The parts stay apart, or "{$.a}{$.b}" would make one group of "1", "23" and "12", "3". */
+function readName(
+  name: Template,
+  call: CallFacts,
+  report: ReportUnreadable,
+): readonly string[] | undefined {
+  const parts = name.map((part) => (typeof part === "string" ? part : readField(part, call)));
+  // Go, Java and protobuf write an empty text for a field that nobody has set.
+  const fields = name.flatMap((part, i) => (typeof part === "string" ? [] : { ...part, i }));
+  const isUnset = fields.every(({ kind, i }) => kind !== "key" && parts[i] === "");
+  const problem =
+    parts.find((part) => typeof part !== "string")?.problem ??
+    (isUnset && fields[0] ? `{${fields[0].text}} is empty` : undefined);
+  if (problem === undefined) return parts as string[];
+  report("group", `${problem}, so such calls run alone`);
+  return undefined;
 }
 
+/** A list that is too large to share a batch cannot spoil others, so it is only scanned. */
 function lengthOf(payload: Uint8Array): number | undefined {
+  if (payload.length > BATCH_BYTES_MAX) return countJsonItems(payload);
   try {
     const value: unknown = JSON.parse(strict.decode(payload));
     return Array.isArray(value) ? value.length : undefined;

@@ -1,7 +1,7 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
-import type { FlowSource } from "./call-flow.ts";
-import { flowSourceOf } from "./limit-names.ts";
+import type { FlowSource, ReportUnreadable } from "./call-flow.ts";
+import { mayNameLimit } from "./limit-names.ts";
 import { retentionOf } from "./retention.ts";
 
 /** Oldest protocol version that the invoker still speaks; deployments below it are deprecated. */
@@ -88,6 +88,23 @@ export class HandlerCache {
   }
 }
 
+/** Looks a handler up without a cache; undefined if it is unknown. */
+export function findHandler(
+  view: SchemaView,
+  { service, handler }: Pick<InvocationTarget, "service" | "handler">,
+): HandlerEntry | undefined {
+  const resolved = view.resolveHandler(service, handler);
+  return resolved && entryOf(resolved, view);
+}
+
+export function unreadableReporter(
+  view: SchemaView,
+  { service, handler }: ResolvedHandler,
+): ReportUnreadable {
+  return (name, detail) =>
+    view.onUnreadable?.({ service, handler, metadata: `stet.${name}`, detail });
+}
+
 function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
   const { handlerType, options, output } = resolved;
   const deployment = view.deployment(resolved.deploymentId);
@@ -95,7 +112,10 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     deployment !== undefined && deployment.maxProtocolVersion < PROTOCOL_VERSION_MIN;
   return {
     resolved,
-    ...flowSourceOf(view, resolved.flow),
+    flow: resolved.flow,
+    allowsFlow: view.allowsFlow ?? (() => true),
+    mayNameLimit: (name) => mayNameLimit(view, name),
+    reportUnreadable: unreadableReporter(view, resolved),
     plainTarget: {
       serviceType: resolved.serviceType,
       handlerType,

@@ -1,18 +1,11 @@
 /** Which limits the handlers of a registry name in their metadata. */
 
 import type { SchemaView } from "#runtime/schema/index";
-import type { FlowSource } from "./call-flow.ts";
 
 /** The first components of their paths; undefined stands for one that a call fills in. */
 type Names = ReadonlySet<string | undefined>;
 
 const known = new WeakMap<SchemaView, { readonly version: number; readonly names: Names }>();
-
-/** What `findFlow` has to know of a handler and of the registry that has it. */
-export function flowSourceOf(schema: SchemaView, flow: FlowSource["flow"]): FlowSource {
-  const allowsFlow = schema.allowsFlow ?? (() => true);
-  return { flow, allowsFlow, mayNameLimit: (name) => mayNameLimit(schema, name) };
-}
 
 /** Whether the limit of some handler has this name, or may come to have it. */
 export function mayNameLimit(schema: SchemaView, name: string): boolean {

@@ -1,6 +1,5 @@
 /** Decides where and how an attempt runs, and builds its replay. */
 import type { ScopeRule } from "#core/model/calling-handler";
-import type { UnitsTemplate } from "#core/model/flow-metadata";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
@@ -18,6 +17,8 @@ import {
   isSpokenVersion,
   type ProtocolVersion,
 } from "#core/service-protocol/index";
+import { readUsed } from "#runtime/calls/call-flow";
+import { unreadableReporter } from "#runtime/calls/handler-cache";
 import type {
   HandlerOptions,
   ResolvedDeployment,
@@ -34,8 +35,7 @@ export interface AttemptPlan {
   readonly deployment: ResolvedDeployment;
   readonly version: ProtocolVersion;
   readonly options: HandlerOptions;
-  /** Where its result says what it has used. */
-  readonly used?: UnitsTemplate | undefined;
+  readonly used?: AttemptFacts["used"];
   readonly scopeRule?: ScopeRule | undefined;
 }
 
@@ -81,7 +81,10 @@ export function planAttempt(
   if (typeof version !== "number") {
     return { ok: false, cause: version, retryPolicy: options.retryPolicy };
   }
-  const used = handler.flow && view.allowsFlow?.() !== false ? handler.flow.used : undefined;
+  const template = handler.flow && view.allowsFlow?.() !== false ? handler.flow.used : undefined;
+  const used =
+    template &&
+    ((result: Uint8Array) => readUsed(template, result, unreadableReporter(view, handler)));
   const scopeRule =
     handler.scopeRule && view.allowsFlow?.() !== false ? handler.scopeRule : undefined;
   return { ok: true, plan: { deployment, version, options, used, scopeRule } };

@@ -4,12 +4,9 @@ import { assertNever } from "#base/assert";
 import type { CallingHandler } from "#core/model/calling-handler";
 import {
   type BuiltInRequest,
-  bucketOfGroup,
-  type CallFlow,
   failureOf,
   type InvocationId,
   type InvocationTarget,
-  invocationIdToBytes,
   isInvocationless,
   type JournalCommand,
   LIMITS_SERVICE,
@@ -23,13 +20,12 @@ import {
   ulidFromParts,
 } from "#core/model/index";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
-import { findFlow } from "#runtime/calls/call-flow";
-import { findGroupProblem, withGroup } from "#runtime/calls/call-group";
+import { buildCall, resolveTarget } from "#runtime/calls/build-call";
+import type { IdSources } from "#runtime/calls/call-identity";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { scopeOfAttach, withStreamScope } from "#runtime/calls/inherited-scope";
-import { type IdSources, resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
-import type { FlowFeatures, FlowProblem } from "#runtime/calls/scope-checks";
+import { checkLimitKey, type FlowFeatures, type FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
 import type { CommandRefusal, LateCommand, ResolvedCommand } from "./attempt/attempt.ts";
@@ -114,14 +110,10 @@ export class CallResolver {
       }
       request = { ...request, scope };
     }
-    let call = this.#resolveCall(request, entry);
-    if ("kind" in call) return refused(call);
-    const { headers, payload, target } = call;
-    const found = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
-    const flow = withGroup(found?.flow, entry.flow, call);
-    const reason = found?.problem ?? findGroupProblem(flow);
-    if (reason !== undefined) return this.#invalid(command, reason);
-    if (found !== undefined) call = this.#withFlow(call, flow);
+    const built = this.#resolveCall(request, entry);
+    if ("kind" in built) return refused(built);
+    const { call, problem } = built;
+    if (problem !== undefined) return this.#invalid(command, problem);
     if (command.kind === "call") {
       const { completionId } = command;
       return accepted({ kind: "call", call, invocationIdCompletionId, completionId });
@@ -136,15 +128,6 @@ export class CallResolver {
     return command.kind === "call"
       ? this.#permit(command, { kind: "invalid", problem })
       : refused(precondition("RT0017", problem));
-  }
-
-  /** A call with a fresh id goes to the partition of its group, which keeps the calls in order. */
-  #withFlow(call: ResolvedCall, flow: CallFlow | undefined): ResolvedCall {
-    const { target, idempotencyKey, calleeId } = call;
-    const isFixed = idempotencyKey !== undefined || target.key !== undefined;
-    if (flow?.group === undefined || isFixed) return { ...call, flow };
-    const uuid = invocationIdToBytes(calleeId).subarray(8);
-    return { ...call, flow, calleeId: mintInvocationId(target, bucketOfGroup(flow.group), uuid) };
   }
 
   #resolveUnregistered(
@@ -201,27 +184,38 @@ export class CallResolver {
     };
   }
 
-  #resolveCall(request: CallRequest, entry: HandlerEntry): ResolvedCall | CommandRefusal {
+  #resolveCall(
+    request: CallRequest,
+    entry: HandlerEntry,
+  ): { readonly call: ResolvedCall; readonly problem: string | undefined } | CommandRefusal {
     const { headers, parameter: payload } = request;
-    const problem = findKeyProblem(request, entry);
-    if (problem !== undefined) return precondition("RT0017", problem);
+    const keyProblem = findKeyProblem(request, entry);
+    if (keyProblem !== undefined) return precondition("RT0017", keyProblem);
     const key = entry.plainTarget.serviceType === "service" ? undefined : request.key;
     const scope = orNone(request.scope);
-    const target = resolveTarget(entry, { key, scope }, this.#options.features);
-    if (!target.ok) return precondition("RT0024", describe(target.problem, request));
-    const { idempotencyKey, limitKey } = request;
-    const details = { idempotencyKey, limitKey, mayMissOutcome: false };
-    const call = resolveCall(entry, { target: target.value, details }, this.#options);
-    if (!call.ok) return precondition("RT0024", describe(call.problem, request));
-    return {
-      calleeId: call.value.id,
-      target: target.value,
+    const resolved = resolveTarget(entry, { key, scope }, this.#options.features);
+    if (!resolved.ok) return precondition("RT0024", describe(resolved.problem, request));
+    const target = resolved.value;
+    const checked = checkLimitKey(request.limitKey, target.scope);
+    if (!checked.ok) return precondition("RT0024", describe(checked.problem, request));
+    const limitKey = checked.value;
+    const given = request.idempotencyKey;
+    const { id, idempotencyKey, retention, flow, problem } = buildCall(
+      entry,
+      { target, headers, payload, limitKey, idempotencyKey: given, mayMissOutcome: false },
+      this.#options,
+    );
+    const call = {
+      calleeId: id,
+      target,
       headers,
       payload,
-      idempotencyKey: call.value.idempotencyKey,
-      limitKey: call.value.limitKey,
-      retention: call.value.retention,
+      idempotencyKey,
+      limitKey,
+      retention,
+      flow,
     };
+    return { call, problem };
   }
 
   #findHandler(service: string, handler: string): HandlerEntry | undefined {

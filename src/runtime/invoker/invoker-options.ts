@@ -1,7 +1,7 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import type { Home } from "#runtime/calls/resolve-call";
+import type { Home } from "#runtime/calls/call-identity";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 import type { AttemptTracer } from "./attempt-tracer.ts";

@@ -22,7 +22,7 @@ import type {
   ScheduleRefusal,
   WorkflowInstance,
 } from "#core/state-machine/index";
-import type { Home } from "#runtime/calls/resolve-call";
+import type { Home } from "#runtime/calls/call-identity";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { StoredRun } from "#runtime/partition-store/index";
 import type { Caller } from "./caller.ts";

@@ -36,8 +36,9 @@ import {
 import { SchemaSnapshot } from "./schema-snapshot.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
 import { refuseEarlyFlow, tooEarly } from "./service-flow.ts";
+import type { SchemaView } from "./types.ts";
 
-export interface SchemaRegistryOptions {
+export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> {
   /** `Metadata` of `#cluster`. */
   readonly documents: PartStore;
   /** Format that the cluster has released; the newest if nothing is said. */
@@ -292,8 +293,9 @@ export class SchemaRegistry {
   }
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {
-    const facts = { builtIn: this.#builtIn, allowsFlow: this.#allowsFlow };
-    return new SchemaSnapshot(document, version, this.#options.defaults, facts);
+    const { defaults, onUnreadable } = this.#options;
+    const facts = { builtIn: this.#builtIn, allowsFlow: this.#allowsFlow, onUnreadable };
+    return new SchemaSnapshot(document, version, defaults, facts);
   }
 
   #install(document: SchemaDocument, version: number): void {

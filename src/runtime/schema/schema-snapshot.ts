@@ -54,7 +54,7 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
   return entry;
 }
 
-interface NodeFacts extends Pick<SchemaView, "allowsFlow"> {
+interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "onUnreadable"> {
   /** What the node serves itself: handlers can call it, and no list shows it. */
   readonly builtIn?: readonly StoredDeployment[];
 }
@@ -65,6 +65,7 @@ export class SchemaSnapshot implements SchemaView {
   readonly document: SchemaDocument;
   readonly defaults: SchemaDefaults;
   readonly allowsFlow: (() => boolean) | undefined;
+  readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
   readonly #deployments = new Map<string, DeploymentEntry>();
   readonly #latest = new Map<string, ResolvedService>();
@@ -82,9 +83,10 @@ export class SchemaSnapshot implements SchemaView {
     document: SchemaDocument,
     version: number,
     defaults: SchemaDefaults,
-    { builtIn = [], allowsFlow }: NodeFacts = {},
+    { builtIn = [], allowsFlow, onUnreadable }: NodeFacts = {},
   ) {
     this.allowsFlow = allowsFlow;
+    this.onUnreadable = onUnreadable;
     this.version = version;
     this.document = document;
     this.defaults = defaults;

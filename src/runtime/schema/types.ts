@@ -82,6 +82,15 @@ export interface ResolvedDeployment {
   readonly additionalHeaders: readonly SecretHeader[];
 }
 
+/** A template in the metadata of a handler has found no value in a call or its result. */
+export interface UnreadableValue {
+  readonly service: string;
+  readonly handler: string;
+  /** The name of the metadata, such as `stet.group`. */
+  readonly metadata: string;
+  readonly detail: string;
+}
+
 /**
  * Read side of the registry: immutable between changes, answers at once.
  * Ingress and invoker read it on every call.
@@ -105,6 +114,8 @@ export interface SchemaView {
   readonly splitOf?: ((service: string, handler: string) => Split | undefined) | undefined;
   /** Whether all nodes can read what flow control stores; absent where they always can. */
   readonly allowsFlow?: (() => boolean) | undefined;
+  /** It comes with the templates, so that no way in can read them without reporting. */
+  readonly onUnreadable?: ((value: UnreadableValue) => void) | undefined;
   /** Changes with every change of the registry; caches key on it. */
   readonly version: number;
   /**

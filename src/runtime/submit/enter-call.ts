@@ -3,15 +3,15 @@
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { ServerError } from "#core/errors/index";
-import { bucketOfGroup, type Header, type InvocationTarget } from "#core/model/index";
+import type { Header, InvocationTarget } from "#core/model/index";
+import { resolveTarget } from "#runtime/calls/build-call";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
-import { resolveCall, resolveTarget } from "#runtime/calls/resolve-call";
-import type { FlowFeatures } from "#runtime/calls/scope-checks";
+import { checkLimitKey, type FlowFeatures } from "#runtime/calls/scope-checks";
 import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
 import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
-import { accept, acceptFlow, acceptGroup, refusalOfLimit } from "./flow-refusal.ts";
+import { accept, acceptCall, refusalOfLimit } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
 import { refuseRoutingFailure } from "./routing-failure.ts";
@@ -121,21 +121,14 @@ export function prepareCall(
   // Clients read the first complaint, and the original has this order.
   validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty: payload.length === 0 });
   const startMs = content.startMs();
-  const details = {
-    idempotencyKey: givenKey,
-    limitKey: content.limitKey,
-    mayMissOutcome: true,
-  };
-  let resolution = accept(resolveCall(entry, { target, details }, entrance));
+  const limitKey = accept(checkLimitKey(content.limitKey, target.scope));
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
-  let flow = acceptFlow(entry, { key: target.key, scope: target.scope, headers, payload });
-  flow &&= acceptGroup(flow, entry, { target, limitKey: resolution.limitKey, headers, payload });
-  if (flow?.group !== undefined) {
-    const atHome = { ...details, bucket: bucketOfGroup(flow.group) };
-    resolution = accept(resolveCall(entry, { target, details: atHome }, entrance));
-  }
-  const { id, isFresh, idempotencyKey, limitKey, retention } = resolution;
+  const { id, isFresh, idempotencyKey, retention, flow } = acceptCall(
+    entry,
+    { target, headers, payload, limitKey, idempotencyKey: givenKey, mayMissOutcome: true },
+    entrance,
+  );
   const given = content.traceParent;
   const { tracer } = entrance;
   const traceParent = tracer

@@ -1,7 +1,8 @@
 import { assertNever } from "#base/assert";
-import { type CallFlow, type Failure, RETRY_AFTER } from "#core/model/index";
-import { type FlowFacts, type FlowSource, findFlow } from "#runtime/calls/call-flow";
-import { findGroupProblem, type GroupedCall, withGroup } from "#runtime/calls/call-group";
+import { type Failure, RETRY_AFTER } from "#core/model/index";
+import { type BuiltCall, buildCall, type NewCall } from "#runtime/calls/build-call";
+import type { IdSources } from "#runtime/calls/call-identity";
+import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import type { Checked, FlowProblem } from "#runtime/calls/scope-checks";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
@@ -36,23 +37,11 @@ function describe(problem: FlowProblem): string {
   }
 }
 
-/** @throws IngressError if the call does not say its cost, or asks for a wrong priority */
-export function acceptFlow(handler: FlowSource, call: FlowFacts): CallFlow | undefined {
-  const found = findFlow(handler, call);
-  if (found?.problem !== undefined) throw invalidArgument(found.problem);
-  return found?.flow;
-}
-
-/** @throws IngressError if the group of the call cannot take it */
-export function acceptGroup(
-  flow: CallFlow,
-  handler: FlowSource,
-  call: GroupedCall,
-): CallFlow | undefined {
-  const grouped = withGroup(flow, handler.flow, call);
-  const problem = findGroupProblem(grouped);
-  if (problem !== undefined) throw invalidArgument(problem);
-  return grouped;
+/** @throws IngressError if the call does not say its cost, or its priority or list is wrong */
+export function acceptCall(entry: HandlerEntry, call: NewCall, sources: IdSources): BuiltCall {
+  const built = buildCall(entry, call, sources);
+  if (built.problem !== undefined) throw invalidArgument(built.problem);
+  return built;
 }
 
 /** The failure with which a limit has answered a send. Unless it is 429, trying again is no use. */

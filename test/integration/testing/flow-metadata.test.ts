@@ -124,7 +124,7 @@ test("a call that does not say its cost fails, wherever it comes from", async ()
   ]) {
     expect([refused.status, await refused.text()]).toEqual([
       400,
-      expect.stringContaining("$.max is missing"),
+      expect.stringContaining("{$.max} is missing"),
     ]);
   }
   expect(started).toEqual([]);

@@ -14,7 +14,10 @@ export interface StuckCalls {
   readonly atBudget: readonly [large: string, small: string];
 }
 
-const JSON_CALL = { inputSerde: restate.serde.json, outputSerde: restate.serde.json };
+const JSON_CALL = {
+  inputSerde: restate.serde.json as restate.Serde<unknown>,
+  outputSerde: restate.serde.json as restate.Serde<unknown>,
+};
 
 export const limited = restate.service({
   name: "Limited",

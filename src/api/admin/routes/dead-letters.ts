@@ -197,6 +197,7 @@ const sendTestEvent = route({
       retention: { completionMs: retentionMs, journalMs: retentionMs },
       invokedBy: { kind: "ingress" } as const,
       traceParent: undefined,
+      flow: undefined,
     };
     await partitions.request(id, { kind: "append-invocation", request, mode: "send", fresh: true });
     return { status: 202, json: { event_id: id } satisfies SentTestEvent };

@@ -11,7 +11,7 @@ import {
 import { findValueProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
 import { findFlow } from "#runtime/calls/call-flow";
-import { flowSourceOf } from "#runtime/calls/limit-names";
+import { findHandler } from "#runtime/calls/handler-cache";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
@@ -229,8 +229,8 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
   if (type === undefined) {
     throw invalidField("call", `service "${service}" is not registered`, "SERVICE_NOT_FOUND");
   }
-  const resolved = schema.resolveHandler(service, handler);
-  if (resolved === undefined) {
+  const entry = findHandler(schema, call);
+  if (entry === undefined) {
     const known = schema.handlerNames(service).join(", ");
     const reason = `service "${service}" has no handler "${handler}"; it has ${known}`;
     throw invalidField("call", reason, "HANDLER_NOT_FOUND");
@@ -245,11 +245,11 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
     throw invalidField("scope", describeMissingScope(service), "SCOPE_REQUIRED");
   }
   const isOnce = callsMax === 1 || (timing.kind === "dates" && timing.timesMs.length === 1);
-  if (resolved.handlerType === "workflow" && !isOnce && !key?.includes(DUE_PLACEHOLDER)) {
+  if (entry.resolved.handlerType === "workflow" && !isOnce && !key?.includes(DUE_PLACEHOLDER)) {
     const example = `${service}/${key}-${DUE_PLACEHOLDER}/${handler}`;
     const reason = `a workflow runs once for each key: put ${DUE_PLACEHOLDER} into it`;
     throw invalidField("call", `${reason}, as in ${example}`);
   }
-  const found = findFlow(flowSourceOf(schema, resolved.flow), call);
+  const found = findFlow(entry, call);
   if (found?.problem !== undefined) throw invalidField("call", found.problem);
 }

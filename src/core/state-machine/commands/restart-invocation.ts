@@ -102,9 +102,9 @@ function restartedMetadata(
   command: CommandOf<"restart-invocation">,
   old: InvocationMetadata,
 ): InvocationMetadata {
-  const { invocationId, from } = command;
+  const { invocationId, from, flow } = command;
   return {
-    ...forRestart(old),
+    ...forRestart(flow === undefined ? old : { ...old, flow, seat: undefined }),
     idempotencyKey: undefined,
     retention: command.retention,
     invokedBy: { kind: "restart-as-new", invocationId },

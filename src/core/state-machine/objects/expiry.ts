@@ -3,6 +3,7 @@ import {
   CANCEL_SIGNAL,
   type InvocationId,
   type InvocationMetadata,
+  type InvocationRequest,
   type InvocationResult,
   instanceOf,
   splitInstance,
@@ -44,7 +45,7 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
   const afterMs = service?.expiresAfterMs;
   if (service === undefined || afterMs === undefined || service.handler !== callee?.handler) return;
   const running = [...runningHandlers(turn.state, service)];
-  for (const { timeMs, instance, callId } of due) {
+  for (const { timeMs, instance, callId, flow } of due) {
     const times = objects.times(instance);
     catalogue.dequeue(name, { timeMs, instance });
     if (times?.queuedAtMs !== timeMs) continue;
@@ -61,7 +62,7 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
     else {
       // Unless the handler lets it go, the object stays for another period.
       againAt(turn.nowMs + afterMs);
-      callHandler(turn, { id: callId, instance }, callee);
+      callHandler(turn, { id: callId, instance, flow }, callee);
       running.push(callId);
     }
   }
@@ -72,7 +73,7 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
 
 function callHandler(
   turn: Turn,
-  { id, instance }: { readonly id: InvocationId; readonly instance: string },
+  { id, instance, flow }: Pick<InvocationRequest, "id" | "flow"> & { readonly instance: string },
   { handler, retention }: ExpiryCallee,
 ): void {
   const { scope, service, key } = splitInstance(instance);
@@ -88,6 +89,7 @@ function callHandler(
     retention,
     invokedBy: { kind: "ingress" },
     traceParent: undefined,
+    flow,
   } as const;
   turn.state.invocations.markFresh(id);
   acceptRequest(turn, request, { sink: undefined, submission: undefined, isExpiry: true });

@@ -23,5 +23,10 @@ export function limitFamilies(registry: Registry) {
       "Refused calls and permits: `max-waiting`, `dropped`, `max-wait`, `budget` or `cost`.",
       ["rule", "cause"],
     ),
+    unreadable: registry.counter(
+      "stet_template_unreadable_total",
+      "Values that a template in the metadata of a handler could not read from a call or result.",
+      ["service", "handler", "metadata"],
+    ),
   };
 }

@@ -11,7 +11,6 @@
  * entries get their order here; what they do to the partition is decided elsewhere.
  */
 import type { CallingHandler } from "#core/model/calling-handler";
-import type { UnitsTemplate } from "#core/model/flow-metadata";
 import type {
   AttemptEvent,
   AttemptFailure,
@@ -21,6 +20,7 @@ import type {
   InvocationTarget,
   JournalCommand,
   JournalEntry,
+  Units,
 } from "#core/model/index";
 import type {
   Frame,
@@ -49,8 +49,8 @@ export interface AttemptFacts extends CallingHandler {
   readonly bodyBytesMax: number;
   readonly futureDepthMax: number;
   readonly resolveCommand: ResolveCommand;
-  /** Where its result says what it has used. */
-  readonly used?: UnitsTemplate | undefined;
+  /** Reads from its result what it has used. */
+  readonly used?: ((result: Uint8Array) => Units) | undefined;
 }
 
 /** Why a command cannot be carried out. */

@@ -19,7 +19,6 @@ import {
   REQUIRES_ACK,
   type WireCommand,
 } from "#core/service-protocol/index";
-import { readUsed } from "#runtime/calls/call-flow";
 import type { Attempt, AttemptAction, CommandRefusal, ResolvedCommand } from "./attempt.ts";
 import { causeOf, causeOfCommand, type RelatedCommand, violation } from "./failure-cause.ts";
 import { noteStep } from "./own-steps.ts";
@@ -144,7 +143,7 @@ export function advanceCommand(
 function withUsed(command: JournalCommand, { facts: { used } }: Attempt): JournalCommand {
   if (used === undefined || command.kind !== "output") return command;
   const { result } = command;
-  return result.kind === "success" ? { ...command, used: readUsed(used, result.value) } : command;
+  return result.kind === "success" ? { ...command, used: used(result.value) } : command;
 }
 
 function decodeEntry(type: number, body: Uint8Array): WireCommand | CommandRefusal | undefined {

@@ -7,10 +7,8 @@ import { PRIORITY_HEADER, wakeTimeOf } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
-import { findFlow } from "#runtime/calls/call-flow";
-import { withGroup } from "#runtime/calls/call-group";
-import { flowSourceOf } from "#runtime/calls/limit-names";
-import { retentionOf } from "#runtime/calls/retention";
+import { buildTerms } from "#runtime/calls/build-call";
+import { findHandler } from "#runtime/calls/handler-cache";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { lacksScope } from "#runtime/schema/scope-rule";
@@ -101,7 +99,6 @@ export class ScheduleRunner {
     const { store, clock } = this.#options;
     const turns: ScheduleTurn[] = [];
     const isStrict = allows(this.#options.format(), "strict-schedules") ? true : undefined;
-    let recent: ResolvedCall | undefined;
     let bytes = 0;
     for (const [id, timeMs] of due) {
       if (bytes > PAYLOAD_BYTES_MAX) {
@@ -117,13 +114,7 @@ export class ScheduleRunner {
       const { call } = status.definition;
       const schema = this.#options.schema();
       // Many schedules call the same handler.
-      if (recent === undefined || !isSameCallee(recent.call, call)) {
-        recent = { call, callee: findCallee(schema, call) };
-      }
-      const callee = withFlow(recent.callee, call, {
-        schema,
-        encryption: this.#options.encryption?.(),
-      });
+      const callee = resolveCallee({ schema, encryption: this.#options.encryption?.() }, call);
       const { incarnation } = status;
       const plan = planWake(status, nowMs, isStrict);
       turns.push({ scheduleId: id, incarnation, wakeMs, callee, ...plan, isStrict });
@@ -136,18 +127,6 @@ export class ScheduleRunner {
 /** A schedule and the time that its timer had. */
 type DueSchedule = readonly [id: InvocationId, timeMs: number];
 
-/** What a schedule calls, with what the registry says of it. */
-interface ResolvedCall {
-  readonly call: ScheduledCallee;
-  readonly callee: ResolvedCallee | undefined;
-}
-
-function isSameCallee(left: ScheduledCallee, right: ScheduledCallee): boolean {
-  const { service, handler, key, scope } = left;
-  const isSameHandler = service === right.service && handler === right.handler;
-  return isSameHandler && key === right.key && scope === right.scope;
-}
-
 /** What a callee is resolved with. */
 export interface CalleeSources {
   readonly schema: SchemaView;
@@ -157,24 +136,19 @@ export interface CalleeSources {
 
 /** The handler as it is registered; undefined if there is none that can be called like this. */
 export function resolveCallee(
-  sources: CalleeSources,
-  call: ScheduledCallee,
-): ResolvedCallee | undefined {
-  return withFlow(findCallee(sources.schema, call), call, sources);
-}
-
-function withFlow(
-  callee: ResolvedCallee | undefined,
-  call: ScheduledCallee,
   { schema, encryption }: CalleeSources,
+  call: ScheduledCallee,
 ): ResolvedCallee | undefined {
-  const flow = schema.resolveHandler(call.service, call.handler)?.flow;
-  const isPlain = !flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined;
-  if (callee === undefined || isPlain) return callee;
-  const contents = readable(call, encryption);
-  const found = findFlow(flowSourceOf(schema, flow), contents);
-  const grouped = { ...contents, target: callee.target };
-  return { ...callee, flow: withGroup(found?.flow, flow, grouped) };
+  const { key, scope, limitKey } = call;
+  const entry = findHandler(schema, call);
+  if (entry === undefined) return undefined;
+  if ((entry.plainTarget.serviceType === "service") !== (key === undefined)) return undefined;
+  const target = { ...entry.plainTarget, key, scope };
+  const isRead = entry.flow || findHeaderValue(call.headers, PRIORITY_HEADER) !== undefined;
+  const { headers, payload } = isRead ? readable(call, encryption) : call;
+  const contents = { target, limitKey, headers, payload };
+  const { retention, flow } = buildTerms(entry, contents, { hasIdempotencyKey: true });
+  return { target, retention, flow, ...(lacksScope(schema, target) && { lacksScope: true }) };
 }
 
 function readable(call: ScheduledCallee, encryption: Encryption | undefined): ScheduledCallee {
@@ -188,17 +162,4 @@ function readable(call: ScheduledCallee, encryption: Encryption | undefined): Sc
     if (hasCode(error, "SEALED_DATA_DAMAGED")) return { ...call, headers };
     throw error;
   }
-}
-
-function findCallee(
-  schema: SchemaView,
-  { service, handler, key, scope }: ScheduledCallee,
-): ResolvedCallee | undefined {
-  const resolved = schema.resolveHandler(service, handler);
-  if (resolved === undefined) return undefined;
-  const { serviceType, handlerType, options } = resolved;
-  if ((serviceType === "service") !== (key === undefined)) return undefined;
-  const target = { serviceType, handlerType, service, handler, key, scope };
-  const retention = retentionOf({ handlerType, options, hasIdempotencyKey: true });
-  return { target, retention, ...(lacksScope(schema, target) && { lacksScope: true }) };
 }

@@ -25,6 +25,7 @@ import { buildChange, buildPutSchedule } from "./build-schedule-command.ts";
 import type { ReadRequest } from "./find-answer.ts";
 import { findOpenPermits } from "./open-permits.ts";
 import { findOpenWriters } from "./open-writers.ts";
+import { findRerunFlow } from "./rerun-flow.ts";
 
 /** What the leader looks up while it builds a command; nothing is looked up when it is applied. */
 export interface BuildContext {
@@ -170,13 +171,14 @@ function buildRestart(
   const open = context.read((state) => ({
     permits: mayHavePermits ? findOpenPermits(state, request) : [],
     writers: builtIn === undefined ? [] : findOpenWriters(state, request, { builtIn, schema }),
+    flow: findRerunFlow(state, request, context),
   }));
   const encrypt = (writer: StreamRequest) =>
     context.encryption?.isActive === true
       ? context.encryption.for(undefined).streamRequest(writer)
       : writer;
   const build =
-    ({ permits, writers }: Awaited<typeof open>): BuiltCommand =>
+    ({ permits, writers, flow }: Awaited<typeof open>): BuiltCommand =>
     (origin) => ({
       kind: "restart-invocation",
       invocationId,
@@ -186,6 +188,7 @@ function buildRestart(
       retention,
       input,
       inputType,
+      flow,
       given,
       checksState,
       ...(permits.length > 0 && { permits }),

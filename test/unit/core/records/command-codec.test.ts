@@ -89,6 +89,9 @@ const invokedBy = union<InvokedBy>({
   subscription: { subscriptionId: text },
   "restart-as-new": { invocationId },
 });
+const callFlow = optional(
+  fc.record({ limit: optional(text), cost: list(fc.tuple(text, uint)), priority: optional(uint) }),
+);
 const request: fc.Arbitrary<InvocationRequest> = fc.record({
   id: invocationId,
   target,
@@ -100,6 +103,7 @@ const request: fc.Arbitrary<InvocationRequest> = fc.record({
   retention,
   invokedBy,
   traceParent: optional(text),
+  flow: callFlow,
 });
 const call: fc.Arbitrary<ResolvedCall> = fc.record({
   calleeId: invocationId,
@@ -110,6 +114,7 @@ const call: fc.Arbitrary<ResolvedCall> = fc.record({
   limitKey: optional(text),
   retention,
   traceParent: optional(text),
+  flow: callFlow,
 });
 const { future } = fc.letrec<{ future: Future }>((tie) => ({
   future: fc.record({
@@ -340,6 +345,7 @@ const rule = union<PartitionRule>({
     retentionMs: uint,
   },
   objects: {
+    marksUnreadable: optional(fc.boolean()),
     service: text,
     expiresAfterMs: optional(uint),
     handler: optional(text),
@@ -416,7 +422,9 @@ const tendStep = union<TendStep>({
   pass: { service: text, number: uint, instances: list(text), after: optional(text) },
   expire: {
     service: text,
-    due: list(fc.record({ timeMs: uint, instance: text, callId: optional(invocationId) })),
+    due: list(
+      fc.record({ timeMs: uint, instance: text, callId: optional(invocationId), flow: callFlow }),
+    ),
     callee: optional(fc.record({ handler: text, retention })),
   },
 });
@@ -463,6 +471,7 @@ const commands: Cases<Command> = {
     pinChange,
     retention,
     input: optional(fc.uint8Array()),
+    flow: callFlow,
     writers: optional(fc.array(streamRequest, { minLength: 1, maxLength: 2 })),
     given,
   },

@@ -247,8 +247,9 @@ describe("which calls are one group", () => {
     ["two keys of a batch", { ...BATCH, group: "all" }, [x, y], 2],
     ["two runs of a workflow", single, [workflowTarget("x"), workflowTarget("y")], 1],
   ])("%s", (_, texts, targets, count) => {
-    const calls = targets.map((to) => groupedCall(idOf("a"), texts, "[]", { target: to }));
-    expect(new Set(calls.map(({ flow }) => flow?.group?.id)).size).toBe(count);
+    const input = "batch" in texts ? "[]" : '{"a": 1, "b": 2}';
+    const calls = targets.map((to) => groupedCall(idOf("a"), texts, input, { target: to }));
+    expect(new Set(calls.flatMap(({ flow }) => flow?.group?.id ?? [])).size).toBe(count);
   });
 
   test("values that would make the same text are different groups", () => {

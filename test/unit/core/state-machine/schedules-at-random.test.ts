@@ -18,7 +18,7 @@ import { buildChange, buildPutSchedule } from "#runtime/partition/rpc/build-sche
 const MINUTE_MS = 60_000;
 const START_MS = 10_000 * MINUTE_MS;
 const scheduleId = scheduleIdOf("report");
-const HANDLER = { serviceType: "service", handlerType: "shared", options: {} };
+const HANDLER = { serviceType: "service", handlerType: "shared", options: {}, output: {} };
 
 const ACTIONS = ["wake", "finish", "put", "pause", "resume"] as const;
 type Action = (typeof ACTIONS)[number];
@@ -46,7 +46,11 @@ class Scene {
     this.#partition.nowMs += afterMs;
     const context = {
       clock: { nowMs: () => this.#partition.nowMs },
-      schema: { handlerNames: () => [], resolveHandler: () => HANDLER },
+      schema: {
+        handlerNames: () => [],
+        resolveHandler: () => HANDLER,
+        deployment: () => undefined,
+      },
       format: 99,
     } as unknown as BuildContext;
     if (action === "wake") return this.#wake();

@@ -132,7 +132,7 @@ describe("a call", () => {
 
     expect(resolve({ parameter })).toMatchObject({
       kind: "permit",
-      request: { kind: "invalid", problem: expect.stringContaining("$.max is ") },
+      request: { kind: "invalid", problem: expect.stringContaining("{$.max} is ") },
       completionId: 2,
     });
     expect(resolve({ parameter }, 0)).toMatchObject({ documentedCode: "RT0017" });
@@ -158,15 +158,31 @@ describe("a call", () => {
     expect(resolve({})).toMatchObject({ request: { kind: "invalid" } });
   });
 
-  test("has used what its result says, if it says all of it", async () => {
+  test.each([
+    ['{"usage": {"total": 7}, "images": 0}', "tokens,7 images,0", []],
+    ['{"usage": {"total": "1.2e3"}, "images": 2.0, "p": NaN}', "tokens,1200 images,2", []],
+    ['{"usage": {"total": 0.2}}', "tokens,1", ["{images} is missing"]],
+    ['{"usage": {"total": -1}, "images": 1}', "images,1", ["{$.usage.total} is no whole number"]],
+    ["secret", "", ["total} is in a payload that is not JSON", "{images} is in a payload"]],
+  ])("with the result %s has used %s, and reports the rest", async (result, units, reports) => {
     const { register, registry } = await start();
     await register({ "stet.used": "tokens={$.usage.total}, images={images}" });
-    const used = registry.view().resolveHandler("Model", "ask")?.flow?.used ?? [];
+    const template = registry.view().resolveHandler("Model", "ask")?.flow?.used ?? [];
+    const reported: string[] = [];
 
-    expect(readUsed(used, json({ usage: { total: 7 }, images: 0 }))?.join(" ")).toBe(
-      "tokens,7 images,0",
+    const used = readUsed(template, Buffer.from(result), (_, detail) => reported.push(detail));
+
+    expect(used.join(" ")).toBe(units);
+    expect(reported).toEqual(reports.map((text) => expect.stringContaining(text)));
+  });
+
+  test("has the group that the released build gives it, so both can share one", async () => {
+    const { register, flowOf } = await start();
+    await register({ "stet.singleton": "join", "stet.group": "u-{$.a}{$.b}{key}" });
+
+    expect(flowOf(json({ a: 7, b: { c: [1.5] } }))?.group?.id).toBe(
+      "inv_18AhBhFgB90O2nb0OFEEsvCXPepV7QftVi",
     );
-    expect(readUsed(used, json({ usage: { total: 7 } }))).toBeUndefined();
   });
 });
 

@@ -211,6 +211,7 @@ test("a large value stands in a record once", () => {
 
 const request = (scope: string | undefined): InvocationRequest => ({
   id: "inv_1" as InvocationRequest["id"],
+  flow: undefined,
   target: {
     serviceType: "service",
     handlerType: "shared",

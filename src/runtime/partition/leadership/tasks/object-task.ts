@@ -1,19 +1,13 @@
 import { sleep } from "#async/sleep";
 import type { ScheduledCall } from "#base/clock";
-import {
-  mintInvocationId,
-  splitInstance,
-  ULID_RANDOM_BYTES,
-  ulidFromParts,
-} from "#core/model/index";
+import { splitInstance, UNREADABLE_COST } from "#core/model/index";
+import { allows } from "#core/records/formats";
 import type { Effect } from "#core/state-machine/index";
-import type {
-  CataloguedService,
-  ExpiryCallee,
-  TendStep,
-} from "#core/state-machine/objects/catalogue";
+import type { CataloguedService, DueObject, TendStep } from "#core/state-machine/objects/catalogue";
 import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
 import { findUnfollowed } from "#core/state-machine/objects/follow-rules";
+import { buildCall } from "#runtime/calls/build-call";
+import { findHandler, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { readTended } from "../../read-ahead.ts";
 import { ExpiryWindow } from "../expiry-window.ts";
 import type { ExpiryProgress } from "../leader-statistics.ts";
@@ -31,6 +25,15 @@ const DELAY_MAX_MS = 60_000;
 /** Expiry is stuck when objects have waited this long without the end of any handler. */
 const STUCK_MS = 5 * 60_000;
 const NEVER = Number.POSITIVE_INFINITY;
+/** Each object's handler has to run itself, since its state goes afterwards. */
+const EXPIRY_CALL = {
+  headers: [],
+  payload: new Uint8Array(0),
+  limitKey: undefined,
+  idempotencyKey: undefined,
+  mayMissOutcome: false,
+  runsAlone: true,
+};
 
 /** What the leader knows of one service beside its row. */
 class Tended {
@@ -175,7 +178,11 @@ export class ObjectTask implements LeaderTask {
     const { store, services } = this.#context;
     const tended = this.#tendedOf(service);
     const isCurrent = await this.#isCurrent(service, row);
-    const callee = row.handler === undefined ? undefined : this.#calleeOf(service, row.handler);
+    const entry =
+      row.handler === undefined
+        ? undefined
+        : findHandler(services.schema(), { service, handler: row.handler });
+    const callee = entry && { handler: entry.plainTarget.handler, retention: entry.retention };
     if (!isCurrent || (callee === undefined && row.handler !== undefined)) {
       // The registry of this node is not the one that the rule came from, for a moment.
       await this.#pause();
@@ -193,7 +200,7 @@ export class ObjectTask implements LeaderTask {
       return store.catalogue.readQueue(service, after, limit);
     });
     if (taken[0] === undefined) return;
-    const due = taken.map((each) => ({ ...each, callId: callee && this.#callIdOf(each.instance) }));
+    const due = taken.map((each) => ({ ...each, ...this.#callOf(entry, each.instance) }));
     const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);
     const { handler, running: called = [] } = store.catalogue.services().get(service) ?? {};
     this.#doneCount += due.filter(({ callId }) => callId && called.includes(callId)).length;
@@ -218,21 +225,20 @@ export class ObjectTask implements LeaderTask {
     );
   }
 
-  #calleeOf(service: string, handler: string): ExpiryCallee | undefined {
-    const options = this.#context.services.schema().resolveHandler(service, handler)?.options;
-    const keptMs = options?.journalRetentionMs;
-    if (keptMs === undefined) return undefined;
-    return { handler, retention: { completionMs: keptMs, journalMs: keptMs } };
-  }
-
   /** An object whose key is destroyed goes without its handler, which could only fail. */
-  #callIdOf(instance: string) {
+  #callOf(entry: HandlerEntry | undefined, instance: string): Pick<DueObject, "callId" | "flow"> {
     const { services } = this.#context;
+    const { scope, key } = splitInstance(instance);
+    if (entry === undefined || services.encryption?.()?.problemOf(scope)) {
+      return { callId: undefined };
+    }
     const { clock, random } = services;
-    if (services.encryption?.()?.problemOf(splitInstance(instance).scope)) return undefined;
-    const types = { serviceType: "virtual-object", handlerType: "exclusive", handler: "" } as const;
-    const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
-    return mintInvocationId({ ...types, ...splitInstance(instance) }, 0, ulid);
+    const call = { ...EXPIRY_CALL, target: { ...entry.plainTarget, key, scope } };
+    const { id, flow } = buildCall(entry, call, { clock, random });
+    if (flow === undefined || !allows(services.format(), "limited-expiry")) return { callId: id };
+    // The call has no input to take a cost from. If its limit refused it, no object would expire.
+    const cost = flow.cost.filter(([, count]) => count !== UNREADABLE_COST);
+    return { callId: id, flow: { ...flow, cost } };
   }
 
   /** Resolves with false, after a pause, if the log does not take the step. */

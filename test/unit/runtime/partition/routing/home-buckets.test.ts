@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { partitionKeyHigh32, partitionKeyLow32 } from "#core/model/index";
-import type { HandlerEntry } from "#runtime/calls/handler-cache";
-import { type IdSources, resolveCall } from "#runtime/calls/resolve-call";
+import { target } from "#fixtures/partition-commands";
+import { type IdSources, identify } from "#runtime/calls/call-identity";
 import { HomeBuckets, homeShare } from "#runtime/partition/routing/home-buckets";
 import { equalKeyRange, PartitionTable } from "../../../../../cluster/partitioning/index.ts";
 import { SimRandom } from "../../../../simulation/sim-random.ts";
@@ -15,11 +15,7 @@ const TABLE = new PartitionTable(
     replicas: [],
   })),
 );
-const HANDLER = {
-  plainTarget: { service: "Greeter", handler: "greet", serviceType: "service" },
-  retention: {},
-  retentionWithKey: {},
-} as unknown as HandlerEntry;
+const TARGET = target({ service: "Greeter", handler: "greet" });
 
 /** A node that leads four of twelve partitions. */
 class Node {
@@ -53,14 +49,8 @@ class Node {
     let staying = 0;
     for (let call = 0; call < 1_000; call++) {
       const key = idempotencyKey === "" ? undefined : `${idempotencyKey}${call}`;
-      const details = { idempotencyKey: key, limitKey: undefined, mayMissOutcome };
-      const resolved = resolveCall(
-        HANDLER,
-        { target: HANDLER.plainTarget, details },
-        this.#sources,
-      );
-      if (!resolved.ok) throw new Error("refused");
-      const { id } = resolved.value;
+      const details = { target: TARGET, idempotencyKey: key, mayMissOutcome };
+      const { id } = identify(details, undefined, this.#sources);
       const partition = TABLE.partitionIdOfHalves(partitionKeyHigh32(id), partitionKeyLow32(id));
       if (this.led.has(partition)) staying++;
     }

@@ -1,0 +1,37 @@
+/** The limit, cost and group of a rerun whose input an operator has replaced. */
+import { type CallFlow, decodeInput } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import { withInput } from "#core/state-machine/given-results";
+import type { PartitionState } from "#core/state-machine/index";
+import { buildTerms } from "#runtime/calls/build-call";
+import { findHandler } from "#runtime/calls/handler-cache";
+import type { SchemaView } from "#runtime/schema/index";
+import type { Encryption } from "#security/encryption/index";
+import type { PartitionRequest } from "../client.ts";
+
+interface RerunSources {
+  readonly schema: SchemaView;
+  readonly encryption?: Encryption | undefined;
+  readonly format: number;
+}
+
+/** Undefined if the rerun keeps those of the ended invocation. */
+export function findRerunFlow(
+  state: PartitionState,
+  request: Extract<PartitionRequest, { readonly kind: "restart-invocation" }>,
+  { schema, encryption, format }: RerunSources,
+): CallFlow | undefined {
+  if (request.input === undefined || !allows(format, "limited-reruns")) return undefined;
+  const status = state.invocations.get(request.invocationId);
+  if (status?.kind !== "completed" || status.journalLength === 0) return undefined;
+  const { target, limitKey, flow: before } = status.metadata;
+  const entry = findHandler(schema, target);
+  const [input] = withInput(state.journals.view(request.invocationId).entries, request);
+  if (entry === undefined || input === undefined) return undefined;
+  const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
+  const call = { target, limitKey, ...contents };
+  const { flow } = buildTerms(entry, call, { hasIdempotencyKey: false });
+  if (flow === undefined && before === undefined) return undefined;
+  // The priority may be that of the handler which made the first call.
+  return { cost: [], ...flow, priority: flow?.priority ?? before?.priority };
+}
