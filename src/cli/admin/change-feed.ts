@@ -1,5 +1,4 @@
 /** `stet change-feed`: turn it on and off, see its status, follow it, export it. */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { type Command, Option } from "commander";
 import type {
   DestinationStatus,
@@ -17,7 +16,8 @@ import {
   withConfirmation,
   withRequestTimeout,
 } from "../command.ts";
-import { OperatorError, reasonOf, usageError } from "../operator/operator-error.ts";
+import { OperatorError, usageError } from "../operator/operator-error.ts";
+import { damagedCursor, readCursor, saveCursor } from "./cursor-file.ts";
 
 const PATH = "/stet/change-feed";
 const RETRY_MS = 1_000;
@@ -155,7 +155,9 @@ function followCommand(): Command {
     .option("--once", "end after the newest change");
   return runs<FollowOptions>(command, async (run) => {
     const { from, service, cursorFile, once } = run.options;
-    let cursor = (cursorFile && readCursor(cursorFile)) || from;
+    const warn = (text: string) => run.terminal.note(text);
+    const saved = cursorFile === undefined ? undefined : await readCursor(cursorFile, from, warn);
+    let cursor = saved ?? from;
     const query = { services: service?.join(","), wait: once ? undefined : "5s" };
     for (let state: "new" | "reading" | "retrying" = "new"; ; ) {
       let page: Buffer;
@@ -164,6 +166,8 @@ function followCommand(): Command {
         const asked = { ...query, cursor, ...(state === "new" && { wait: undefined }) };
         page = await run.client.fetch(`${PATH}/changes`, { query: asked });
       } catch (error) {
+        const isInvalid = error instanceof OperatorError && error.code === "INVALID_ARGUMENT";
+        if (isInvalid && cursorFile && cursor === saved) throw damagedCursor(cursorFile);
         const isTemporary = error instanceof OperatorError && TEMPORARY.has(error.exitCode);
         if (state === "new" || once || !isTemporary) throw error;
         if (state === "reading") run.note(`${error.message}. Trying again`);
@@ -181,27 +185,6 @@ function followCommand(): Command {
       if (once && end.is_current) return 0;
     }
   });
-}
-
-function readCursor(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8").trim();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw usageError(`Cannot read ${path}: ${reasonOf(error)}`);
-  }
-}
-
-/** Waits until the changes before the cursor have left the process. */
-async function saveCursor(path: string, cursor: string): Promise<void> {
-  const failure = await new Promise((resolve) => process.stdout.write("", resolve));
-  if (failure) throw failure;
-  try {
-    writeFileSync(`${path}.new`, `${cursor}\n`);
-    renameSync(`${path}.new`, path);
-  } catch (error) {
-    throw usageError(`Cannot write ${path}: ${reasonOf(error)}`);
-  }
 }
 
 function exportCommand(): Command {

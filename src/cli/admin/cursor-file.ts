@@ -1,0 +1,106 @@
+/** The file in which `stet change-feed follow` keeps its cursor between runs. */
+import {
+  closeSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, resolve } from "node:path";
+import process from "node:process";
+import { decodeText } from "#base/decode-text";
+import { OperatorError, reasonOf, usageError } from "../operator/operator-error.ts";
+import { type InputLimit, readInput } from "../read-input.ts";
+
+const LIMIT: InputLimit = { mibMax: 1, advice: "Check that it is the cursor file" };
+const CURSOR = /^[\w-]+$/;
+/** After a power loss, some file systems leave zeros in place of the content. */
+const BLANK = /^[\s\0]*$/;
+const ADVICE =
+  "Restore the file, or delete it and say where to continue: --from oldest repeats all kept " +
+  "changes, and --from now skips them";
+
+/**
+ * Returns the cursor of the file, or undefined if the command is to begin at `from`.
+ *
+ * An empty file may be new, as from `mktemp`, or may have lost its cursor. Beginning at `now` would
+ * then skip changes, so only another `from` may replace it.
+ *
+ * @throws OperatorError if the file exists and holds no cursor
+ */
+export async function readCursor(
+  path: string,
+  from: string,
+  warn: (text: string) => void,
+): Promise<string | undefined> {
+  // With the absolute path, a file named `-` is not the standard input.
+  const file = resolve(path);
+  if (isMissing(file)) return undefined;
+  const text = textOf(path, await readInput(file, LIMIT));
+  if (CURSOR.test(text)) return text;
+  if (!BLANK.test(text)) throw damagedCursor(path);
+  if (from === "now") throw refusal(path, "is empty");
+  warn(`The cursor file "${path}" is empty: beginning at ${from}, so changes may repeat`);
+  return undefined;
+}
+
+/** The error for a file whose content is no cursor. */
+export function damagedCursor(path: string): OperatorError {
+  return refusal(path, "holds no whole cursor");
+}
+
+/** Replaces the cursor durably, after the changes before it have left the process. */
+export async function saveCursor(path: string, cursor: string): Promise<void> {
+  const failure = await new Promise((resolve) => process.stdout.write("", resolve));
+  if (failure) throw failure;
+  // A power loss must not keep the cursor and lose the changes that were redirected to a file.
+  if (fstatSync(process.stdout.fd).isFile()) fsyncSync(process.stdout.fd);
+  try {
+    writeFileSync(`${path}.new`, `${cursor}\n`, { flush: true });
+    renameSync(`${path}.new`, path);
+    syncFolder(dirname(path));
+  } catch (error) {
+    throw usageError(`Cannot write ${path}: ${reasonOf(error)}`);
+  }
+}
+
+function syncFolder(path: string): void {
+  let folder: number | undefined;
+  try {
+    folder = openSync(path, "r");
+    fsyncSync(folder);
+  } catch (error) {
+    // Some users may not list the folder, and some file systems cannot sync one.
+    if (!/^(EACCES|EINVAL|ENOTSUP|EPERM)$/.test(codeOf(error))) throw error;
+  } finally {
+    if (folder !== undefined) closeSync(folder);
+  }
+}
+
+function isMissing(file: string): boolean {
+  try {
+    statSync(file);
+    return false;
+  } catch (error) {
+    return codeOf(error) === "ENOENT";
+  }
+}
+
+function codeOf(error: unknown): string {
+  return String((error as NodeJS.ErrnoException).code);
+}
+
+function textOf(path: string, bytes: Buffer): string {
+  try {
+    return decodeText(bytes).trim();
+  } catch {
+    throw damagedCursor(path);
+  }
+}
+
+function refusal(path: string, problem: string): OperatorError {
+  const text = `The cursor file "${path}" ${problem}, so it is not known which changes were read`;
+  return new OperatorError("USAGE", text, { exitCode: 2, advice: ADVICE });
+}
