@@ -8,7 +8,8 @@ const WINGS: Readonly<Record<string, string>> = {
   core: `errors messages model filter-words service-protocol journal state-machine records schedules
     api-types cluster-status`,
   platform:
-    "version.ts v8-flags.ts outbound config telemetry http2 listener aws object-store documents",
+    "version.ts v8-flags.ts parse-date.ts outbound config telemetry http2 listener aws " +
+    "object-store documents",
   security: "permissions signing auth oidc ca tls audit encryption",
   runtime:
     "schema calls invoker partition-store partition streams objects releases submit replay-check",

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { AuditRow } from "#core/api-types/audit";
+import { parseDateMs } from "#platform/parse-date";
 import { invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { queryNumber } from "../request-body.ts";
@@ -89,7 +90,7 @@ export const auditRoutes = [listAudit, readAudit, auditHead];
 /** @throws AdminError if it is no time */
 function timeOf(since: string | undefined): number {
   if (since === undefined) return 0;
-  const timeMs = Date.parse(since);
+  const timeMs = parseDateMs(since);
   if (Number.isNaN(timeMs)) throw invalidField("since", "it is no time, such as 2026-01-31T12:00Z");
   return timeMs;
 }

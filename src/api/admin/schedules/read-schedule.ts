@@ -10,6 +10,7 @@ import {
 } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
+import { parseDateMs } from "#platform/parse-date";
 import { findFlow } from "#runtime/calls/call-flow";
 import { findHandler } from "#runtime/calls/handler-cache";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
@@ -187,7 +188,7 @@ function readZone(zone = "UTC"): string {
  * @throws AdminError that names the field
  */
 export function readTime(field: string, text: string, zone: string): number {
-  const timeMs = WITH_OFFSET.test(text) ? Date.parse(text) : parseLocalTime(text, zone);
+  const timeMs = WITH_OFFSET.test(text) ? parseDateMs(text) : parseLocalTime(text, zone);
   if (timeMs !== undefined && timeMs >= 0) return timeMs;
   throw invalidField(field, `"${text}" is no time; one is "2027-01-31T09:00:00"`);
 }

@@ -1,6 +1,7 @@
 import { parseDuration } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import { TIME_MS_MAX } from "#core/model/index";
+import { parseDateMs } from "#platform/parse-date";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 
 const NS_PER_MS = 1_000_000n;
@@ -37,7 +38,7 @@ const RFC_3339 = /^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d
  */
 export function parseTime(text: string): number {
   const timeMs = RFC_3339.test(text)
-    ? Date.parse(text.toUpperCase().replace(" ", "T"))
+    ? parseDateMs(text.toUpperCase().replace(" ", "T"))
     : Number.NaN;
   // What has passed long ago begins at once, like what has just passed.
   if (!Number.isNaN(timeMs)) return Math.max(0, timeMs);

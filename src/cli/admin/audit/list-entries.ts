@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { parseDurationMs } from "#base/duration";
 import { type AuditPage, type AuditRow, originOf, printDetails } from "#core/api-types/audit";
+import { parseDateMs } from "#platform/parse-date";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { Times } from "../times.ts";
@@ -81,7 +82,7 @@ function print(run: Run<ListOptions>, rows: readonly AuditRow[], hasHead: boolea
 /** A time, or how long ago it was, in ISO 8601. */
 function sinceOf(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
-  const timeMs = Date.parse(text);
+  const timeMs = parseDateMs(text);
   if (/^\d{4}-/.test(text) && !Number.isNaN(timeMs)) return new Date(timeMs).toISOString();
   try {
     return new Date(Date.now() - parseDurationMs(text)).toISOString();

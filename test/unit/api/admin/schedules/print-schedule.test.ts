@@ -27,3 +27,20 @@ test.each([".", "..", "a\nb"])("a schedule cannot be called %j", (name) => {
 test.each(["...", ".a", "a/../b", " "])("a schedule can be called %j", (name) => {
   expect(scheduleSchema.safeParse({ name, call: "S/run" }).success).toBe(true);
 });
+
+test.each(["2027-02-29T09:00:00", "2027-02-29T09:00:00Z", "2027-04-31T09:00+02:00"])(
+  "%s is no time, and does not become one of the next month",
+  (time) => {
+    expect(() => readSchedule({ name: "a", call: "S/run", at: [time] }, CONTEXT)).toThrow(
+      "no time",
+    );
+  },
+);
+
+test.each([
+  ["2028-02-29T23:30:00-02:00", Date.UTC(2028, 2, 1, 1, 30)],
+  ["2027-01-31T24:00:00Z", Date.UTC(2027, 1, 1)],
+])("%s is a time", (time, timeMs) => {
+  const { timing } = readSchedule({ name: "a", call: "S/run", at: [time] }, CONTEXT);
+  expect(timing).toMatchObject({ timesMs: [timeMs] });
+});

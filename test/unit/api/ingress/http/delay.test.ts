@@ -1,7 +1,7 @@
 // Method: durations that the original accepted or refused, recorded on the wire. Accepted ones are
 // compared in milliseconds, refused ones by their reason.
 import { describe, expect, test } from "vitest";
-import { parseDelayMs, parseExecutionTime } from "#api/ingress/http/delay";
+import { parseDelayMs, parseExecutionTime, parseTime } from "#api/ingress/http/delay";
 import recorded from "../recorded-delays.json" with { type: "json" };
 import { NOW_MS } from "../support.ts";
 
@@ -40,4 +40,9 @@ describe("delay", () => {
       'bad delay query parameter, must be a ISO8601 duration: failed to parse input in the "fri',
     );
   });
+});
+
+test("a send is not due on a day that its month lacks", () => {
+  expect(parseTime("2028-02-29T09:00:00Z")).toBe(Date.UTC(2028, 1, 29, 9));
+  expect(() => parseTime("2027-02-29T09:00:00Z")).toThrow("bad time");
 });
