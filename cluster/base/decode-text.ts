@@ -64,7 +64,12 @@ export function* decodePieces(
   }
 }
 
-function encodingOf(bytes: Uint8Array, declared: string | undefined): Encoding {
+/**
+ * Finds the encoding of a text by its first bytes, as `decodeText` does.
+ *
+ * @throws {TextEncodingError}
+ */
+export function encodingOf(bytes: Uint8Array, declared?: string): Encoding {
   const [first = 0, second = 0, third = 0, fourth = 0] = bytes;
   const isMarkedLittle = first === 0xff && second === 0xfe;
   const isUtf32 = isMarkedLittle && bytes.length >= 4 && third === 0 && fourth === 0;

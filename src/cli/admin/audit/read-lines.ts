@@ -1,3 +1,4 @@
+import { OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 
 /** Entries that are asked for at a time: some 5 MB. */
@@ -19,7 +20,12 @@ export async function* readLines(
   for (;;) {
     const query = { after: last, since, limit: PAGE_LINES };
     const page = await client.fetch("/stet/audit/lines", { query, onPiece: () => undefined });
-    const lines = page.toString().split("\n").slice(0, -1);
+    const lines = page.toString().split("\n");
+    if (lines.pop() !== "") {
+      const text = `The answer of ${client.shownUrl} ends within a line of the audit log`;
+      const advice = "Check the address, and any proxy before it. Then repeat the command";
+      throw new OperatorError("REFUSED", text, { advice });
+    }
     if (lines.length > 0) yield lines;
     if (lines.length < PAGE_LINES) return;
     last = numberOf(lines.at(-1) ?? "");

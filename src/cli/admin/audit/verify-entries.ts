@@ -1,11 +1,15 @@
 import { createReadStream } from "node:fs";
 import process from "node:process";
 import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
 import type { Command } from "commander";
+import { encodingOf } from "#base/decode-text";
+import { errorMessage } from "#base/error-message";
 import type { AuditHead, AuditPlace, AuditRow } from "#core/api-types/audit";
 import { ChainCheck, type KnownPlace } from "#security/audit/verify-chain";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
+import { nameOfInput } from "../../read-input.ts";
 import { readLines } from "./read-lines.ts";
 
 interface VerifyOptions {
@@ -30,9 +34,9 @@ export function verifyCommand(): Command {
     .addHelpText(
       "after",
       `
-Exit codes: 0 the log is whole, 1 entries are missing or were changed, 4 the known entry has been
-removed since, as audit.retention says, 9 the log is whole, but a restore has undone the known
-entry.`,
+Exit codes: 0 the log is whole, 1 entries are missing or were changed, or the file has none, 4 the
+known entry has been removed since, as audit.retention says, 9 the log is whole, but a restore has
+undone the known entry.`,
     );
   return runs<VerifyOptions>(command, async (run) => {
     const [file] = run.parameters;
@@ -42,12 +46,19 @@ entry.`,
     requireWhole(check, known);
     const { start, last, count } = check;
     const place = placeAfter(check, known);
-    run.report({ entries: count, first: (start?.number ?? 0) + 1, last: place ?? null }, () =>
+    const first = (start?.number ?? 0) + 1;
+    run.report({ entries: count, first, last: place ?? null }, () =>
       place === undefined
         ? "There are no entries"
         : `${count} entries up to ${last?.number}: none is missing, and none was changed`,
     );
     if (place !== undefined && run.options.json !== true) {
+      if (file !== undefined) {
+        run.note(
+          `The file has only the entries ${first} to ${last?.number}: it cannot show whether ` +
+            "earlier or later ones were cut off",
+        );
+      }
       run.note(`Keep this place to prove later that nothing was replaced: --known ${place}`);
     }
     return 0;
@@ -83,18 +94,29 @@ async function checkCluster(
 
 async function checkFile(file: string, known: KnownPlace | undefined): Promise<ChainCheck> {
   const check = new ChainCheck(known);
-  const input = file === "-" ? process.stdin : createReadStream(file);
-  const { promise: failure, reject } = Promise.withResolvers<never>();
-  input.once("error", (error: Error) =>
-    reject(usageError(`Cannot read "${file}": ${error.message}`)),
-  );
-  const read = async (): Promise<void> => {
+  const input = Readable.from(decoded(file === "-" ? process.stdin : createReadStream(file)));
+  try {
     for await (const line of createInterface({ input, crlfDelay: Infinity })) {
-      if (line !== "") check.add(line);
+      if (line.trim() !== "") check.add(line);
     }
-  };
-  await Promise.race([read(), failure]);
-  return check;
+  } catch (error) {
+    throw usageError(`Cannot read "${file}": ${errorMessage(error)}`);
+  }
+  // An export that has failed leaves an empty file.
+  if (check.count > 0) return check;
+  const text = `${nameOfInput(file)} has no entries, so it proves nothing`;
+  const advice = 'Export the log again with "stet audit list --json", and check its exit code';
+  throw new OperatorError("AUDIT_LOG_DAMAGED", text, { advice });
+}
+
+/** Shells and editors may have added a byte-order mark, or saved the export as UTF-16. */
+async function* decoded(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  let decoder: InstanceType<typeof TextDecoder> | undefined;
+  for await (const chunk of chunks) {
+    decoder ??= new TextDecoder(encodingOf(chunk));
+    yield decoder.decode(chunk, { stream: true });
+  }
+  if (decoder !== undefined) yield decoder.decode();
 }
 
 /** @throws OperatorError if something is wrong with the entries */
