@@ -315,6 +315,8 @@ export class ClusterKeys {
       }
     } catch (error) {
       logger.warn("The keys for encryption cannot be changed now", { error });
+      this.#reason = "the keys cannot be changed; the log of the node says why";
+      conditions.report("ENCRYPTION_WAITS", { detail: this.#reason });
     }
     if (this.#isClosed) return;
     this.#timer = scheduler.after(SETTLE_MS, () => void this.#settle());

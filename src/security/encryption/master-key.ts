@@ -71,11 +71,18 @@ function readKey(setting: string, file: string): Buffer {
 /** A program that knows a key service: it reads a line, and prints the answer to it. */
 function commandKey(command: readonly string[]): MasterKey {
   const mark = createHash("sha256").update(JSON.stringify(command)).digest("hex");
-  return {
-    id: `command-${mark.slice(0, 16)}`,
-    wrap: (plain) => run(command, "wrap", plain.toString("base64")),
-    unwrap: async (wrapped) => Buffer.from(await run(command, "unwrap", wrapped), "base64"),
+  const unwrap = async (wrapped: string) =>
+    Buffer.from(await run(command, "unwrap", wrapped), "base64");
+  const wrap = async (plain: Buffer) => {
+    const wrapped = await run(command, "wrap", plain.toString("base64"));
+    // The node keeps the key in memory, and would notice its loss only at the next start.
+    if (plain.equals(await unwrap(wrapped))) return wrapped;
+    throw new Error(
+      `encryption.master-key-command: "${command[0]} … unwrap" does not return the key that ` +
+        '"wrap" got. Each has to print its result and nothing else',
+    );
   };
+  return { id: `command-${mark.slice(0, 16)}`, wrap, unwrap };
 }
 
 function run(

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { decodeJson } from "#base/json-bytes";
 import type { Membership, NodeCalls } from "#cluster";
@@ -120,6 +120,21 @@ test("nothing is encrypted before all nodes have the same master key", async () 
   expect(Buffer.from(second?.encryption.decryptor.value(encrypted) ?? "").toString()).toBe(
     "secret",
   );
+});
+
+test("keys that cannot be stored are reported until they can", async () => {
+  const nodes = new Nodes();
+  const put = vi.spyOn(nodes.documents, "put").mockRejectedValue(new Error("no"));
+
+  const keys = await nodes.start(1, FIRST);
+
+  expect([keys?.report(), nodes.reported]).toEqual([
+    { state: "waiting", reason: expect.stringContaining("the log of the node says why") },
+    ["ENCRYPTION_WAITS"],
+  ]);
+  put.mockRestore();
+  await nodes.lookAgain();
+  expect(keys?.report()).toMatchObject({ state: "active", reason: undefined });
 });
 
 /** What a node has on its disk, which may be old, until the metadata has a leader again. */
