@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import process from "node:process";
 import { isatty } from "node:tty";
@@ -21,6 +21,7 @@ import {
   ConfigurationError,
   dumpConfiguration,
   formerRanksOf,
+  hasFile,
   loadConfiguration,
 } from "#platform/config/index";
 import {
@@ -272,7 +273,7 @@ async function load(request: ServerRequest, companion?: Companion): Promise<Plac
     hostName: hostname(),
     autoThreads: countAutoThreads(readMachineSize()),
     production: request.production,
-    hasFile: existsSync,
+    hasFile,
     readFile: (path) => readFileSync(path),
   };
   try {

@@ -10,6 +10,7 @@ export { formatByteSize, parseByteSize } from "./byte-size.ts";
 export type { FeatureConfiguration, StetConfiguration } from "./configuration.ts";
 export { ConfigurationError } from "./configuration-error.ts";
 export { dumpConfiguration } from "./dump.ts";
+export { hasFile } from "./has-file.ts";
 export type { ListenerConfiguration } from "./listener.ts";
 export type { ConfigurationSources, LoadedConfiguration } from "./load.ts";
 export { loadConfiguration } from "./load.ts";
