@@ -7,7 +7,7 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
@@ -102,7 +102,8 @@ function writeDurably(directory: string, name: string, text: string): void {
   const draft = `${path}.new`;
   const descriptor = openSync(draft, "w", 0o600);
   try {
-    writeSync(descriptor, text);
+    // A single write may take only a part, as on a full disk.
+    writeFileSync(descriptor, text);
     fsyncSync(descriptor);
   } finally {
     closeSync(descriptor);

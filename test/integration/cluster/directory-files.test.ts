@@ -1,8 +1,10 @@
 // Method: every sync is noted with the path behind its descriptor, as the system has it.
+import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import process from "node:process";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Random } from "#base/random";
 
@@ -42,6 +44,21 @@ test("one that is there already is synced once more, in case its start was inter
   openDirectoryFiles(join(base, "node")).release();
 
   expect(synced).toEqual([base]);
+});
+
+test("a text of which the disk takes only a part fails, and the text before stays", () => {
+  const module = new URL("../../../cluster/membership/directory-files.ts", import.meta.url);
+  const script = `const { openDirectoryFiles } = await import("${module}");
+    const files = openDirectoryFiles(process.argv[1]);
+    files.write("seed", "before");
+    files.write("seed", "x".repeat(100_000));`;
+  // As on a full disk, the first write is short, and only the next one fails.
+  const limited = ["-c", 'ulimit -f 8; exec "$@"', "sh", process.execPath];
+
+  const { stderr } = spawnSync("sh", [...limited, "--input-type=module", "-e", script, base]);
+
+  expect(String(stderr)).toContain("EFBIG");
+  expect(fs.readFileSync(join(base, "seed"), "utf8")).toBe("before");
 });
 
 test("a directory tells of nodes beside it that have data of its cluster", () => {
