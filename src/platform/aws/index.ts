@@ -17,4 +17,4 @@ export {
   signRequest,
 } from "./sign-request.ts";
 export { assumeRole } from "./sts.ts";
-export { insideElements, textOfElement } from "./xml-text.ts";
+export { hasEnd, insideElements, textOfElement } from "./xml-text.ts";

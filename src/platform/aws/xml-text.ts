@@ -32,6 +32,11 @@ export function insideElements(xml: string, name: string): string[] {
   }
 }
 
+/** Whether the root element of that name ends, so that no element before it is missing. */
+export function hasEnd(xml: string, root: string): boolean {
+  return new RegExp(`</(\\w+:)?${root}\\s*>|<(\\w+:)?${root}\\b[^<>]*/>`).test(xml);
+}
+
 function unescapeText(text: string): string {
   return text.replace(/&(?:lt|gt|amp|quot|apos|#\d+|#x[\da-fA-F]+);/g, (entity) => {
     const known = ENTITIES[entity];

@@ -1,5 +1,11 @@
 import { createHash, createHmac } from "node:crypto";
-import { encodePath, encodeQuery, insideElements, textOfElement } from "#platform/aws/index";
+import {
+  encodePath,
+  encodeQuery,
+  hasEnd,
+  insideElements,
+  textOfElement,
+} from "#platform/aws/index";
 import type { AzureAccess } from "./azure-access.ts";
 import {
   type BucketOptions,
@@ -106,7 +112,7 @@ export class AzureStore extends BucketStore {
       replyBytesMax: PAGE_BYTES_MAX,
     };
     const xml = textOf(await this.client.send(request));
-    if (!xml.includes("<EnumerationResults")) throw this.strangeReply(request, "list of blobs");
+    if (!hasEnd(xml, "EnumerationResults")) throw this.strangeReply(request, "whole list of blobs");
     const nameOf = (entry: string) => textOfElement(entry, "Name") ?? "";
     return {
       objects: insideElements(xml, "Blob")

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { insideElements, textOfElement } from "#platform/aws/index";
+import { hasEnd, insideElements, textOfElement } from "#platform/aws/index";
 import {
   type BucketOptions,
   BucketStore,
@@ -119,6 +119,8 @@ export class S3Store extends BucketStore {
     const xml = textOf(await this.client.send(request));
     if (!/<(\w+:)?(ListBucket|IsTruncated|Contents)/.test(xml))
       throw this.strangeReply(request, "list of objects");
+    const root = /<(?:\w+:)?(ListBucket\w*)/.exec(xml)?.[1];
+    if (root && !hasEnd(xml, root)) throw this.strangeReply(request, "whole list of objects");
     const isCut = textOfElement(xml, "IsTruncated") === "true";
     const next = isCut ? textOfElement(xml, "NextContinuationToken") : undefined;
     if (isCut && !next) throw this.strangeReply(request, "token for its next page");

@@ -343,6 +343,18 @@ test("the page of another server is no empty listing of S3, and no write", async
   await expect(store.put("k", bytes("1"))).rejects.toMatchObject(refused("Check the endpoint"));
 });
 
+test.each([
+  ["S3", "<ListBucketResult><Contents><Key>p/a</Key><Size>1</Size></Contents><Conte"],
+  ["Azure", "<EnumerationResults><Blobs><Blob><Name>p/a</Name></Blob><Blo"],
+])("a listing of %s that is cut off is not taken for all objects", async (name, page) => {
+  const keys = { AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b", AWS_REGION: "r" };
+  const s3 = { ...keys, AWS_ENDPOINT_URL: mock, AWS_ALLOW_HTTP: "true" };
+  const store = name === "S3" ? open("s3://b/p", s3) : azure(MACHINE);
+  answers.store.push([200, page]);
+
+  await expect(store.list("")).rejects.toMatchObject(refused("no whole list"));
+});
+
 describe.each([
   { name: "Google", openStore: google, endpoint: "GOOGLE_BASE_URL", allows: "GOOGLE_ALLOW_HTTP" },
   {
