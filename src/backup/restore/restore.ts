@@ -23,6 +23,9 @@ import { seedAfterLoss } from "./seed-after-loss.ts";
 
 /** It is in the node's own scratch folder, since other nodes may share the base folder. */
 const SPOOL_FOLDER = "spool";
+const UNCOMPARED =
+  "Restoring the last backup, although the snapshots may be newer: they cannot be read. To " +
+  "compare them, repair their store and restore again with an empty data directory";
 
 export class NodeRestore implements SeedSource {
   readonly #options: NodeSnapshotsOptions;
@@ -84,7 +87,11 @@ export class NodeRestore implements SeedSource {
     });
     if (point === undefined) return undefined;
     for (let partitionId = 0; partitionId < point.manifest.partitions.length; partitionId++) {
-      const found = await findLatest(snapshots, partitionId).catch(() => undefined);
+      const found = await findLatest(snapshots, partitionId).catch((error: unknown) => {
+        // A backup has to be usable while the place of the snapshots is down.
+        this.#options.logger.warn(UNCOMPARED, { partition: partitionId, error });
+        return undefined;
+      });
       const isOwn = found?.latest.cluster_fingerprint === point.manifest.clusterFingerprint;
       if (!isOwn || Date.parse(found.latest.created_at) <= point.timeMs) return point;
     }

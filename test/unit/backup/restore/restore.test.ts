@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeFile, manifestKey, segmentKey } from "#backup/backups/backup-format";
 import { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
@@ -76,4 +76,32 @@ test("nodes that share a base-dir and restore at the same time each get the whol
   ];
 
   expect(read).toEqual(Array(4).fill(ARCHIVED_BYTES));
+});
+
+test("a restore says so if it takes the backup because it cannot read the snapshots", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "restore-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const [backups, snapshots] = [await storeWithLongArchive(), new MemoryStore()];
+  const error = new Error("the store does not answer");
+  vi.spyOn(snapshots, "get").mockRejectedValue(error);
+  const environment = {
+    STET_BASE_DIR: folder,
+    STET_CLUSTER_NAME: "c",
+    STET_BACKUP__DESTINATION: "file:///backups",
+    STET_WORKER__SNAPSHOTS__DESTINATION: "file:///snapshots",
+    STET_WORKER__SNAPSHOTS__RESTORE: "paused",
+  };
+  const { configuration } = loadConfiguration({ environment, hostName: "n", readFile: () => "" });
+  const stores = [backups, snapshots];
+  const world = { openObjectStore: () => stores.shift() };
+  const logger = new FakeLogger();
+  const warn = vi.spyOn(logger, "warn");
+  const options = { configuration, world, logger, clock: { nowMs: () => 0 } };
+
+  const seed = await new NodeRestore(options as unknown as NodeSnapshotsOptions).find();
+
+  expect([seed.partitionCount, warn.mock.calls]).toEqual([
+    2,
+    [[expect.stringContaining("snapshots may be newer"), { partition: 0, error }]],
+  ]);
 });
