@@ -65,13 +65,17 @@ export async function register(
     const { cause, message } = error as Error;
     return { kind: "unreachable", reason: cause instanceof Error ? cause.message : message };
   }
-  const body = (await response.json().catch(() => ({}))) as {
+  const body = Object(await response.json().catch(() => ({}))) as {
     readonly message?: string;
     readonly services?: readonly Service[];
   };
   if (response.ok) {
+    if (!Array.isArray(body.services)) {
+      const reason = `something answers with ${response.status}, but not as an admin API`;
+      return { kind: "unreachable", reason };
+    }
     const isNew = response.status === CREATED || isForced;
-    return { kind: "registered", isNew, services: body.services ?? [] };
+    return { kind: "registered", isNew, services: body.services };
   }
   const reason = body.message ?? `${response.status} ${response.statusText}`;
   return { kind: response.status < FIRST_SERVER_ERROR ? "refused" : "failed", reason };

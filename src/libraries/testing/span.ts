@@ -17,8 +17,12 @@ export function toMs(span: Span): number {
   throw new Error(`A length of time is a number of milliseconds, a text such as 30d, or ${units}`);
 }
 
+/** NaN if it has a unit that is not known, such as `weeks`. */
 function sumOf(span: Exclude<Span, string>): number {
   if (typeof span === "number") return span;
+  const isUnknown = ([name, value]: [string, unknown]) =>
+    !Object.hasOwn(UNIT_MS, name) && typeof value === "number" && value !== 0;
+  if (Object.entries(span).some(isUnknown)) return Number.NaN;
   const parts = Object.entries(UNIT_MS) as [keyof typeof span, number][];
   return parts.reduce((sum, [unit, unitMs]) => sum + (span[unit] ?? 0) * unitMs, 0);
 }
