@@ -219,8 +219,9 @@ function createRun<O>(command: Command, environment: OperatorEnvironment): Run<O
   });
   let client: AdminClient | undefined;
   const openClient = (): AdminClient => {
-    const { admin: url, token } = findAdmin(options, variables);
-    client ??= new AdminClient({
+    if (client !== undefined) return client;
+    const { admin: url, token } = findAdmin(options, variables, (text) => terminal.note(text));
+    client = new AdminClient({
       ...times(),
       url,
       token,

@@ -1,5 +1,5 @@
 /** Which server commands speak to: flags, then the environment, then the files of the original. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
@@ -29,6 +29,8 @@ export interface AdminAddress {
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
+type Warn = (text: string) => void;
+
 const LOCAL = "local";
 const ADMIN_PORT = 9_070;
 const INGRESS_PORT = 8_080;
@@ -36,17 +38,23 @@ const INGRESS_PORT = 8_080;
 /**
  * Finds the server as the original's command does, so that its configuration goes on working.
  *
+ * @param warn hears of files that cannot be read, and may have named another server
  * @throws OperatorError when an environment is named that has no address
  */
-export function findAdmin(flags: AddressFlags, variables: Variables): AdminAddress {
-  const given = withFileBeside(variables);
+export function findAdmin(
+  flags: AddressFlags,
+  variables: Variables,
+  warn: Warn = () => undefined,
+): AdminAddress {
+  const given = withFileBeside(variables, warn);
   const folder = given["RESTATE_CLI_CONFIG_HOME"] ?? join(homedir(), ".config", "restate");
   const environment =
     flags.environment ??
     given["RESTATE_ENVIRONMENT"] ??
-    (readOptional(join(folder, "environment"))?.trim() || LOCAL);
+    (readOptional(join(folder, "environment"), { warn })?.trim() || LOCAL);
   const file = given["RESTATE_CLI_CONFIG"] ?? join(folder, "config.toml");
-  const settings = readEnvironment(file, environment);
+  const isNamed = given["RESTATE_CLI_CONFIG"] !== undefined;
+  const settings = readEnvironment(file, environment, { warn, isNamed });
   const { RESTATE_HOST: host, RESTATE_HOST_SCHEME: scheme = "http" } = given;
   const urlOf = (port: number) => (host === undefined ? undefined : `${scheme}://${host}:${port}`);
   const isLocal = environment === LOCAL;
@@ -112,8 +120,10 @@ export function findPlaces(flags: PlaceFlags, variables: Variables): readonly Pl
 }
 
 /** Adds what a file `.env` in the working directory has. Empty variables are not set. */
-function withFileBeside(variables: Variables): Variables {
-  const beside = parseEnv(readOptional(".env") ?? "");
+function withFileBeside(variables: Variables, warn: Warn): Variables {
+  // Python projects often have a folder of this name.
+  const isFolder = existsSync(".env/");
+  const beside = parseEnv((isFolder ? undefined : readOptional(".env", { warn })) ?? "");
   const all = Object.entries({ ...beside, ...variables });
   return Object.fromEntries(all.filter(([, value]) => value !== undefined && value !== ""));
 }
@@ -124,8 +134,14 @@ interface EnvironmentSettings {
   readonly bearer_token?: string;
 }
 
-function readEnvironment(file: string, name: string): EnvironmentSettings {
-  const text = readOptional(file) ?? "";
+interface Reading {
+  readonly warn: Warn;
+  /** The user has named the file, so it should exist. */
+  readonly isNamed?: boolean;
+}
+
+function readEnvironment(file: string, name: string, reading: Reading): EnvironmentSettings {
+  const text = readOptional(file, reading) ?? "";
   try {
     const { [name]: settings = {} } = parseToml(text) as Record<string, EnvironmentSettings>;
     return settings;
@@ -134,11 +150,15 @@ function readEnvironment(file: string, name: string): EnvironmentSettings {
   }
 }
 
-function readOptional(path: string): string | undefined {
+function readOptional(path: string, { warn, isNamed }: Reading): string | undefined {
   let bytes: Uint8Array;
   try {
     bytes = readFileSync(path);
-  } catch {
+  } catch (error) {
+    if (isNamed || existsSync(path)) {
+      const { code } = error as NodeJS.ErrnoException;
+      warn(`Cannot read "${path}" (${code}): the command ignores any address and token in it`);
+    }
     return undefined;
   }
   try {

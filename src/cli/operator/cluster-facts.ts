@@ -1,6 +1,6 @@
 /** What replies mean: the figures that several commands show. */
 import type { MemberReply, NodeReply, PartitionReply } from "#cluster";
-import { OperatorError } from "./operator-error.ts";
+import { OperatorError, usageError } from "./operator-error.ts";
 import { splitList } from "./operator-values.ts";
 
 /** What a replica is in its group. */
@@ -41,13 +41,18 @@ export function matchOf(partition: PartitionReply, member: MemberReply): number 
 /**
  * Finds nodes by id (`N3`, `3`) or name, in the order given, each once.
  *
- * @throws OperatorError `NODE_UNKNOWN`, `AMBIGUOUS` when one node's name is another one's id
+ * @throws OperatorError `NODE_UNKNOWN`, `AMBIGUOUS` when one node's name is another one's id,
+ *   `USAGE` when the references are blank
  */
 export function resolveNodes<N extends NodeReply>(
   nodes: readonly N[],
   references: readonly string[],
 ): N[] {
-  return [...new Set(splitList(references).map((reference) => resolveNode(nodes, reference)))];
+  const names = splitList(references);
+  if (names.length === 0) {
+    throw usageError(`"${references.join(" ")}" names no node: give its id or its name`);
+  }
+  return [...new Set(names.map((reference) => resolveNode(nodes, reference)))];
 }
 
 function resolveNode<N extends NodeReply>(nodes: readonly N[], reference: string): N {

@@ -58,8 +58,9 @@ interface Outcome extends Chosen {
 
 async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
   const { options } = run;
-  const given = options.limit && parseCount(options.limit, { min: 1, name: "limit" });
-  const limit = given || FEW_MAX + 1;
+  const given =
+    options.limit === undefined ? undefined : parseCount(options.limit, { min: 1, name: "limit" });
+  const limit = given ?? FEW_MAX + 1;
   const choice = await choiceOf(run);
   const found = await findChosen(run, { choice, verb, limit });
   if (found.length === 0) throw nothingFound(run, verb);

@@ -49,6 +49,10 @@ export async function choiceOf(run: Run<ScopeOptions>): Promise<Choice> {
   const isState = term?.field === "state" && !hasWords && (await isNoService(first, client));
   if (!hasWords && !isState) return { kind: "query", query: first, scope };
   if (!parsed.ok) throw usageError(parsed.problem);
+  // Unset variables of a script would choose all invocations.
+  if (term === undefined) {
+    throw usageError("The arguments are empty: for all that have not ended, say unfinished");
+  }
   return byWords(joinWords(words));
 }
 

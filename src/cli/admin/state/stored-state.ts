@@ -157,7 +157,13 @@ export function fromJson(json: string, before: StoredState, { binary }: ValueFor
 
 function fromBase64(name: string, json: string): Uint8Array {
   const value: unknown = JSON.parse(json);
-  if (typeof value === "string") return Buffer.from(value, "base64");
+  if (typeof value === "string") {
+    // `Buffer.from` skips what is not base64, and drops a last digit that stands alone.
+    const bytes = Buffer.from(value, "base64");
+    const digits = value.replace(/\s/g, "").replace(/={1,2}$/, "");
+    const isWhole = digits.length === bytes.toString("base64url").length;
+    if (isWhole && !/[^\w+/-]/.test(digits)) return bytes;
+  }
   throw usageError(`With --binary, the value of "${name}" has to be text in base64`);
 }
 

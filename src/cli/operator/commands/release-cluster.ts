@@ -7,6 +7,7 @@ import { describePause } from "#core/cluster-status/index";
 import { describeOrigin } from "../../backup/describe-backups.ts";
 import { readPresent } from "../../backup/moments.ts";
 import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import type { OperatorError } from "../operator-error.ts";
 
 /** Invocations that are named; a list has them all. */
 const NAMED_MAX = 3;
@@ -65,7 +66,10 @@ async function release(run: Run): Promise<ReleaseReply> {
 
 /** Earlier versions cannot say. */
 function findHeld({ cluster }: Run): Promise<ReleaseReply> {
-  return cluster.call<ReleaseReply>("cluster.held").catch(() => ({}));
+  return cluster.call<ReleaseReply>("cluster.held").catch((error: OperatorError) => {
+    if (error.code !== "NOT_SUPPORTED") throw error;
+    return {};
+  });
 }
 
 /** Waits until the search is over; undefined where that cannot be had: the release counts. */
