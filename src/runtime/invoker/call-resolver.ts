@@ -24,7 +24,7 @@ import { buildCall, resolveTarget } from "#runtime/calls/build-call";
 import type { IdSources } from "#runtime/calls/call-identity";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
-import { scopeOfAttach, withStreamScope } from "#runtime/calls/inherited-scope";
+import { scopeOfAttach } from "#runtime/calls/inherited-scope";
 import { checkLimitKey, type FlowFeatures, type FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
@@ -54,8 +54,7 @@ export type BuiltInCalls = (
   call: {
     readonly isSend: boolean;
     readonly calleeId: InvocationId;
-    /** The scope of the invocation that calls. */
-    readonly callerScope?: string | undefined;
+    readonly caller?: CallingHandler | undefined;
   },
 ) => BuiltInAnswer | { lookUp(): Promise<BuiltInAnswer> };
 
@@ -160,8 +159,7 @@ export class CallResolver {
   ): ResolvedCommand | LateCommand {
     const ids = this.#withoutCallee(command);
     const isSend = command.kind !== "call";
-    const call = { isSend, calleeId: ids.calleeId, callerScope: caller?.target.scope };
-    const answer = builtIn(withStreamScope(command.request, caller), call);
+    const answer = builtIn(command.request, { isSend, calleeId: ids.calleeId, caller });
     const resolve = (read: BuiltInAnswer): ResolvedCommand => {
       if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
       if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
