@@ -18,7 +18,7 @@ export function exampleCall(ingress: string, services: readonly Service[]): stri
   const [handler] = service?.handlers ?? [];
   if (service === undefined || handler === undefined) return undefined;
   const path = [service.name, ...(service.ty === "Service" ? [] : ["my-key"]), handler.name];
-  if (service.metadata?.["stet.scope"]?.includes("required")) {
+  if (/confined|required/.test(service.metadata?.["stet.scope"] ?? "")) {
     path.unshift("restate", "scope", "my-scope", "call");
   }
   const schema = handler.input_json_schema as JsonSchema | undefined;

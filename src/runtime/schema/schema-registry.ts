@@ -34,6 +34,7 @@ import {
   type StoredDeployment,
 } from "./schema-document.ts";
 import { SchemaSnapshot } from "./schema-snapshot.ts";
+import { refuseEarlyConfinement } from "./scope-rule.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
 import { refuseEarlyFlow, tooEarly } from "./service-flow.ts";
 import type { SchemaView } from "./types.ts";
@@ -73,6 +74,10 @@ export class SchemaRegistry {
   readonly #allowsFlow = (): boolean => {
     const { format } = this.#options;
     return format === undefined || allows(format(), "flow-control");
+  };
+  readonly #allowsConfined = (): boolean => {
+    const { format } = this.#options;
+    return format === undefined || allows(format(), "confined-scopes");
   };
 
   private constructor(options: SchemaRegistryOptions) {
@@ -163,8 +168,7 @@ export class SchemaRegistry {
     const facts = { freshId: deploymentIdFromUlid(ulid), nowMs, routingHeaders };
     const { snapshot, ...outcome } = await this.#document.change((document, version) => {
       const { outcome, deployment, ...changed } = registerDeployment(document, registration, facts);
-      if (changed.document !== document && !this.#allowsFlow())
-        refuseEarlyFlow(deployment.services);
+      if (changed.document !== document) this.#refuseEarly(deployment.services);
       const snapshot = () => this.#snapshotOf(changed.document, version);
       const content = isDryRun ? document : changed.document;
       return { content, result: { outcome, deployment, snapshot } };
@@ -189,7 +193,7 @@ export class SchemaRegistry {
       const changed = updateDeployment(document, update);
       const { id, services } = changed.deployment;
       const isNew = services !== document.deployments.find((each) => each.id === id)?.services;
-      if (isNew && !this.#allowsFlow()) refuseEarlyFlow(services);
+      if (isNew) this.#refuseEarly(services);
       const snapshot = this.#snapshotOf(changed.document, version);
       const content = isDryRun ? document : changed.document;
       return { content, result: { deployment: changed.deployment, snapshot } };
@@ -286,6 +290,11 @@ export class SchemaRegistry {
       this.#require("lambda-deployments", "Lambda functions can be registered");
   }
 
+  #refuseEarly(services: StoredDeployment["services"]): void {
+    if (!this.#allowsFlow()) refuseEarlyFlow(services);
+    if (!this.#allowsConfined()) refuseEarlyConfinement(services);
+  }
+
   #require(feature: Feature, what: string): void {
     const { format } = this.#options;
     if (format === undefined || allows(format(), feature)) return;
@@ -294,7 +303,8 @@ export class SchemaRegistry {
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {
     const { defaults, onUnreadable } = this.#options;
-    const facts = { builtIn: this.#builtIn, allowsFlow: this.#allowsFlow, onUnreadable };
+    const allowed = { allowsFlow: this.#allowsFlow, allowsConfined: this.#allowsConfined };
+    const facts = { builtIn: this.#builtIn, ...allowed, onUnreadable };
     return new SchemaSnapshot(document, version, defaults, facts);
   }
 

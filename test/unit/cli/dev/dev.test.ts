@@ -100,8 +100,10 @@ test("the example is a call that the handler takes", () => {
   expect(exampleCall(url, [service("VirtualObject")])).toBe(
     `curl ${url}/Greeter/my-key/greet ${type} -d '"Ada"'`,
   );
-  const scoped = { ...service("Service"), metadata: { "stet.scope": "inherit, required" } };
-  expect(exampleCall(url, [scoped])).toContain("/restate/scope/my-scope/call/Greeter/greet ");
+  for (const rule of ["inherit, required", "confined"]) {
+    const scoped = { ...service("Service"), metadata: { "stet.scope": rule } };
+    expect(exampleCall(url, [scoped])).toContain("/restate/scope/my-scope/call/Greeter/greet ");
+  }
   expect(exampleCall(url, [])).toBeUndefined();
 });
 
