@@ -39,6 +39,8 @@ export interface LinkGrant {
   readonly kind: "link";
   readonly action: LinkAction;
   readonly target: LinkTarget;
+  /** Of a confined handler's link to an id: the invocation's scope must be this; "" is none. */
+  readonly within?: string | undefined;
   /** The value as JSON, or the message of the failure. */
   readonly fixed?: string | undefined;
   /** What the body of the POST has to be. */

@@ -17,6 +17,8 @@ export interface LinkFacts {
   readonly state: AwaitedState;
   /** When the invocation was accepted; undefined if there is none. */
   readonly createdAtMs: number | undefined;
+  /** The scope of the invocation. Leaders of earlier releases leave it out. */
+  readonly scope: string | undefined;
 }
 
 export const LINK: LeaderQuestion<Asked & LinkSubject, LinkFacts> = {
@@ -30,13 +32,15 @@ export const LINK: LeaderQuestion<Asked & LinkSubject, LinkFacts> = {
   answer: message({
     state: field(1, word("open", "answered", "ended", "unknown")),
     createdAtMs: optional(2, uint),
+    scope: optional(3, string),
   }),
   async find(request, { processor }) {
     checkId(request.invocationId);
     await requireLeader(processor).confirm();
-    return await processor.store.readStored((stored) => ({
-      state: stateOfAwaited(stored, request),
-      createdAtMs: stored.invocations.get(request.invocationId)?.metadata.createdAtMs,
-    }));
+    return await processor.store.readStored((stored) => {
+      const metadata = stored.invocations.get(request.invocationId)?.metadata;
+      const state = stateOfAwaited(stored, request);
+      return { state, createdAtMs: metadata?.createdAtMs, scope: metadata?.target.scope };
+    });
   },
 };
