@@ -62,6 +62,7 @@ export class NodePartitions {
       scopeRuleOf: (name) => scopeRuleOf(this.schema(), name),
       ...node.configuration.streams,
       clock: world.clock,
+      conditions,
       format: () => assertPresent(this.#started, "no handler runs before the host is made").format,
       signingKeys: () => this.#signingKeys,
     });

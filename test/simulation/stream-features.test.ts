@@ -121,6 +121,28 @@ test("an encrypting node stores no message, reset or token, and a destroyed key 
   expect(await cluster.resultOf(reader)).toEqual([410, null]);
 });
 
+test("a confined handler stays in its scope after a restore, and under the key of that scope", async () => {
+  const metadata = { "stet.scope": "confined" };
+  const services = [{ name: "Confined", ty: "SERVICE", metadata, handlers: [{ name: "run" }] }];
+  const cluster = await ScriptedCluster.start({ encryption: { masterKeyFile }, services });
+  const append = ({ bank }: ScriptedCluster, word: string) => {
+    const [path, json] = ["/restate/scope/acme/call/Confined/run", [["append", "@beta/ada", word]]];
+    return bank.world.settle(
+      bank.caller().request({ port: "ingress", method: "POST", path, json }),
+    );
+  };
+  await append(cluster, "before");
+  await cluster.bank.backUp();
+  const copy = await cluster.restored();
+
+  await append(copy, "after");
+
+  expect(await copy.values("@acme/@beta/ada")).toEqual(["before", "after"]);
+  expect(await copy.values("@beta/ada")).toBe("STREAM_NOT_FOUND");
+  await copy.bank.operate("keys.destroy", { scope: "acme" });
+  await expect(copy.values("@acme/@beta/ada")).rejects.toMatchObject({ code: "KEY_DESTROYED" });
+});
+
 test("a stream from before the master key goes on encrypted, and is read as one", async () => {
   const encryption = {};
   const cluster = await ScriptedCluster.start({ encryption });

@@ -6,10 +6,12 @@ export interface ScopeRule {
   readonly inherits: boolean;
   /** A call that has no scope even then is refused. */
   readonly isRequired: boolean;
+  /** The streams, lists and links of the service's own handlers are those of their scope. */
+  readonly isConfined: boolean;
 }
 
 export interface CallingHandler {
-  readonly target: Pick<InvocationTarget, "scope">;
+  readonly target: Pick<InvocationTarget, "service" | "scope">;
   /** Of its own service, in the deployment that it runs on. */
   readonly scopeRule?: ScopeRule | undefined;
 }

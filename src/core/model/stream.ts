@@ -54,7 +54,10 @@ export function findAddressProblem({ scope, name }: StreamAddress): string | und
   if (utf8Length(name) > NAME_BYTES_MAX) {
     return `the name of a stream can have at most ${NAME_BYTES_MAX} bytes`;
   }
-  if (name.startsWith("@")) return 'only a scope can begin with "@", as in @acme/chat/7';
+  // Without a scope in front of it, the name would read as one.
+  if (scope === undefined && name.startsWith("@")) {
+    return 'without a scope, the name of a stream cannot begin with "@"';
+  }
   if (/[\p{Cc}\p{Cs}]/u.test(name)) return "the name of a stream cannot have control characters";
   // Browsers and proxies would rewrite such a path.
   if (!name.split("/").every(isSegment)) {

@@ -3,17 +3,54 @@
  * handler wrote it, since SDKs compare it on replay.
  */
 import type { CallingHandler } from "#core/model/calling-handler";
-import { STREAMS_SERVICE } from "#core/model/index";
+import { findAddressProblem, parseStreamAddress, type StreamAddress } from "#core/model/index";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { scopeRuleOf } from "#runtime/schema/scope-rule";
 
-/** The invocation whose handler makes a call. */
-/** A stream that is named without a scope is in that of a caller whose service has a rule. */
-export function withStreamScope(request: CallRequest, caller?: CallingHandler): CallRequest {
-  const isUnscoped = request.service === STREAMS_SERVICE && !request.key.startsWith("@");
-  if (!isUnscoped || request.scope || caller?.scopeRule === undefined) return request;
-  return { ...request, scope: caller.target.scope };
+/** Why a confined handler does not get what it has asked for. */
+export const CONFINED_PROBLEM = "the service is confined to the scope of its call (stet.scope)";
+
+/**
+ * Whether a confined handler names another scope than its own.
+ *
+ * @param named `undefined` names no scope, and an empty text names what is outside all scopes
+ */
+export function leavesScope(caller: CallingHandler | undefined, ...named: unknown[]): boolean {
+  if (!caller?.scopeRule?.isConfined) return false;
+  return named.some((scope) => scope !== undefined && scope !== (caller.target.scope ?? ""));
+}
+
+/** The name of a stream in a scope. Only the prefix of this scope is not a part of the name. */
+export function nameInScope(key: string, scope: string | undefined): string {
+  const prefix = `@${scope}/`;
+  return scope !== undefined && key.startsWith(prefix) ? key.slice(prefix.length) : key;
+}
+
+/**
+ * The stream that a call of `stet.streams` is for, or a problem that quotes nothing of the call.
+ *
+ * The key may name the scope, since not every SDK can give its generic call one. Keys are often
+ * made of users' text, so the key of a confined handler cannot.
+ */
+export function streamOfCall(
+  { key, scope: named }: CallRequest,
+  caller: CallingHandler | undefined,
+): StreamAddress | string {
+  const own = caller?.scopeRule && caller.target.scope;
+  if (leavesScope(caller, named || undefined)) return CONFINED_PROBLEM;
+  if (caller?.scopeRule?.isConfined) return checked({ scope: own, name: nameInScope(key, own) });
+  const address = parseStreamAddress(key);
+  if (typeof address === "string") return address;
+  if (named && (address.scope ?? named) !== named) {
+    return "the key names another scope than the call has";
+  }
+  const scope = named || own;
+  return address.scope === undefined && scope ? checked({ ...address, scope }) : address;
+}
+
+function checked(address: StreamAddress): StreamAddress | string {
+  return findAddressProblem(address) ?? address;
 }
 
 /** A handler finds a workflow or an idempotent call in the scope where its call would go. */

@@ -85,8 +85,12 @@ export function planAttempt(
   const used =
     template &&
     ((result: Uint8Array) => readUsed(template, result, unreadableReporter(view, handler)));
+  // A handler that a release adds also has the rule of the old side, but only until it is pinned.
+  // Its streams must not move then, so every attempt takes the rule of its own deployment.
   const scopeRule =
-    handler.scopeRule && view.allowsFlow?.() !== false ? handler.scopeRule : undefined;
+    handler.scopeRule && view.allowsFlow?.() !== false
+      ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule
+      : undefined;
   return { ok: true, plan: { deployment, version, options, used, scopeRule } };
 }
 

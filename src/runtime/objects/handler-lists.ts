@@ -2,8 +2,10 @@
 import { errorMessage } from "#base/error-message";
 import { encodeJson } from "#base/json-bytes";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
+import type { CallingHandler } from "#core/model/calling-handler";
 import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
+import { CONFINED_PROBLEM } from "#runtime/calls/inherited-scope";
 import type { BuiltInAnswer, BuiltInCalls } from "#runtime/invoker/index";
 import type { ListRange, ObjectLists } from "./object-lists.ts";
 import { parseQuery } from "./read-query.ts";
@@ -19,21 +21,21 @@ const TERMINAL: ReadonlySet<ErrorCode> = new Set([
 
 /** The call starts no invocation: its command and its result reach the journal in one record. */
 export function handlerLists(lists: Pick<ObjectLists, "list">): BuiltInCalls {
-  return (request, { isSend, callerScope }) => {
+  return (request, { isSend, caller }) => {
     const { handler, key, limitKey, idempotencyKey } = request;
     if (handler !== "list") return { problem: `${OBJECTS_SERVICE} has only the handler list` };
     if (isSend) return { problem: `${OBJECTS_SERVICE}/list has to be called, not sent` };
     if (key || limitKey || idempotencyKey) {
       return { problem: `${OBJECTS_SERVICE} takes no key, limit key or idempotency key` };
     }
-    return { lookUp: () => answer(lists, request, callerScope).catch(refuse) };
+    return { lookUp: () => answer(lists, request, caller).catch(refuse) };
   };
 }
 
 async function answer(
   lists: Pick<ObjectLists, "list">,
   request: CallRequest,
-  ownScope: string | undefined,
+  caller: CallingHandler | undefined,
 ): Promise<BuiltInAnswer> {
   const { service, scope, all_scopes: isAll, ...query } = parseQuery(request.parameter);
   if (typeof service !== "string") throw invalid('"service" must name the objects to list');
@@ -41,7 +43,12 @@ async function answer(
   if (request.scope && named.scope !== request.scope) {
     throw invalid('"scope" differs from the scope of the call');
   }
-  const value = encodeJson(await lists.list(service, rangeOf(named, ownScope), query));
+  const range = rangeOf(named, caller?.target.scope);
+  const isOwn = range !== "all-scopes" && range.scope === caller?.target.scope;
+  if (!isOwn && caller?.scopeRule?.isConfined) {
+    throw invalid(`${OBJECTS_SERVICE}/list: ${CONFINED_PROBLEM}`);
+  }
+  const value = encodeJson(await lists.list(service, range, query));
   return { kind: "answered", result: { kind: "success", value } };
 }
 

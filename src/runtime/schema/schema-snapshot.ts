@@ -57,6 +57,8 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
 interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "onUnreadable"> {
   /** What the node serves itself: handlers can call it, and no list shows it. */
   readonly builtIn?: readonly StoredDeployment[];
+  /** Whether all nodes know `stet.scope = "confined"`; absent where they always do. */
+  readonly allowsConfined?: () => boolean;
 }
 
 /** The registry at one version: everything is resolved once, and never changes. */
@@ -76,6 +78,7 @@ export class SchemaSnapshot implements SchemaView {
   /** The latest revisions of their services, with the handlers that the releases add. */
   readonly #extended = new Map<string, ResolvedService>();
   readonly #builtIn: readonly StoredDeployment[];
+  readonly #allowsConfined: () => boolean;
   readonly #serviceNames: readonly string[];
   #forAcceptedCalls: SchemaView | undefined;
 
@@ -83,10 +86,11 @@ export class SchemaSnapshot implements SchemaView {
     document: SchemaDocument,
     version: number,
     defaults: SchemaDefaults,
-    { builtIn = [], allowsFlow, onUnreadable }: NodeFacts = {},
+    { builtIn = [], allowsFlow, onUnreadable, allowsConfined = () => true }: NodeFacts = {},
   ) {
     this.allowsFlow = allowsFlow;
     this.onUnreadable = onUnreadable;
+    this.#allowsConfined = allowsConfined;
     this.version = version;
     this.document = document;
     this.defaults = defaults;
@@ -135,16 +139,31 @@ export class SchemaSnapshot implements SchemaView {
   }
 
   resolveHandler(service: string, handler: string): ResolvedHandler | undefined {
-    const latest = this.#callable.get(service)?.handler(handler);
+    const latest = this.#inForce(this.#callable.get(service)?.handler(handler));
     return latest ?? this.#resolveAdded(service, handler);
+  }
+
+  /**
+   * An earlier build may have stored "confined", which has no effect until the upgrade is finished.
+   * That moment makes no new snapshot, and callers cache the handler, so its rule is a getter.
+   */
+  #inForce(handler: ResolvedHandler | undefined): ResolvedHandler | undefined {
+    const isAllowed = this.#allowsConfined;
+    if (!handler?.scopeRule?.isConfined || isAllowed()) return handler;
+    return {
+      ...handler,
+      get scopeRule() {
+        return isAllowed() ? handler.scopeRule : undefined;
+      },
+    };
   }
 
   /** A handler that a running release adds must not be a way around the rules of its service. */
   #resolveAdded(service: string, handler: string): ResolvedHandler | undefined {
     const own = this.#candidates.get(service)?.[0].handler(handler);
-    const old = this.#extended.get(service)?.handler(handler);
+    const old = this.#inForce(this.#extended.get(service)?.handler(handler));
     if (own === undefined || old === undefined) return undefined;
-    const required = { inherits: own.scopeRule?.inherits === true, isRequired: true };
+    const required = { inherits: false, isConfined: false, ...own.scopeRule, isRequired: true };
     return {
       ...own,
       options: { ...own.options, public: own.options.public && old.options.public },
@@ -159,7 +178,8 @@ export class SchemaSnapshot implements SchemaView {
     handler: string,
   ): ResolvedHandler | undefined {
     const services = this.#deployments.get(deploymentId)?.services;
-    return services?.findLast((each) => each.service.name === service)?.handler(handler);
+    const pinned = services?.findLast((each) => each.service.name === service);
+    return this.#inForce(pinned?.handler(handler));
   }
 
   serviceType(service: string): "service" | "virtual-object" | "workflow" | undefined {
@@ -190,7 +210,8 @@ export class SchemaSnapshot implements SchemaView {
     const { deployments, removed } = this.document;
     if (removed.length === 0) return this;
     const all = { ...this.document, deployments: [...removed, ...deployments], removed: [] };
-    return new SchemaSnapshot(all, this.version, this.defaults, { builtIn: this.#builtIn });
+    const facts = { builtIn: this.#builtIn, allowsConfined: this.#allowsConfined };
+    return new SchemaSnapshot(all, this.version, this.defaults, facts);
   }
 
   /** The deployment with everything that was registered. */

@@ -1,15 +1,31 @@
-/** What a service says in its metadata about calls without a scope. */
+/** What a service says in its metadata about scopes. */
+import { ServerError } from "#core/errors/index";
 import type { ScopeRule } from "#core/model/calling-handler";
 import type { StoredService } from "./schema-document.ts";
 import type { SchemaView } from "./types.ts";
 
 export const SCOPE_METADATA = "stet.scope";
 
+const WORDS = ["confined", "inherit", "required"];
+
 /** Earlier builds stored any metadata, so a value that is wrong has no effect here. */
 export function declaredScopeRule({ metadata }: StoredService): ScopeRule | undefined {
   const words = metadata?.[SCOPE_METADATA]?.split(",").map((word) => word.trim());
-  if (!words?.every((word) => word === "inherit" || word === "required")) return undefined;
-  return { inherits: words.includes("inherit"), isRequired: words.includes("required") };
+  if (!words?.every((word) => WORDS.includes(word))) return undefined;
+  const isConfined = words.includes("confined");
+  return {
+    inherits: isConfined || words.includes("inherit"),
+    isRequired: isConfined || words.includes("required"),
+    isConfined,
+  };
+}
+
+/** @throws ServerError `UPGRADE_UNFINISHED`, since earlier builds would ignore the value */
+export function refuseEarlyConfinement(services: readonly StoredService[]): void {
+  const confined = services.find((service) => declaredScopeRule(service)?.isConfined);
+  if (confined === undefined) return;
+  const use = `The service ${confined.name} can use ${SCOPE_METADATA} = "confined"`;
+  throw new ServerError("UPGRADE_UNFINISHED", `${use} after "stet cluster finish-upgrade"`);
 }
 
 /** For each place where the metadata is wrong, a sentence with the reason. */
@@ -19,7 +35,7 @@ export function findScopeProblems(service: StoredService): readonly string[] {
     .filter((handler) => handler.metadata?.[SCOPE_METADATA] !== undefined)
     .map((each) => `${SCOPE_METADATA} of the handler ${name}/${each.name} belongs on its service`);
   if (metadata?.[SCOPE_METADATA] === undefined || declaredScopeRule(service)) return misplaced;
-  const advice = 'write "required", "inherit" or "inherit, required"';
+  const advice = 'write "confined", "required", "inherit" or "inherit, required"';
   return [`${SCOPE_METADATA} of the service ${name} is wrong: ${advice}`, ...misplaced];
 }
 

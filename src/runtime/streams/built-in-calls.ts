@@ -1,5 +1,6 @@
 /** Turns calls of `stet.streams` and `stet.links` into what the state machine applies. */
 import type { Clock } from "#base/clock";
+import type { Conditions } from "#base/conditions";
 import { encodeJson } from "#base/json-bytes";
 import { type BuiltInRequest, LINKS_SERVICE, type StreamBounds } from "#core/model/index";
 import { allows } from "#core/records/formats";
@@ -7,6 +8,7 @@ import type { CallRequest } from "#core/service-protocol/index";
 import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { Grant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
+import { findEarlyNameProblem } from "./early-names.ts";
 import { readStreamCall } from "./handler-calls.ts";
 import { type LinkCallContext, printLink, readLinkCall } from "./link-grants.ts";
 
@@ -14,6 +16,7 @@ export interface BuiltInCallsOptions {
   readonly bounds: StreamBounds;
   readonly appendBytesMax: number;
   readonly clock: Clock;
+  readonly conditions: Pick<Conditions, "report">;
   format(): number;
   /** Without it, a link may name any workflow. */
   readonly isWorkflow?: (name: string) => boolean;
@@ -25,17 +28,17 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
   const { bounds, appendBytesMax, clock, scopeRuleOf, isWorkflow = () => true } = options;
   const answerLink = (
     request: CallRequest,
-    { isSend, callerScope }: Parameters<BuiltInCalls>[1],
+    { isSend, caller }: Parameters<BuiltInCalls>[1],
     sign: (grant: Grant) => string,
   ): BuiltInRequest | string => {
-    const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, callerScope };
+    const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, caller };
     const grant = readLinkCall(request, isSend, context);
     if (typeof grant === "string") return grant;
     const value = encodeJson(printLink(grant, sign(grant)));
     return { kind: "answered", result: { kind: "success", value } };
   };
   return (request, call) => {
-    const { isSend, calleeId } = call;
+    const { isSend, calleeId, caller } = call;
     const { service } = request;
     if (!allows(options.format(), "streams")) {
       return { notYet: `${service} can be used after "stet cluster finish-upgrade"` };
@@ -49,12 +52,19 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
       lacksKeys = token === undefined;
       return token ?? "";
     };
-    const context = { bounds, appendBytesMax, nowMs: clock.nowMs(), calleeId, sign };
+    const context = { bounds, appendBytesMax, nowMs: clock.nowMs(), calleeId, caller, sign };
     const read =
       service === LINKS_SERVICE
         ? answerLink(request, call, sign)
         : readStreamCall(request, isSend, context);
     if (lacksKeys) return { notYet: "the cluster has not made its keys for signed tokens yet" };
-    return typeof read === "string" ? { problem: read } : read;
+    if (typeof read === "string") return { problem: read };
+    if (read.kind !== "stream") return read;
+    const problem = findEarlyNameProblem(read.address, options.format());
+    if (problem !== undefined) return { problem };
+    if (caller?.target.scope !== undefined && caller.target.scope !== read.address.scope) {
+      options.conditions.report("STREAM_OUTSIDE_SCOPE", { service: caller.target.service });
+    }
+    return read;
   };
 }

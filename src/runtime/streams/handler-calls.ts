@@ -1,9 +1,8 @@
 /** Reads what a handler asks of the built-in object `stet.streams`. */
+import type { CallingHandler } from "#core/model/calling-handler";
 import {
-  findAddressProblem,
   type InvocationId,
   parseOffset,
-  parseStreamAddress,
   readJsonMessages,
   STREAMS_SERVICE,
   type StreamAddress,
@@ -14,6 +13,7 @@ import {
   TIME_MS_MAX,
 } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
+import { streamOfCall } from "#runtime/calls/inherited-scope";
 import type { Grant } from "#security/signing/grant";
 import { type Members, readDuration, readGrantMs, readMembers } from "./parameters.ts";
 
@@ -23,6 +23,7 @@ export interface HandlerCallContext {
   readonly nowMs: number;
   /** A fresh id, which names this call. */
   readonly calleeId: InvocationId;
+  readonly caller: CallingHandler | undefined;
   sign(grant: Grant): string;
 }
 
@@ -78,7 +79,7 @@ export function readStreamCall(
     return `${STREAMS_SERVICE} has only the handlers append, ${Object.keys(HANDLERS).join(", ")}`;
   }
   const wrong = (problem: string) => `${STREAMS_SERVICE}/${name}: ${problem}`;
-  const address = addressOf(request);
+  const address = streamOfCall(request, context.caller);
   if (typeof address === "string") return wrong(address);
   if (isSend && handler?.needsAnswer) return wrong("call it and wait; a send gets no answer");
   let read: Read | string;
@@ -90,14 +91,6 @@ export function readStreamCall(
   if (typeof read === "string") return wrong(read);
   const answer = read.answer && encoder.encode(JSON.stringify(read.answer));
   return { kind: "stream", address, bounds: context.bounds, action: read.action, answer };
-}
-
-/** The key may name the scope, since not every SDK can give its generic call one. */
-function addressOf({ key, scope }: CallRequest): StreamAddress | string {
-  const address = parseStreamAddress(key);
-  if (typeof address === "string" || !scope) return address;
-  if ((address.scope ?? scope) !== scope) return "the key names another scope than the call has";
-  return findAddressProblem({ ...address, scope }) ?? { ...address, scope };
 }
 
 function readAppend(parameter: Uint8Array, { appendBytesMax }: HandlerCallContext): Read | string {

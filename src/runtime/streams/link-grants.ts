@@ -3,15 +3,18 @@
 import { assert } from "#base/assert";
 import { layOutJson, splitObject } from "#base/json-text";
 import { utf8Length } from "#base/utf8";
-import type { ScopeRule } from "#core/model/calling-handler";
+import type { CallingHandler, ScopeRule } from "#core/model/calling-handler";
 import {
   findValueProblem,
   LINKS_SERVICE,
   parseAwakeableId,
   parseInvocationId,
+  partitionKeyOf,
+  scopePartitionKey,
 } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
+import { CONFINED_PROBLEM, leavesScope } from "#runtime/calls/inherited-scope";
 import type { LinkSubject } from "#runtime/partition/inspection/link-question";
 import type { LinkAction, LinkGrant, LinkTarget } from "#security/signing/grant";
 import { type Members, readGrantMs, readMembers } from "./parameters.ts";
@@ -22,7 +25,7 @@ export interface LinkContext {
 }
 
 export interface LinkCallContext extends LinkContext {
-  readonly callerScope?: string | undefined;
+  readonly caller?: CallingHandler | undefined;
   readonly scopeRuleOf?: ((workflow: string) => ScopeRule | undefined) | undefined;
 }
 
@@ -59,11 +62,16 @@ export function readLinkCall(
   if (key !== "") return wrong("it is a service, so call it without a key");
   const read = readMembers(parameter, EXAMPLES[action]);
   if (typeof read === "string") return wrong(read);
+  const { caller } = context;
+  if (leavesScope(caller, request.scope || undefined, read["scope"])) {
+    return wrong(CONFINED_PROBLEM);
+  }
+  const isConfined = caller?.scopeRule?.isConfined === true;
   const { workflow } = read;
   const isNamed = Boolean(request.scope) || read["scope"] !== undefined;
   const rule =
     !isNamed && typeof workflow === "string" ? context.scopeRuleOf?.(workflow) : undefined;
-  const scope = rule?.inherits ? context.callerScope : request.scope;
+  const scope = isConfined || rule?.inherits ? caller?.target.scope : request.scope;
   if (rule?.isRequired && !scope) return wrong('the workflow requires a scope, so give "scope"');
   const isScoped = Boolean(scope) && workflow !== undefined;
   if (isScoped && (read["scope"] ?? scope) !== scope) {
@@ -73,7 +81,21 @@ export function readLinkCall(
   const written = splitObject(Buffer.from(parameter).toString());
   const value = written.findLast(([name]) => name === "value")?.[1];
   const grant = readLink(action, { ...read, ...(isScoped && { scope }), value }, context);
-  return typeof grant === "string" ? wrong(grant) : grant;
+  if (typeof grant === "string") return wrong(grant);
+  if (!isConfined || "workflow" in grant.target) return grant;
+  return confineById(grant, scope) ?? wrong(`the id is of another scope, and ${CONFINED_PROBLEM}`);
+}
+
+/**
+ * An id has the partition key of its scope, so the handler hears of most wrong ids at once. That
+ * is no proof: an object without a scope has the same partition key if its key is the name of the
+ * scope. The invocation may not exist yet, so the ingress compares the scopes at each use.
+ */
+function confineById(grant: LinkGrant, scope: string | undefined): LinkGrant | undefined {
+  const { invocationId } = subjectOfLink(grant.target);
+  const isForeign =
+    scope !== undefined && partitionKeyOf(invocationId) !== scopePartitionKey(scope);
+  return isForeign ? undefined : { ...grant, within: scope ?? "" };
 }
 
 /** @param members has `value` as JSON text; those that are undefined count as missing */

@@ -29,6 +29,7 @@ import {
 } from "#runtime/partition/inspection/stream-question";
 import { pausedRefusal } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
+import { findEarlyNameProblem } from "./early-names.ts";
 import {
   continuesCharacter,
   UNFINISHED_BYTES_MAX,
@@ -106,6 +107,8 @@ export class StreamService {
   /** Answers when the write is durable. Writes through one node keep their order. */
   async write(address: StreamAddress, write: StreamWrite): Promise<StreamOutcome> {
     this.#requireFormat();
+    const problem = findEarlyNameProblem(address, this.#options.format());
+    if (problem !== undefined) throw new ServerError("UPGRADE_UNFINISHED", problem);
     if (write.kind !== "delete" && this.#options.isHeld?.() === true) {
       throw pausedRefusal(this.#options.host.partitionOf(this.#idOf(address)), undefined);
     }

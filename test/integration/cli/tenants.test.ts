@@ -153,7 +153,8 @@ async function fill(scope: string): Promise<void> {
   const call = `--call Basket/8/put --input ${secret} --scope ${scope}`;
   await stet(`schedules create ${scope} --at 2100-01-01T00:00Z ${call}`);
   const stream = { method: "PUT", headers: { "content-type": "application/json" }, body: secret };
-  await fetch(`${server.baseUrl()}/stet.streams/@${scope}/chat/8`, stream);
+  // A confined handler can write a stream whose name looks like that of another tenant.
+  await fetch(`${server.baseUrl()}/stet.streams/@${scope}/@two/8`, stream);
   const all = { schedules: 1, invocations: 5, state_values: 1, promises: 2, streams: 1 };
   await expect.poll(() => countsOf(scope), WAIT).toEqual(all);
 }

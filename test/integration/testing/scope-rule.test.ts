@@ -25,12 +25,27 @@ function counter(name: string, rule?: string) {
     context.set("count", count);
     return `${scopeOf(context)} ${count}`;
   }
-  return restate.object({ name, metadata: rule ? { "stet.scope": rule } : {}, handlers: { add } });
+  return restate.object({
+    name,
+    metadata: { "stet.index": "count", ...(rule && { "stet.scope": rule }) },
+    handlers: { add },
+  });
 }
 const order = restate.workflow({
   name: "Order",
   metadata: { "stet.scope": "inherit" },
   handlers: { run: async (context: restate.WorkflowContext) => context.promise("paid") },
+});
+/** Tells the id of its awakeable through a stream, and returns the value. */
+const gate = restate.object({
+  name: "Gate",
+  handlers: {
+    async wait(context: restate.ObjectContext, stream: string) {
+      const { id, promise } = context.awakeable();
+      await streamOf(context, stream).append(id);
+      return promise;
+    },
+  },
 });
 let script: Script;
 const caller = (name: string, metadata = {}) =>
@@ -44,7 +59,8 @@ beforeAll(async () => {
   server = await TestServer.start({
     services: [
       ...[counter("Plain"), counter("Heir", "inherit"), counter("Strict", "required")],
-      ...[counter("Both", "inherit, required"), order],
+      ...[counter("Both", "inherit, required"), order, gate],
+      ...[counter("Walled", "confined"), caller("Confined", { "stet.scope": "confined" })],
       ...[caller("Late"), caller("Caller"), caller("Tenant", { "stet.scope": "inherit" })],
     ],
     logger: () => undefined,
@@ -81,6 +97,14 @@ async function play(scope: string | undefined, given: Script, path = "call/Calle
 function add(service: string, key: string, more = {}): Script {
   const call = { service, key, method: "add", parameter: null, ...json, ...more };
   return (context) => context.genericCall(call).catch(({ code, message }) => `${code} ${message}`);
+}
+
+const confined = (given: Script) => play("acme", given, "call/Confined/run");
+const REFUSED = expect.stringMatching(/^400 .* is confined to the scope of its call/);
+
+function builtIn(target: string, parameter: unknown, more = {}): Script {
+  const [service = "", method] = target.split("/");
+  return add(service, "", { method, parameter, ...more });
 }
 
 test("a call inherits its caller's scope only if the callee says so and it has none", async () => {
@@ -161,32 +185,139 @@ test("a stream is in the scope of a caller whose service has the metadata", asyn
   expect(messages).toEqual([["own"], ["named"], ["shared"]]);
 });
 
-test("a rerun opens the writer of an inherited stream again", async () => {
-  let runs = 0;
-  const write: Script = (context) =>
-    streamOf(context, "again", { url: server.baseUrl() }).run("ask", async ({ append }) =>
-      append(++runs),
-    );
-  const { invocationId } = await play("acme", write, "send/Tenant/run");
-  const sql = `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`;
-  await expect.poll(() => rowsOf(sql), WAIT).toEqual([{ status: "completed" }]);
+test("a notice names the services that have used a stream outside their scope", async () => {
+  await confined(builtIn("stet.streams/append", 1, { key: "@beta/quiet" }));
 
-  await restart(invocationId, 1);
+  const status = async () => (await fetch(`${server.adminAPIBaseUrl()}/stet/cluster`)).json();
 
-  await expect.poll(() => server.messagesOf("@acme/again"), WAIT).toEqual([1, 2]);
+  const notices = ["Tenant", "Caller"].map((service) => ({
+    message: expect.stringMatching(`service ${service}: .* used a stream outside it`),
+    action: expect.stringContaining('stet.scope = "confined"'),
+  }));
+  await expect.poll(status, WAIT).toMatchObject({ notices });
 });
 
-test("a handler that waits for an inherited stream is shown with that one", async () => {
-  const read = { service: "stet.streams", method: "read", key: "in", parameter: {}, ...json };
-  const create = { ...read, method: "create" };
-  const wait: Script = (context) =>
-    context.genericCall(create).then(() => context.genericCall(read));
-  const { invocationId } = await play("acme", wait, "send/Tenant/run");
+test("a confined handler's stream is its scope's, whatever the name looks like", async () => {
+  const { path } = await confined(async (context) => {
+    const stream = streamOf(context, "@beta/ada", { url: server.baseUrl() });
+    await stream.run("ask", async ({ append }) => append("drafted"));
+    await stream.append("appended");
+    return stream.share();
+  });
 
-  const view = async () =>
-    (await fetch(`${server.adminAPIBaseUrl()}/stet/invocations/${invocationId}`)).json();
-  await expect.poll(view, WAIT).toMatchObject({ waiting_for: [{ stream: "@acme/in" }] });
+  const messages = ["drafted", "appended"];
+  const read = (target: string) => fetch(`${server.baseUrl()}${target}`);
+  const query = new URL(path, server.baseUrl()).search;
+  expect(await (await read(path)).json()).toEqual(messages);
+  expect((await read(`/stet.streams/@beta/ada${query}`)).status).toBe(403);
+  expect(await server.messagesOf("@acme/@beta/ada")).toEqual(messages);
+  expect(await rowsOf("SELECT stream, scope FROM sys_streams WHERE stream LIKE '%/ada'")).toEqual([
+    { stream: "@acme/@beta/ada", scope: "acme" },
+  ]);
 });
+
+test("a confined service inherits and requires a scope, and its calls may name another", async () => {
+  expect([
+    await confined(add("Walled", "a")),
+    await confined(add("Walled", "a", { scope: "beta" })),
+    await confined(add("Plain", "own")),
+    (await post(`${server.baseUrl()}/Walled/a/add`)).status,
+  ]).toEqual(["acme 1", "beta 1", "none 1", 400]);
+});
+
+test("a confined handler lists its own scope, and is refused every other", async () => {
+  const list = (query: object, more = {}) =>
+    confined(builtIn("stet.objects/list", { service: "Walled", ...query }, more));
+
+  const own = { objects: [{ scope: "acme", key: "a" }] };
+  expect([
+    ...[await list({}), await list({ scope: "acme" }), await list({ all_scopes: false })],
+    ...[await list({ scope: "beta" }), await list({ scope: "" }), await list({ all_scopes: true })],
+    await list({}, { scope: "beta" }),
+  ]).toMatchObject([own, own, own, REFUSED, REFUSED, REFUSED, REFUSED]);
+});
+
+test("a confined handler's links are for its own scope only", async () => {
+  const waitIn = async (scope: string | undefined, key: string) => {
+    const path = `${scope ? `scope/${scope}/` : ""}send/Gate/${key}/wait`;
+    const stream = `@ids/${scope}`;
+    const { body } = await post(`${server.baseUrl()}/restate/${path}`, stream);
+    await expect.poll(() => server.messagesOf(stream).catch(() => []), WAIT).toHaveLength(1);
+    return { invocation: body.invocationId, awakeable: (await server.messagesOf(stream))[0] };
+  };
+  // The last one has no scope, and the partition key of acme.
+  const waits = [
+    await waitIn("acme", "a"),
+    await waitIn("beta", "a"),
+    await waitIn(undefined, "acme"),
+  ];
+  const use = async (action: string, parameter: object, more = {}) => {
+    const link = await confined(builtIn(`stet.links/${action}`, parameter, more));
+    const method = action === "result" ? "GET" : "POST";
+    return link.path ? (await fetch(`${server.baseUrl()}${link.path}`, { method })).status : link;
+  };
+  const answers = [];
+
+  for (const { invocation, awakeable } of waits) {
+    answers.push([await use("result", { invocation }), await use("resolve", { awakeable })]);
+  }
+
+  expect(answers).toEqual([
+    [470, 200],
+    [REFUSED, REFUSED],
+    [404, 404],
+  ]);
+  expect([
+    await use("result", { workflow: "Order", key: "7" }),
+    await use("result", { workflow: "Order", key: "7", scope: "acme" }),
+    await use("result", { workflow: "Order", key: "7", scope: "beta" }),
+    await use("result", { workflow: "Order", key: "7" }, { scope: "beta" }),
+  ]).toEqual([200, 200, REFUSED, REFUSED]);
+});
+
+const OWN_STREAMS = [
+  ["Tenant", ""],
+  ["Confined", "@beta/"],
+];
+
+test.each(OWN_STREAMS)(
+  "a rerun of %s opens the writer in its scope again",
+  async (service, start) => {
+    let runs = 0;
+    const write: Script = (context) =>
+      streamOf(context, `${start}again`, { url: server.baseUrl() }).run("ask", async ({ append }) =>
+        append(++runs),
+      );
+    const { invocationId } = await play("acme", write, `send/${service}/run`);
+    const sql = `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`;
+    await expect.poll(() => rowsOf(sql), WAIT).toEqual([{ status: "completed" }]);
+
+    await restart(invocationId, 1);
+
+    await expect.poll(() => server.messagesOf(`@acme/${start}again`), WAIT).toEqual([1, 2]);
+  },
+);
+
+test.each(OWN_STREAMS)(
+  "a read of %s is shown with the stream in its scope",
+  async (service, start) => {
+    const read = {
+      service: "stet.streams",
+      method: "read",
+      key: `${start}in`,
+      parameter: {},
+      ...json,
+    };
+    const create = { ...read, method: "create" };
+    const wait: Script = (context) =>
+      context.genericCall(create).then(() => context.genericCall(read));
+    const { invocationId } = await play("acme", wait, `send/${service}/run`);
+
+    const view = async () =>
+      (await fetch(`${server.adminAPIBaseUrl()}/stet/invocations/${invocationId}`)).json();
+    await expect.poll(view, WAIT).toMatchObject({ waiting_for: [{ stream: `@acme/${start}in` }] });
+  },
+);
 
 test("what is older than a required scope makes no new calls without one", async () => {
   await admin("stet/schedules", { name: "old", call: "Late/run", cron: "0 0 1 1 *" });

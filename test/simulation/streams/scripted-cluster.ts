@@ -28,6 +28,7 @@ export class ScriptedCluster {
   words: readonly string[] = [];
   readonly #handlers = new Map<string, Handler>([
     ["Program/run", (attempt, lines) => this.#run(attempt, lines as Line[])],
+    ["Confined/run", (attempt, lines) => this.#run(attempt, lines as Line[])],
   ]);
 
   static async start(more: Partial<BankOptions> = {}): Promise<ScriptedCluster> {

@@ -15,6 +15,7 @@ import {
   queueIdOf,
   streamIdOf,
 } from "#core/model/index";
+import { nameInScope } from "#runtime/calls/inherited-scope";
 import { findFullLimit, findPause, type PartitionState } from "#runtime/partition/index";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueue, positionIn } from "./key-queue.ts";
@@ -180,11 +181,12 @@ function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
 }
 
 /** The journal does not say that a read has inherited its scope, but that stream knows of it. */
-function withScope(name: string, { id, status, state }: Inspected): string {
+function withScope(key: string, { id, status, state }: Inspected): string {
   const { scope } = status.metadata.target;
-  if (scope === undefined || name.startsWith("@")) return name;
+  if (scope === undefined) return key;
+  const name = nameInScope(key, scope);
   const { waiting = [] } = state.streams.head(streamIdOf({ scope, name })) ?? {};
-  return waiting.some(({ invocationId }) => invocationId === id) ? `@${scope}/${name}` : name;
+  return waiting.some(({ invocationId }) => invocationId === id) ? `@${scope}/${name}` : key;
 }
 
 function waitForStep(

@@ -11,7 +11,6 @@ import {
 } from "#core/model/index";
 import { decodeCommand } from "#core/service-protocol/index";
 import type { PartitionState } from "#core/state-machine/index";
-import { withStreamScope } from "#runtime/calls/inherited-scope";
 import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { PartitionRequest } from "../client.ts";
@@ -35,8 +34,9 @@ export function findOpenWriters(
   const { target } = status.metadata;
   const deploymentId = status.pin?.deploymentId;
   const { service, handler } = target;
-  // The deployment that made the calls decides their scope, unless it has been removed.
-  const pinned = deploymentId && schema.resolvePinnedHandler(deploymentId, service, handler);
+  // The deployment that made the calls decides their scope, as long as the registry has it.
+  const known = schema.forAcceptedCalls ?? schema;
+  const pinned = deploymentId && known.resolvePinnedHandler(deploymentId, service, handler);
   const caller = {
     target,
     scopeRule: (pinned || schema.resolveHandler(service, handler))?.scopeRule,
@@ -47,10 +47,10 @@ export function findOpenWriters(
     const command = decodeCommand(type, body);
     if (command?.kind !== "call" && command?.kind !== "one-way-call") continue;
     const calleeId = calleeIds.get(command.invocationIdCompletionId);
-    const request = withStreamScope(command.request, caller);
+    const { request } = command;
     if (request.service !== STREAMS_SERVICE || calleeId === undefined) continue;
     if (!["open", "commit", "abandon", "close", "delete"].includes(request.handler)) continue;
-    const read = builtIn(request, { isSend: command.kind !== "call", calleeId });
+    const read = builtIn(request, { isSend: command.kind !== "call", calleeId, caller });
     if (!("action" in read)) continue;
     const name = formatStreamAddress(read.address);
     if (read.action.kind !== "open") open.delete(name);

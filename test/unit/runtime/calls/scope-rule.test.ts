@@ -24,7 +24,8 @@ import {
 
 const sources = { clock: new FakeClock(), random: new CountingRandom() };
 const features = ALL_FLOW_FEATURES;
-const ACME = { target: { scope: "acme" } };
+const ACME = { target: { service: "Caller", scope: "acme" } };
+const CONFINED = { inherits: true, isRequired: true, isConfined: true };
 const SEND: WireCommand = {
   kind: "one-way-call",
   request: {
@@ -35,7 +36,7 @@ const SEND: WireCommand = {
   invokeTimeMs: 0,
 };
 
-async function register(rule: string, { format = 5, isOnHandler = false } = {}) {
+async function register(rule: string, { format = 6, isOnHandler = false } = {}) {
   const registry = await SchemaRegistry.open({
     ...sources,
     documents: new MemoryDocuments(),
@@ -60,13 +61,13 @@ async function register(rule: string, { format = 5, isOnHandler = false } = {}) 
 }
 
 /** As an earlier build has stored it. */
-async function stored(rule: string, allowsFlow: boolean): Promise<SchemaSnapshot> {
+async function stored(rule: string, allowsFlow: boolean, allowsConfined = () => true) {
   const { document } = await register("inherit");
   const deployments = document.deployments.map((deployment) => ({
     ...deployment,
     services: deployment.services.map((each) => ({ ...each, metadata: { "stet.scope": rule } })),
   }));
-  const facts = { allowsFlow: () => allowsFlow };
+  const facts = { allowsFlow: () => allowsFlow, allowsConfined };
   return new SchemaSnapshot({ ...document, deployments }, 1, STANDARD_SCHEMA_DEFAULTS, facts);
 }
 
@@ -74,7 +75,7 @@ function resolve(schema: SchemaSnapshot, command: WireCommand) {
   return new CallResolver({ ...sources, schema: () => schema, features }).resolve(command, ACME);
 }
 
-test.each(["", "require", "Required", "inherit required", "inherit,"])(
+test.each(["", "require", "Required", "inherit required", "inherit,", "confine"])(
   "the value %j is refused at registration",
   async (rule) => {
     await expect(register(rule)).rejects.toMatchObject({
@@ -102,6 +103,36 @@ test("stored metadata applies only if it is right, and once the upgrade is finis
     ["acme", undefined, undefined].map((scope) => ({ command: { call: { target: { scope } } } })),
   );
   expect(schemas.map((schema) => ignoredMetadata(schema).length)).toEqual([0, 0, 1]);
+});
+
+test("confined is refused until the cluster has format 6, and the other values are not", async () => {
+  await expect(register("confined", { format: 5 })).rejects.toMatchObject({
+    code: "UPGRADE_UNFINISHED",
+    message: expect.stringContaining('Service can use stet.scope = "confined" after'),
+  });
+  await expect(register("inherit, required", { format: 5 })).resolves.toBeDefined();
+});
+
+test.each(["confined", "required, confined"])("%s implies inherit and required", async (rule) => {
+  expect((await register(rule)).resolveHandler("Service", "handle")?.scopeRule).toEqual(CONFINED);
+});
+
+test("confined from an earlier build acts when the upgrade is finished, and not before", async () => {
+  let isFinished = false;
+  const schema = await stored("confined", true, () => isFinished);
+  const resolver = new CallResolver({ ...sources, schema: () => schema, features });
+  const { id } = assertPresent(schema.document.deployments[0], "it is registered");
+  const look = () => [
+    resolver.resolve(SEND, ACME),
+    schema.forAcceptedCalls.resolvePinnedHandler(id, "Service", "handle")?.scopeRule,
+  ];
+
+  const before = look();
+  isFinished = true;
+
+  const sentTo = (scope?: string) => ({ command: { call: { target: { scope } } } });
+  expect(before).toMatchObject([sentTo(undefined), undefined]);
+  expect(look()).toMatchObject([sentTo("acme"), CONFINED]);
 });
 
 test("a send without a required scope fails its attempt, and is not lost", async () => {

@@ -5,6 +5,8 @@ import type { DeploymentId, InvocationId } from "#core/model/index";
 import { cart, type Registering, register } from "#fixtures/release-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules } from "#node/partition-rules";
+import { planAttempt } from "#runtime/invoker/attempt-plan";
+import type { AttemptInput } from "#runtime/invoker/invoker-contract";
 import { deleteDeployments } from "#runtime/schema/deployment-changes";
 import { SchemaSnapshot } from "#runtime/schema/index";
 import { objectSettingText } from "#runtime/schema/object-settings";
@@ -201,6 +203,31 @@ test("a new handler is under the access, scope rule and limits that hold for its
     scopeRule: { isRequired: true },
     flow: { limit: expect.arrayContaining([["Cart"]]) },
   });
+});
+
+test.each([
+  ["required", "confined"],
+  ["confined", "inherit"],
+  ["confined", undefined],
+])("from %s to %s, all attempts have the scope rule of their own side", (before, after) => {
+  const cartWith = (rule: string | undefined, handlers: string[]) => [
+    cart({ handlers, metadata: rule ? { "stet.scope": rule } : {} }),
+  ];
+  const first = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: cartWith(before, ["get"]) });
+  const { document, id } = start({ services: cartWith(after, ["get", "getAll"]) }, first.document);
+  const ruleOf = (handler: string, pinnedDeploymentId?: DeploymentId) => {
+    const input = { target: { service: "Cart", handler }, pinnedDeploymentId } as AttemptInput;
+    const planned = planAttempt(input, view(document), 7);
+    return planned.ok ? planned.plan.scopeRule?.isConfined : planned.cause;
+  };
+
+  const ofNew = after && after === "confined";
+  expect([
+    ruleOf("get", first.id),
+    ruleOf("get", id),
+    ruleOf("getAll"),
+    ruleOf("getAll", id),
+  ]).toEqual([before === "confined", ofNew, ofNew, ofNew]);
 });
 
 test("a new handler has its own limit, and stays private if its deployment says so", () => {

@@ -1,18 +1,21 @@
 // What a node makes of a handler's call of `stet.streams`, before anything is written.
 import { expect, test } from "vitest";
+import type { CallingHandler } from "#core/model/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { bytes, remote } from "#fixtures/partition-commands";
 import { BOUNDS } from "#fixtures/stream-commands";
 import { type BuiltInCallsOptions, builtInCalls } from "#runtime/streams/built-in-calls";
 
-type Change = Partial<CallRequest> & Partial<BuiltInCallsOptions> & { readonly isSend?: boolean };
+type Change = Partial<CallRequest> &
+  Partial<BuiltInCallsOptions> & { readonly isSend?: boolean; readonly caller?: CallingHandler };
 
 function read(handler: string, parameter: string, change: Change = {}) {
   const calls = builtInCalls({
     bounds: { ...BOUNDS, bytesMax: 100 },
     appendBytesMax: 32,
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
-    format: () => 5,
+    conditions: { report: () => {} },
+    format: () => 6,
     signingKeys: () => ({ sign: ({ kind }) => kind }),
     ...change,
   });
@@ -20,7 +23,7 @@ function read(handler: string, parameter: string, change: Change = {}) {
   const request = { service: "stet.streams", key: "chat", handler, parameter: bytes(parameter) };
   return calls(
     { ...request, ...plain, ...change },
-    { isSend: change.isSend === true, calleeId: remote("call") },
+    { isSend: change.isSend === true, calleeId: remote("call"), caller: change.caller },
   );
 }
 
@@ -84,4 +87,57 @@ test.each<[string, Change]>([
   ["has not made its keys", { signingKeys: () => undefined }],
 ])("a call is tried again later, and nothing is recorded: %s", (words, change) => {
   expect(read("open", "{}", change)).toEqual({ notYet: expect.stringContaining(words) });
+});
+
+const RULES = {
+  none: undefined,
+  required: { inherits: false, isRequired: true, isConfined: false },
+  confined: { inherits: true, isRequired: true, isConfined: true },
+};
+
+function callerIn(scope: string | undefined, rule: keyof typeof RULES): CallingHandler {
+  return { target: { service: "Writer", scope }, scopeRule: RULES[rule] };
+}
+
+test.each<[keyof typeof RULES, string | undefined, string, string | undefined, string]>([
+  ["confined", "acme", "ada", "acme", "ada"],
+  ["confined", "acme", "@acme/ada", "acme", "ada"],
+  ["confined", "acme", "@beta/ada", "acme", "@beta/ada"],
+  ["confined", "acme", "@acme/@beta/ada", "acme", "@beta/ada"],
+  ["confined", "acme", "@acme2/ada", "acme", "@acme2/ada"],
+  ["confined", "acme", "@acme", "acme", "@acme"],
+  ["confined", "acme", "@/ada", "acme", "@/ada"],
+  ["confined", "acme", "%40beta/ada", "acme", "%40beta/ada"],
+  ["confined", undefined, "ada", undefined, "ada"],
+  ["required", "acme", "ada", "acme", "ada"],
+  ["required", "acme", "@beta/ada", "beta", "ada"],
+  ["none", "acme", "ada", undefined, "ada"],
+  ["none", "acme", "@acme/ada", "acme", "ada"],
+  ["none", undefined, "@beta/ada", "beta", "ada"],
+])("with the rule %s in %s, %s is in %s and named %s", (rule, own, key, scope, name) => {
+  const reports: unknown[] = [];
+  const conditions = { report: (...report: unknown[]) => void reports.push(report) };
+  const signingKeys = () => ({ sign: (grant: object) => JSON.stringify(grant) });
+
+  const shared = read("share", "", { key, caller: callerIn(own, rule), conditions, signingKeys });
+
+  const { address, answer } = shared as { address: object; answer: Uint8Array };
+  const grant = JSON.parse(JSON.parse(Buffer.from(answer).toString()).token);
+  const isOutside = own !== undefined && own !== scope;
+  expect([address, grant.scope, grant.name]).toEqual([{ scope, name }, scope, name]);
+  expect(reports).toEqual(isOutside ? [["STREAM_OUTSIDE_SCOPE", { service: "Writer" }]] : []);
+});
+
+test.each<[string, Change]>([
+  ["is confined", { scope: "hush", caller: callerIn("acme", "confined") }],
+  ["is confined", { scope: "hush", caller: callerIn(undefined, "confined") }],
+  ['".."', { key: "../@hush/a", caller: callerIn("acme", "confined") }],
+  ["is missing", { key: "@acme/", caller: callerIn("acme", "confined") }],
+  ['cannot begin with "@"', { key: "@hush/a", caller: callerIn(undefined, "confined") }],
+  ["finish-upgrade", { key: "@acme/@hush/a", format: () => 5 }],
+])("a key or scope is refused, and not quoted: %s (%#)", (words, change) => {
+  const { problem } = read("append", "1", change) as { problem: string };
+
+  expect(problem).toContain(words);
+  expect(problem).not.toContain("hush");
 });

@@ -51,6 +51,14 @@ function writeAll(service: StreamService, writes: readonly StreamWrite[]): Promi
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);
 
+test("a name that earlier builds cannot address is written only in format 6", async () => {
+  const write = (format: number) =>
+    serviceOf({ format: () => format }).write({ scope: "acme", name: "@beta/ada" }, appendOf([1]));
+
+  await expect(write(5)).rejects.toMatchObject({ code: "UPGRADE_UNFINISHED" });
+  await expect(write(6)).resolves.toMatchObject({ kind: "done" });
+});
+
 test("writes go in batches of bounded count and size, and keep their order", async () => {
   const values = [...numbers(513), ...["a", "b", "c"].map((letter) => letter.repeat(200_000))];
 
