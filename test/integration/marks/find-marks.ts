@@ -1,4 +1,5 @@
 /** Finds marked texts in bytes, however these are encoded or packed. */
+import { randomBytes } from "node:crypto";
 import { inflateRawSync, zstdDecompressSync } from "node:zlib";
 
 /** Encodings inside of each other: JSON of base64 of gzip of JSON of base64, and one more. */
@@ -7,14 +8,17 @@ const GZIP = Buffer.from([0x1f, 0x8b, 0x08]);
 const GZIP_HEADER_BYTES = 10;
 const ZSTD = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 
+/** Random, so that nothing else contains it. */
+export const mark = (what: string) => `${what}${randomBytes(8).toString("hex")}`;
+
 /** Those of the marks that are in the bytes. A mark has at least 12 characters. */
 export function findMarks(bytes: Buffer, marks: readonly string[]): string[] {
   const found = new Set<string>();
   let layers = [bytes];
   for (let depth = 0; depth <= DEPTH_MAX && layers.length > 0; depth++) {
     const all = Buffer.concat(layers);
-    for (const mark of marks) {
-      if (all.includes(mark) || all.includes(mark, 0, "utf16le")) found.add(mark);
+    for (const each of marks) {
+      if (all.includes(each) || all.includes(each, 0, "utf16le")) found.add(each);
     }
     layers = layers.flatMap((layer) => [...unpacked(layer), ...decoded(layer)]);
   }

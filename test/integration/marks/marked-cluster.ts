@@ -14,9 +14,8 @@ import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange, Receiver } from "#fixtures/webhooks";
 import { listObjects } from "#libraries/client/index";
-
-/** Random, so that nothing else contains it. */
-const mark = (what: string) => `${what}${randomBytes(8).toString("hex")}`;
+import { mark } from "./find-marks.ts";
+import { TENANT_SERVICES } from "./two-tenants.ts";
 
 /** Whose an object is, and what it takes, keeps and returns. */
 export interface Tenant {
@@ -84,6 +83,7 @@ const handlers = {
   }),
 };
 const services = [
+  ...TENANT_SERVICES,
   ...[OWN, ...OTHERS.slice(0, 1)].map(({ service }) =>
     restate.object({ name: service, metadata: { "stet.index": "value" }, handlers }),
   ),

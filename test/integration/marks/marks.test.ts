@@ -18,6 +18,7 @@ import {
   type Tenant,
 } from "./marked-cluster.ts";
 import { adminRequests, ingressRequests, type Request, sqlRequests } from "./requests.ts";
+import { TenantClient } from "./two-tenants.ts";
 
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 180_000;
@@ -38,6 +39,7 @@ const NEVER_ANSWERED = {
 const CLIENTS = ["stranger", "limited-reader", "limited", ...ROLE_NAMES];
 
 const cluster = new MarkedCluster();
+const [north, south] = [new TenantClient("north"), new TenantClient("south")];
 /** For the tenant of the limited tokens, and for all tenants. */
 let requests: { readonly own: Request[]; readonly all: Request[] };
 
@@ -112,6 +114,7 @@ async function read({ body, headers }: Response): Promise<Uint8Array[]> {
 
 const secrets = () => [...Object.values(SECRETS), ...cluster.tokens.values()];
 const payloads = () => [OF_SCHEDULE, ...[OWN, ...OTHERS].map(({ payload }) => payload)];
+const ofHandlers = () => [north, south].flatMap(({ marks }) => Object.values(marks));
 const ofOthers = () =>
   OTHERS.flatMap((other) =>
     Object.values(other).filter((name) => !Object.values(OWN).includes(name)),
@@ -223,13 +226,40 @@ test(
   TIMEOUT_MS,
 );
 
+test(
+  "through handlers, groups and streams, two tenants get all their own marks and no others",
+  async () => {
+    for (const client of [north, south]) {
+      const body = { name: client.scope, roles: ["caller"], limits: { scopes: [client.scope] } };
+      const { token } = await cluster.ask("POST", "/stet/access/tokens", body);
+      await client.fill(cluster.node.ingress, token);
+    }
+
+    // North reads once more at the end, when south has written whatever it could.
+    for (const [client, other] of [
+      [north, south],
+      [south, north],
+      [north, south],
+    ] as const) {
+      await client.useStreams(other);
+      await client.useObjects(other);
+    }
+    await TenantClient.useGroups([north, south]);
+
+    expect([north, south].map(({ seen }) => findMarks(seen, ofHandlers()))).toEqual(
+      [north, south].map(({ marks }) => Object.values(marks)),
+    );
+  },
+  TIMEOUT_MS,
+);
+
 test("backups and snapshots hold no payload and no secret", async () => {
   await cluster.ask("POST", "/stet/cluster/snapshots.create", {});
   await cluster.ask("POST", "/stet/cluster/backups.create", { name: "marked" });
   const list = async () =>
     JSON.stringify(await cluster.ask("POST", "/stet/cluster/backups.list", {}));
   await expect.poll(list, PATIENTLY).toContain("marked");
-  const hidden = [...secrets(), ...payloads(), ...Object.values(OF_DEPLOYMENT)];
+  const hidden = [...secrets(), ...payloads(), ...ofHandlers(), ...Object.values(OF_DEPLOYMENT)];
   // Names are not encrypted: this one shows that the search reaches what is stored.
   const name = OTHERS[2]?.key ?? "";
 
@@ -297,7 +327,7 @@ test("handlers get no credential of a client", () => {
 
 test("the log and the disk of the node hold no payload and no secret", async () => {
   await cluster.node.end();
-  const hidden = [...secrets(), ...payloads(), ...Object.values(OF_DEPLOYMENT)];
+  const hidden = [...secrets(), ...payloads(), ...ofHandlers(), ...Object.values(OF_DEPLOYMENT)];
   const name = OTHERS[2]?.key ?? "";
 
   expect(findMarks(filesIn(cluster.node.folder), [name, ...hidden])).toEqual([name]);
