@@ -19,8 +19,8 @@ const MESSAGES_MAX = 50;
 const chat = restate.object({
   name: "Chat",
   metadata: {
-    // A handler's call stays with its customer, and Stet refuses a call for no customer.
-    "stet.scope": "inherit, required",
+    // Calls, lists and streams stay with their customer, and Stet refuses a call for no customer.
+    "stet.scope": "confined",
     "stet.expires-after": "30d",
     "stet.index": "status, touched",
   },
@@ -42,7 +42,7 @@ const chat = restate.object({
 
 const inbox = restate.service({
   name: "Inbox",
-  metadata: { "stet.scope": "required" },
+  metadata: { "stet.scope": "confined" },
   handlers: {
     /** The latest open conversations of the customer in whose scope this is called: one page. */
     open: async (context: restate.Context): Promise<string[]> => {

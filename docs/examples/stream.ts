@@ -1,9 +1,10 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
 // Set INGRESS_URL if the ingress is not at http://localhost:8080.
+// With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
-//   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
-//   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+//   curl localhost:8080/stet.streams/answers/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"
+//   curl 'localhost:8080/stet.streams/answers/ada?view=committed'    # ["Ship"," it"," today"]
 import * as restate from "@restatedev/restate-sdk";
 import { streamOf } from "stet/client";
 
@@ -20,7 +21,8 @@ const writer = restate.service({
   handlers: {
     answer: async (context: restate.Context, user: string): Promise<string> => {
       const url = process.env["INGRESS_URL"] ?? "http://localhost:8080";
-      return streamOf(context, user, { url }).run("ask model", async ({ append, flush }) => {
+      const stream = streamOf(context, `answers/${user}`, { url });
+      return stream.run("ask model", async ({ append, flush }) => {
         let text = "";
         for await (const token of askModel()) {
           append(token);

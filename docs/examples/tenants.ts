@@ -1,8 +1,9 @@
-// Calls a rate-limited model for many tenants. They take turns, and each has a budget of tokens.
+// Calls a rate-limited model for many tenants, each in a scope of its own. They take turns, and
+// each has a budget of tokens.
 //
 //   stet rules apply docs/examples/tenants.toml --yes
-//   curl localhost:8080/Model/ask --json '{"tenant": "ada", "maxTokens": 500}'    # "Hello"
-//   curl localhost:8080/Model/ask --json '{"tenant": "ada", "maxTokens": 50000}'  # never fit
+//   curl localhost:8080/restate/scope/ada/call/Model/ask --json '{"maxTokens": 500}'    # "Hello"
+//   curl localhost:8080/restate/scope/ada/call/Model/ask --json '{"maxTokens": 50000}'  # never fit
 //   curl localhost:8080/Crowd/ask --json '{"acme": 12, "ada": 3, "bob": 3}'    # "answered":18
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -10,7 +11,6 @@ import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 
 interface Question {
-  readonly tenant: string;
   readonly prompt?: string;
   readonly maxTokens: number;
 }
@@ -47,7 +47,9 @@ async function askProvider(question: Question): Promise<Answer> {
 const model = restate.service({
   name: "Model",
   metadata: {
-    "stet.limit": "model/{$.tenant}",
+    "stet.scope": "confined",
+    // A token can be limited to a scope. With a member of the input, callers could pick any budget.
+    "stet.limit": "model/{scope}",
     "stet.cost": "tokens={$.maxTokens}",
     "stet.used": "tokens={$.tokens}",
   },
@@ -64,7 +66,7 @@ const crowd = restate.service({
     ask: async (context: restate.Context, counts: Readonly<Record<string, number>>) => {
       const calls = Object.entries(counts).flatMap(([tenant, length]) =>
         Array.from({ length }, () =>
-          context.serviceClient(model).ask({ tenant, prompt: "Hi", maxTokens: 500 }),
+          context.scope(tenant).serviceClient(model).ask({ prompt: "Hi", maxTokens: 500 }),
         ),
       );
       const answers = await restate.RestatePromise.all(calls);

@@ -1,9 +1,10 @@
 # Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
 # Set INGRESS_URL if the ingress is not at http://localhost:8080.
+# With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 #
 #   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
-#   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
-#   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+#   curl localhost:8080/stet.streams/answers/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"
+#   curl 'localhost:8080/stet.streams/answers/ada?view=committed'    # ["Ship"," it"," today"]
 import json
 import os
 import urllib.request
@@ -47,7 +48,8 @@ def write_draft(begin: str) -> dict:
 async def answer(context: Context, user: str) -> str:
     async def stream(handler: str, parameter: dict) -> Any:
         given = json.dumps(parameter).encode()
-        return json.loads(await context.generic_call("stet.streams", handler, given, key=user))
+        name = f"answers/{user}"
+        return json.loads(await context.generic_call("stet.streams", handler, given, key=name))
 
     opened = await stream("open", {})
     # If the step fails for good, the end of the invocation discards its draft.

@@ -1,9 +1,10 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
 // Set INGRESS_URL if the ingress is not at http://localhost:8080.
+// With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 //
 //   curl localhost:8080/Writer/Answer --json '"ada"'    # "Ship it today"
-//   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
-//   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+//   curl localhost:8080/stet.streams/answers/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"
+//   curl 'localhost:8080/stet.streams/answers/ada?view=committed'    # ["Ship"," it"," today"]
 package main
 
 import (
@@ -88,7 +89,7 @@ type Writer struct{}
 
 func (Writer) Answer(ctx restate.Context, user string) (string, error) {
 	stream := func(handler string, parameter map[string]any) (struct{ Begin string }, error) {
-		client := restate.Object[struct{ Begin string }](ctx, "stet.streams", user, handler)
+		client := restate.Object[struct{ Begin string }](ctx, "stet.streams", "answers/"+user, handler)
 		return client.Request(parameter)
 	}
 	opened, err := stream("open", nil)

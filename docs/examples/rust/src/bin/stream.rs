@@ -1,9 +1,10 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
 // Set INGRESS_URL if the ingress is not at http://localhost:8080.
+// With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
-//   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
-//   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+//   curl localhost:8080/stet.streams/answers/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"
+//   curl 'localhost:8080/stet.streams/answers/ada?view=committed'    # ["Ship"," it"," today"]
 use restate_sdk::context::RequestTarget;
 use restate_sdk::prelude::*;
 use serde_json::{Value, json};
@@ -47,7 +48,8 @@ struct Writer;
 impl Writer {
     #[handler]
     async fn answer(&self, ctx: Context<'_>, user: String) -> HandlerResult<String> {
-        let stream = |handler: &str| RequestTarget::object("stet.streams", &user, handler);
+        let name = format!("answers/{user}");
+        let stream = |handler: &str| RequestTarget::object("stet.streams", &name, handler);
         let Json(opened) = ctx.request::<_, Json<Value>>(stream("open"), ()).call().await?;
         let begin = opened["begin"].clone();
         // If the step fails for good, the end of the invocation discards its draft.

@@ -1,9 +1,10 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
 // Set INGRESS_URL if the ingress is not at http://localhost:8080.
+// With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
-//   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
-//   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+//   curl localhost:8080/stet.streams/answers/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"
+//   curl 'localhost:8080/stet.streams/answers/ada?view=committed'    # ["Ship"," it"," today"]
 package stream
 
 import dev.restate.common.Request
@@ -68,8 +69,8 @@ private suspend fun writeDraft(begin: String): JsonObject {
 
 private val members = jsonSerde<JsonObject>()
 
-private fun stream(name: String, handler: String, parameter: Map<String, JsonElement>) =
-    Request.of(Target.virtualObject("stet.streams", name, handler), members, members, JsonObject(parameter))
+private fun stream(user: String, handler: String, parameter: Map<String, JsonElement>) =
+    Request.of(Target.virtualObject("stet.streams", "answers/$user", handler), members, members, JsonObject(parameter))
 
 private val answer = HandlerRunner.of(KotlinSerializationSerdeFactory()) { context: Context, user: String ->
   val begin = context.call(stream(user, "open", emptyMap())).await().text("begin")

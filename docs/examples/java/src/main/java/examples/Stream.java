@@ -1,9 +1,10 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
 // Set INGRESS_URL if the ingress is not at http://localhost:8080.
+// With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
-//   curl localhost:8080/stet.streams/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"," it",
-//   curl 'localhost:8080/stet.streams/ada?view=committed'    # ["Ship"," it"," today"]
+//   curl localhost:8080/stet.streams/answers/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"
+//   curl 'localhost:8080/stet.streams/answers/ada?view=committed'    # ["Ship"," it"," today"]
 package examples;
 
 import com.fasterxml.jackson.databind.JsonNode;
@@ -62,8 +63,8 @@ public class Stream {
     return new Written(String.join("", tokens), draft.get("id").asText(), tokens.size());
   }
 
-  private static Request<Object, JsonNode> stream(String name, String handler, Object parameter) {
-    Target target = Target.virtualObject("stet.streams", name, handler);
+  private static Request<Object, JsonNode> stream(String user, String handler, Object parameter) {
+    Target target = Target.virtualObject("stet.streams", "answers/" + user, handler);
     return Request.of(target, TypeTag.of(Object.class), TypeTag.of(JsonNode.class), parameter);
   }
 
