@@ -14,8 +14,13 @@ export interface ConnectionFacts {
   readonly remoteAddress: string | undefined;
   /** The client uses TLS. */
   readonly isEncrypted?: boolean;
-  /** In the certificate that a person or program has shown, if the port asks for one. */
-  readonly certificateNames?: readonly string[] | undefined;
+  /** The certificate that a person or program has shown, if the port asks for one. */
+  readonly certificate?: ClientCertificate | undefined;
+}
+
+export interface ClientCertificate {
+  readonly names: readonly string[];
+  readonly expiresAtMs: number;
 }
 
 /** What a port that takes IPv6 and IPv4 puts before addresses of the latter. */

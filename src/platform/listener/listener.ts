@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#base/conditions";
 import { ClientCounts, clientOf } from "./client-counts.ts";
-import { type ConnectionFacts, readFacts } from "./connection-facts.ts";
+import { type ClientCertificate, type ConnectionFacts, readFacts } from "./connection-facts.ts";
 import type { PortServers, Protocol } from "./connection-server.ts";
 import { closeLongestIdle } from "./idle-connection.ts";
 import { areFilesShort, connectionsMaxOf } from "./open-files.ts";
@@ -53,11 +53,9 @@ export interface PortTls {
   readonly refuses: readonly Protocol[];
   /**
    * Sets who takes connections whose handshake is over, each with the one that carries it, and with
-   * the names in the certificate of its client.
+   * the certificate of its client.
    */
-  onOpen(
-    take: (socket: Socket, carrier: Socket, certificateNames?: readonly string[]) => void,
-  ): void;
+  onOpen(take: (socket: Socket, carrier: Socket, certificate?: ClientCertificate) => void): void;
   /** Takes a connection that begins with TLS. */
   accept(socket: Socket, first: Buffer): void;
 }
@@ -263,7 +261,7 @@ export class Listener {
   }
 
   /** What was encrypted goes on as any connection does, and ends with the one below it. */
-  #openSecured(socket: Socket, carrier: Socket, certificateNames?: readonly string[]): void {
+  #openSecured(socket: Socket, carrier: Socket, certificate?: ClientCertificate): void {
     this.#silent.delete(carrier);
     socket.on("error", () => socket.destroy());
     socket.on("close", () => {
@@ -271,7 +269,7 @@ export class Listener {
     });
     const { localPort } = socket;
     const facts = readFacts(socket, { port: this.#options.port, localPort });
-    this.#awaitProtocol(socket, { ...facts, isEncrypted: true, certificateNames });
+    this.#awaitProtocol(socket, { ...facts, isEncrypted: true, certificate });
   }
 
   /** What to say to a client that comes with or without TLS, and should not. */
