@@ -3,7 +3,7 @@ import type { Access, Operation, Subject } from "#base/operation";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { AuditEnd } from "#security/audit/audit-log";
 import type { AuditFacts } from "#security/audit/facts";
-import type { Credentials, Identity } from "#security/auth/identity";
+import type { Credentials, Proven } from "#security/auth/identity";
 import type { AdminServices, AllServices } from "./admin-services.ts";
 import type { BodySize } from "./body-size.ts";
 
@@ -29,7 +29,7 @@ export interface RouteRequest<Query, Body> {
   readonly userAgent: string | undefined;
   /** The headers that identify the client. The authorizer has checked them already. */
   readonly credentials: Credentials["headers"];
-  readonly identity: Identity;
+  readonly identity: Proven;
   /** The port of the connection, and the client's address. */
   readonly connection: ConnectionFacts;
   /** Aborted when the client leaves before the answer has begun. */

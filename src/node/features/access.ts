@@ -23,7 +23,7 @@ export async function openAccess(parts: NodeParts) {
   const oidc = await openOidc(parts);
   const { certificateRoles } = parts.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
-  const certificates = hasRoles ? [knownCertificates(certificateRoles)] : [];
+  const certificates = hasRoles ? [knownCertificates(certificateRoles, world.clock)] : [];
   // A token says more about a request than the certificate of its connection.
   const others = [...(oidc?.authenticators ?? []), ...certificates];
   const isClosed = parts.isProduction === true && others.length === 0;

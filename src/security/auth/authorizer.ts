@@ -9,7 +9,13 @@ import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { describeLimits } from "#security/permissions/limits";
 import { formatRate, type Rate } from "#security/permissions/rate";
 import { mayUse, rolesFor } from "#security/permissions/roles";
-import type { Authenticator, Credentials, Identity } from "./identity.ts";
+import {
+  type Authenticator,
+  type Credentials,
+  type Identity,
+  NEVER_MS,
+  type Proven,
+} from "./identity.ts";
 import { RequestRates } from "./request-rates.ts";
 
 export interface AuthorizerOptions {
@@ -42,7 +48,7 @@ export interface Refusal {
   readonly code: ErrorCode;
 }
 
-const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };
+const ANYONE: Proven = { name: "anyone", proof: "open", roles: ["admin"], expiresAtMs: NEVER_MS };
 
 /** Decides about every request of a port, before anything is done for it. */
 export class Authorizer {
@@ -63,7 +69,7 @@ export class Authorizer {
    *
    * @throws ServerError `UNAUTHENTICATED`, `ROLE_INSUFFICIENT`, `RATE_LIMITED`; also as a rejection
    */
-  admit(operation: Operation, credentials: Credentials): Identity | Promise<Identity> {
+  admit(operation: Operation, credentials: Credentials): Proven | Promise<Proven> {
     if (this.#isOpen(operation)) return ANYONE;
     const identity = this.#identify(operation, credentials);
     if (!(identity instanceof Promise)) return this.#letIn(operation, credentials, identity);
@@ -115,7 +121,7 @@ export class Authorizer {
     return !this.#options.isProtected() || isForAnyone(operation);
   }
 
-  #letIn(operation: Operation, credentials: Credentials, identity: Identity): Identity {
+  #letIn(operation: Operation, credentials: Credentials, identity: Proven): Proven {
     const rate = this.#rateOf(identity);
     // Handlers that dial in send a request for each call that they are given.
     if (rate !== undefined && operation !== INGRESS_OPERATIONS.serve) {
@@ -154,7 +160,7 @@ export class Authorizer {
   }
 
   /** Who asks, if they may. */
-  #identify(operation: Operation, credentials: Credentials): Identity | Promise<Identity> {
+  #identify(operation: Operation, credentials: Credentials): Proven | Promise<Proven> {
     const found = this.#find(credentials, this.#options.authenticators);
     return found instanceof Promise
       ? found.then(
@@ -164,7 +170,7 @@ export class Authorizer {
       : this.#check(operation, credentials, found);
   }
 
-  #check(operation: Operation, credentials: Credentials, known: Identity | undefined): Identity {
+  #check(operation: Operation, credentials: Credentials, known: Proven | undefined): Proven {
     if (known === undefined) {
       const { authorization, cookie } = credentials.headers;
       const isBare = authorization === undefined && cookie === undefined;
@@ -197,7 +203,7 @@ export class Authorizer {
   #find(
     credentials: Credentials,
     authenticators: readonly Authenticator[],
-  ): Identity | undefined | Promise<Identity | undefined> {
+  ): Proven | undefined | Promise<Proven | undefined> {
     for (const [index, authenticator] of authenticators.entries()) {
       const identity = authenticator.identify(credentials);
       if (identity instanceof Promise) {
@@ -210,7 +216,7 @@ export class Authorizer {
   }
 }
 
-function withRights(known: Identity, operation: Operation): Identity {
+function withRights(known: Proven, operation: Operation): Proven {
   return known.grants === undefined ? known : { ...known, ...rightsFor(known, operation) };
 }
 

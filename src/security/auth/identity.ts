@@ -35,9 +35,17 @@ export interface Identity {
   readonly secret?: Secret | undefined;
 }
 
-/** An authenticator names the secret that it has accepted, unless the connection is the proof. */
-export type Proven = Identity &
-  ({ readonly secret: Secret } | { readonly proof: "certificate" | "socket" | "open" });
+/** The end of a proof that has none, such as the Unix socket. */
+export const NEVER_MS = Number.POSITIVE_INFINITY;
+
+/**
+ * An identity that an authenticator has checked. It names the secret that was accepted, unless the
+ * connection is the proof.
+ */
+export type Proven = Identity & {
+  /** When the proof ends, or `NEVER_MS`. Nothing that the identity signs lasts longer. */
+  readonly expiresAtMs: number;
+} & ({ readonly secret: Secret } | { readonly proof: "certificate" | "socket" | "open" });
 
 /** One way to prove who asks. */
 export interface Authenticator {

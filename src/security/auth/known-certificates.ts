@@ -1,14 +1,18 @@
+import type { Clock } from "#base/clock";
 import type { RolesByName } from "#core/model/role-names";
 import { matchRights } from "#security/permissions/grants";
 import type { Authenticator } from "./identity.ts";
 
 /** Knows people and programs by the names in the certificates that they show. */
-export function knownCertificates(rolesByName: RolesByName): Authenticator {
+export function knownCertificates(rolesByName: RolesByName, clock: Clock): Authenticator {
   return {
-    identify({ connection: { certificateNames: names } }) {
-      if (names === undefined) return undefined;
+    identify({ connection: { certificate } }) {
+      // TLS checks the dates only when a connection begins.
+      if (certificate === undefined || certificate.expiresAtMs <= clock.nowMs()) return undefined;
+      const { names, expiresAtMs } = certificate;
       const roles = matchRights(rolesByName, names).roles;
-      return roles.length === 0 ? undefined : { name: names[0] ?? "", proof: "certificate", roles };
+      if (roles.length === 0) return undefined;
+      return { name: names[0] ?? "", proof: "certificate", roles, expiresAtMs };
     },
   };
 }

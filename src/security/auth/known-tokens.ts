@@ -1,5 +1,5 @@
 import { Secret } from "#base/secret";
-import type { Authenticator, Credentials, Proven } from "./identity.ts";
+import { type Authenticator, type Credentials, NEVER_MS, type Proven } from "./identity.ts";
 import type { TokenRegistry } from "./token-registry.ts";
 
 /** Where the console keeps its token: requests of pages for changes cannot set headers. */
@@ -16,8 +16,8 @@ export function knownTokens(tokens: Pick<TokenRegistry, "find">): Authenticator 
     if (secret === undefined) return undefined;
     const token = tokens.find(secret);
     if (token === undefined) return undefined;
-    const { name, roles, limits, rate } = token;
-    return { name, proof: "token", roles, limits, rate, secret: new Secret(secret) };
+    const { name, roles, limits, rate, expiresAtMs = NEVER_MS } = token;
+    return { name, proof: "token", roles, limits, rate, expiresAtMs, secret: new Secret(secret) };
   }
 }
 

@@ -1,9 +1,9 @@
-import type { Authenticator } from "./identity.ts";
+import { type Authenticator, NEVER_MS } from "./identity.ts";
 
 /** Only the user of this process can open a socket in the data directory. */
 export const LOCAL_SOCKET: Authenticator = {
   identify: ({ connection }) =>
     connection.localPort === undefined
-      ? { name: "socket", proof: "socket", roles: ["admin"] }
+      ? { name: "socket", proof: "socket", roles: ["admin"], expiresAtMs: NEVER_MS }
       : undefined,
 };

@@ -14,7 +14,6 @@ interface Verified {
   readonly identity: Proven;
   readonly provider: IdentityProvider;
   readonly keys: object | undefined;
-  readonly expiresAtMs: number;
 }
 
 /** Each takes as much memory as the token. */
@@ -40,11 +39,12 @@ export function providerTokens(
     const provider = findProvider(providers, token);
     const claims = await provider.verify(token);
     const person = personOf(claims, provider.settings);
-    const identity: Proven = { ...person, proof: "provider", secret: new Secret(token) };
-    const expiresAtMs = Number(claims.exp) * 1_000;
+    const expiresAtMs = Math.floor(Number(claims.exp) * 1_000);
+    const secret = new Secret(token);
+    const identity: Proven = { ...person, proof: "provider", expiresAtMs, secret };
     if (header.length > KEPT_LENGTH_MAX) return identity;
     if (verified.size >= VERIFIED_MAX) verified.delete(verified.keys().next().value ?? "");
-    verified.set(header, { identity, provider, keys: provider.presentKeys(), expiresAtMs });
+    verified.set(header, { identity, provider, keys: provider.presentKeys() });
     return identity;
   };
 
@@ -52,8 +52,9 @@ export function providerTokens(
     identify({ headers: { authorization: header = "" } }) {
       const known = verified.get(header);
       if (known !== undefined) {
-        const { identity, provider, keys, expiresAtMs } = known;
-        if (keys === provider.presentKeys() && clock.nowMs() < expiresAtMs) return identity;
+        const { identity, provider, keys } = known;
+        if (keys === provider.presentKeys() && clock.nowMs() < identity.expiresAtMs)
+          return identity;
         verified.delete(header);
       }
       const token = JWT.exec(header)?.[1];

@@ -169,9 +169,9 @@ export class SessionRegistry implements Authenticator {
   }
 
   #identityOf(session: Session, secret: string): Proven | undefined {
-    const { name, roles, grants } = session;
+    const { name, roles, grants, expiresAtMs } = session;
     if (!this.#isValid(session)) return undefined;
-    return { name, roles, grants, proof: "provider", secret: new Secret(secret) };
+    return { name, roles, grants, proof: "provider", expiresAtMs, secret: new Secret(secret) };
   }
 
   #isValid({ expiresAtMs, provider }: Session): boolean {

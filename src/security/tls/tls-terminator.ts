@@ -1,5 +1,7 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
+import { systemScheduler } from "#async/timers";
+import type { ClientCertificate } from "#platform/listener/connection-facts";
 import { unread } from "#platform/listener/http2-connection";
 import type { PortTls } from "#platform/listener/listener";
 import type { Certificates } from "./certificates.ts";
@@ -53,8 +55,18 @@ export class TlsTerminator implements PortTls {
       if (socket.authorized) this.#onCertified(socket);
       // As without TLS: a client that has sent its request may close its side, and read on.
       socket.allowHalfOpen = true;
-      take(socket, carrierOf(socket), this.#readNames?.(socket));
+      take(socket, carrierOf(socket), this.#followCertificate(socket));
     });
+  }
+
+  /** Closes the connection when its certificate expires, so that the client shows its new one. */
+  #followCertificate(socket: TLSSocket): ClientCertificate | undefined {
+    const names = this.#readNames?.(socket);
+    if (names === undefined) return undefined;
+    const expiresAtMs = Date.parse(socket.getPeerCertificate().valid_to);
+    const timer = systemScheduler.after(expiresAtMs - Date.now(), () => socket.destroy());
+    socket.once("close", () => timer.cancel());
+    return { names, expiresAtMs };
   }
 
   /** Takes a connection that begins with TLS. */

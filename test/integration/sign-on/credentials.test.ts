@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import * as restate from "@restatedev/restate-sdk";
+import { decodeJwt } from "jose";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
 import {
@@ -118,6 +119,23 @@ test("before calls need tokens, handlers get only those that give no role here",
   expect(await waysOf(await provider.issueToken("https://shop.example"))).toEqual(all);
   expect(await waysOf(await provider.issueToken("https://other.example"))).toEqual(all);
   expect(await waysOf("not.a.token")).toEqual(all);
+});
+
+test("what a provider's token signs ends with that token", { timeout: TIMEOUT_MS }, async () => {
+  const call = { service: "Shop", handler: "look", idempotency_key: "signed" };
+  const { id } = (await (await askAdmin("/stet/invocations", call)).json()) as { id: string };
+  const sign = async (path: string, body: object) =>
+    (await askAdmin(path, { ...body, expires_in: "366d" })).json();
+  const expires_at = new Date(Number(decodeJwt(token).exp) * 1_000).toISOString();
+
+  await expect
+    .poll(() => sign("/stet/streams/tokens", { name: "a" }), POLL)
+    .toHaveProperty("token");
+
+  expect([
+    await sign("/stet/streams/tokens", { name: "a" }),
+    await sign("/stet/links", { action: "result", invocation: id }),
+  ]).toMatchObject([{ expires_at }, { expires_at }]);
 });
 
 test("no handler gets the token that has let its call in", { timeout: TIMEOUT_MS }, async () => {

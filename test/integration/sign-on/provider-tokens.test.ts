@@ -1,3 +1,4 @@
+import { decodeJwt } from "jose";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ALL_ROUTES } from "#api/admin/index";
 import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
@@ -57,6 +58,7 @@ test("a pipeline shows a token of the provider, which is verified once", async (
     name: "pipeline",
     roles: ["deployer"],
     proof: "provider",
+    expiresAtMs: Number(decodeJwt(token).exp) * 1_000,
     secret: expect.any(Secret),
   });
   expect(identify(token)).not.toBeInstanceOf(Promise);
@@ -149,6 +151,31 @@ test("the admin API of a node that knows a provider is closed to everyone else",
   expect(await ask(`Bearer ${await provider.issueToken()}`)).toMatchObject({ status: 200 });
   const foreign = `Bearer ${await provider.issueToken("https://other.example")}`;
   expect(await ask(foreign)).toEqual({ status: 401, error: "TOKEN_FOR_OTHERS" });
+  await admin.close();
+});
+
+test("a token that is let in only since clocks may differ signs nothing", async () => {
+  const roles = { "acme/*": "operator" } as const;
+  const settings = {
+    ...settingsOf(provider),
+    audiences: [AUDIENCE],
+    roleClaim: "repository",
+    roles,
+  };
+  const admin = await startAdmin({
+    openOidc: (documents) => openOidc({ providers: [settings], documents, clock, ...QUIETLY }),
+  });
+  const token = await provider.issueToken();
+  clock.timeMs = Number(decodeJwt(token).exp) * 1_000 + 1_000;
+  admin.clock.timeMs = clock.timeMs;
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  const url = `http://127.0.0.1:${admin.port}`;
+
+  const read = await fetch(`${url}/services`, { headers });
+  const body = JSON.stringify({ prefix: "" });
+  const signed = await fetch(`${url}/stet/streams/tokens`, { method: "POST", headers, body });
+
+  expect([read.status, signed.headers.get("stet-error")]).toEqual([200, "TOKEN_EXPIRED"]);
   await admin.close();
 });
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
-import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { AdminClient } from "#cli/admin/admin-client";
 import { portTls } from "#node/ports/port-tls";
@@ -30,6 +30,8 @@ const configuration = {
 let certificates: Certificates;
 let listener: Listener;
 let port: number;
+let nowMs: number;
+const expiresAtMs = Date.parse(new X509Certificate(read("operator.crt")).validTo);
 
 beforeEach(async () => {
   certificates = new Certificates({
@@ -42,7 +44,8 @@ beforeEach(async () => {
     logger: new FakeLogger(),
     conditions: UNHEARD_CONDITIONS,
   });
-  const people = knownCertificates(certificateRoles);
+  nowMs = Date.now();
+  const people = knownCertificates(certificateRoles, { nowMs: () => nowMs, monotonicMs: () => 0 });
   const servers = new HttpServer((_request, response, connection) => {
     response.end(JSON.stringify(people.identify({ headers: {}, connection }) ?? "nobody"));
   });
@@ -71,11 +74,30 @@ async function askWith(name: string | undefined, options: ConnectionOptions = {}
 }
 
 test("the names in a certificate give a role, but not to nodes and strangers", async () => {
-  const ada = { name: "ada.ops.test", proof: "certificate", roles: ["operator"] };
+  const ada = { name: "ada.ops.test", proof: "certificate", roles: ["operator"], expiresAtMs };
   expect((await askWith("operator")).said).toEqual(ada);
   for (const name of [undefined, "node", "stranger"]) {
     expect((await askWith(name)).said).toBe("nobody");
   }
+});
+
+test("a certificate proves nothing after its end, and its connection is closed", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const own = { cert: read("operator.crt"), key: read("operator.key"), ca: read("ca.crt") };
+  const socket = connect({ host: "localhost", port, ...own }).on("error", () => undefined);
+  const closed = new Promise((resolve) => socket.once("close", () => resolve("closed")));
+  const ask = () => {
+    socket.write("GET / HTTP/1.1\r\nhost: a\r\n\r\n");
+    return Promise.race([new Promise((resolve) => socket.once("data", resolve)), closed]);
+  };
+  expect(`${await ask()}`).toContain("ada.ops.test");
+
+  nowMs = expiresAtMs;
+  expect(`${await ask()}`).toContain("nobody");
+  vi.advanceTimersByTime(expiresAtMs - Date.now() + 3_600_000);
+
+  expect(await ask()).toBe("closed");
 });
 
 test("commands show the certificate that the variables name, however it was saved", async () => {

@@ -17,7 +17,7 @@ import { outsideLimits } from "#runtime/partition/index";
 import { nameOfLink, printLink, readLink, subjectOfLink } from "#runtime/streams/link-grants";
 import { readGrantMs } from "#runtime/streams/parameters";
 import type { StreamService } from "#runtime/streams/stream-service";
-import type { Identity } from "#security/auth/identity";
+import type { Proven } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { isPrefixWithin, isWithin } from "#security/permissions/limits";
 import { mayUse } from "#security/permissions/roles";
@@ -26,7 +26,6 @@ import type { SigningKeys } from "#security/signing/signing-keys";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { routeWith } from "../route.ts";
-import type { AccessServices } from "./access.ts";
 
 export interface SigningServices {
   readonly signing: {
@@ -35,7 +34,7 @@ export interface SigningServices {
   };
 }
 
-type Services = SigningServices & AdminServices & Pick<AccessServices, "tokens">;
+type Services = SigningServices & AdminServices;
 
 const route = routeWith<Services>();
 const text = z.string().optional();
@@ -78,7 +77,7 @@ const createStreamToken = route({
       const text = "A token that appends needs the role admin, or operator together with caller";
       throw new AdminError("ROLE_INSUFFICIENT", text);
     }
-    const expiresAtMs = Math.min(services.clock.nowMs() + lastsMs, endOf(identity, services));
+    const expiresAtMs = limitExpiry(services.clock.nowMs() + lastsMs, identity, services);
     const isPrefix = prefix !== undefined || undefined;
     const token = sign({ kind, ...address, isPrefix, expiresAtMs }, services);
     const json: SharedStream = { token, expires_at: new Date(expiresAtMs).toISOString() };
@@ -164,7 +163,7 @@ const createLink = route({
     if (found.state === "completed" && action !== "result") {
       throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation of '${name}' has ended`);
     }
-    const grant = { ...asked, expiresAtMs: Math.min(asked.expiresAtMs, endOf(identity, services)) };
+    const grant = { ...asked, expiresAtMs: limitExpiry(asked.expiresAtMs, identity, services) };
     return { status: 201, json: printLink(grant, sign(grant, services)) satisfies CreatedLink };
   },
 });
@@ -193,9 +192,12 @@ const rotateSigningKey = route({
 
 export const signedTokenRoutes = [createStreamToken, createLink, rotateSigningKey];
 
-/** What a token signs ends no later than that token. */
-function endOf({ secret }: Identity, { tokens }: Services): number {
-  return (secret && tokens.find(secret.reveal())?.expiresAtMs) ?? Number.POSITIVE_INFINITY;
+/** What a token, session or certificate signs ends no later than it does. */
+function limitExpiry(wantedMs: number, { expiresAtMs }: Proven, { clock }: Services): number {
+  if (clock.nowMs() < expiresAtMs) return Math.min(wantedMs, expiresAtMs);
+  // The token of a provider is let in for a minute after its end, since clocks differ.
+  const text = "The token has expired, and so would anything that it signs. Get a new token";
+  throw new AdminError("TOKEN_EXPIRED", text);
 }
 
 function sign(grant: Grant, services: Services): string {

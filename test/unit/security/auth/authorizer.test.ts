@@ -2,7 +2,13 @@ import { expect, test } from "vitest";
 import type { Operation } from "#base/operation";
 import { Secret } from "#base/secret";
 import { Authorizer, type AuthorizerOptions } from "#security/auth/authorizer";
-import type { Authenticator, Credentials, Identity, Proven } from "#security/auth/identity";
+import {
+  type Authenticator,
+  type Credentials,
+  type Identity,
+  NEVER_MS,
+  type Proven,
+} from "#security/auth/identity";
 import { knownTokens } from "#security/auth/known-tokens";
 import { LOCAL_SOCKET } from "#security/auth/local-socket";
 import { type StoredToken, TOKEN_FORMAT } from "#security/auth/token-book";
@@ -18,7 +24,13 @@ const operation = {
   subject: "invocations",
   text: "Kill",
 } as const satisfies Operation;
-const BOB: Proven = { name: "bob", proof: "token", roles: ["reader"], secret: new Secret("slow") };
+const BOB: Proven = {
+  name: "bob",
+  proof: "token",
+  roles: ["reader"],
+  expiresAtMs: NEVER_MS,
+  secret: new Secret("slow"),
+};
 const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" } as const;
 
 function createAuthorizer(

@@ -45,7 +45,8 @@ test("a session counts on every node, also before its news has come", async () =
 
   const { secret } = await first.sessions.start(ada, how);
 
-  const known = revealedJson({ ...ada, proof: "provider", secret });
+  const expiresAtMs = new FakeClock().nowMs() + HOUR_MS;
+  const known = revealedJson({ ...ada, proof: "provider", expiresAtMs, secret });
   expect(revealedJson(first.identify(secret))).toBe(known);
   expect(revealedJson(await second.identify(secret))).toBe(known);
   expect(await second.identify(`${secret}x`)).toBeUndefined();
