@@ -44,6 +44,10 @@ const ROTATED_SCOPES_MAX = 10_000;
 /** What the key of a scope has never encrypted. */
 const NOT_COVERED = [
   "names of services, handlers and steps, keys of objects and state, and idempotency keys",
+  "names of the scope, and of its promises, signals and schedules",
+  "names and content types of streams, and the Producer-Id and Stream-Seq of their appends",
+  "limit keys, paths of limits with the values that templates have put into them, and costs",
+  "names, values and texts in signed links and tokens, which their holders can read",
   "data that was stored before the cluster encrypted",
   "events that handlers sent before the upgrade to format 5, until their retention is over",
   "payloads that handlers passed to other scopes, or to calls without a scope",

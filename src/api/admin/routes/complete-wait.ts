@@ -34,7 +34,7 @@ export const completeWait = route({
   }),
   keeps: ["value"],
   replies: { 200: "What was completed" },
-  errors: [400, 404, 409, 413, 422, 503],
+  errors: [400, 404, 409, 410, 413, 422, 503],
   bodySize: "payloads",
   records: ({ body }) => ({ awakeable: body.awakeable, promise: body.promise, step: body.step }),
 

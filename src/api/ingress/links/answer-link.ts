@@ -101,13 +101,15 @@ async function requireGrant(request: IngressRequest, links: LinkServices): Promi
 }
 
 /** A later invocation can have the same id, if it has the same workflow key or idempotency key. */
-async function readState({ links, grant, subject }: Use) {
+async function readState({ environment, links, grant, subject }: Use) {
   const {
     state,
     createdAtMs = 0,
     scope,
   } = await links.inspect(subject).catch((error: unknown) => refuseRoutingFailure(error, "read"));
   if (grant.within !== undefined && grant.within !== (scope ?? "")) return "unknown";
+  const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
+  if (lost !== undefined) throw new IngressError(lost.code, lost.message);
   return createdAtMs > grant.madeAtMs + SKEW_MS ? "unknown" : state;
 }
 

@@ -31,6 +31,10 @@ const REFUSALS: Partial<Record<ErrorCode, readonly [heading: string, text: strin
     "This request is not available",
     `It has ended, or has not begun yet. ${NOTHING_CHANGED}`,
   ],
+  KEY_DESTROYED: [
+    "This request is no longer available",
+    "Its data was erased. It takes no answer.",
+  ],
   INVOCATION_NOT_READY: ["The result is not ready yet", "This page looks again every few seconds."],
 };
 

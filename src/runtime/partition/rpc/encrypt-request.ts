@@ -24,6 +24,7 @@ export function encryptSignal(
   if (request.result.kind === "void") return request;
   const { invocationId } = request;
   const encrypt = (scope: string | undefined) => {
+    encryption.requireKey(scope);
     return { ...request, result: encryption.for(scope).result(request.result) };
   };
   const scope = store.readStored(

@@ -279,6 +279,23 @@ test("a receipt that waits for the backups has a valid signature for earlier rel
   expect([checks, keys?.report().destroyed]).toEqual([[true], []]);
 });
 
+test("a receipt names what streams and limits store without encryption", async () => {
+  const nodes = new Nodes();
+  const first = await nodes.start(1, FIRST);
+  await nodes.lookAgain();
+
+  const report = await first?.destroy("a", async () => []);
+
+  const named = [
+    "names and content types of streams",
+    "Producer-Id",
+    "Stream-Seq",
+    "paths of limits",
+  ];
+  const text = JSON.parse(report?.receipt ?? "").not_covered.join("\n");
+  expect(named.filter((each) => !text.includes(each))).toEqual([]);
+});
+
 test("a receipt does not call a node unreachable that only cannot drop its caches", async () => {
   const nodes = new Nodes();
   const first = await nodes.start(1, FIRST);
