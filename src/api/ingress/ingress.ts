@@ -1,4 +1,5 @@
 import { ByteBudget } from "#async/byte-budget";
+import { operatingSystem } from "#async/operating-system";
 import { withTimeout } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import type { Clock } from "#base/clock";
@@ -13,6 +14,7 @@ import {
   Listener,
   type PortTls,
 } from "#platform/listener/listener";
+import { connectionsMaxOf } from "#platform/listener/open-files";
 import type { ExchangeHandler } from "#platform/listener/server-exchange";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import { HandlerCache } from "#runtime/calls/handler-cache";
@@ -35,6 +37,7 @@ import { Http2Server } from "./http2/http2-server.ts";
 import type { IngressMetrics } from "./ingress-metrics.ts";
 import { ProbeWatch } from "./probe-watch.ts";
 import { HEALTH_PATH, RequestHandler, type RequestHandlerOptions } from "./request-handler.ts";
+import { PortShares } from "./streams/port-shares.ts";
 import type { StreamOptions } from "./streams/stream-options.ts";
 import { StreamRequests } from "./streams/stream-requests.ts";
 import { NodeHttp2Server } from "./transport/node-http2-server.ts";
@@ -155,10 +158,13 @@ export class Ingress {
 
   #serve(port: IngressPort): Serving {
     const { limits, clock, logger, openStreams } = this.#options;
-    const answers = new ByteBudget(limits.answersBytesMax ?? ANSWERS_BYTES_MAX);
+    const { answersBytesMax = ANSWERS_BYTES_MAX } = limits;
+    const { connectionsMax = connectionsMaxOf(port, operatingSystem.openFilesMax()) } = limits;
+    const answers = new ByteBudget(answersBytesMax);
     const budget = new ByteBudget(limits.bodiesBytesMax ?? BODIES_BYTES_MAX);
     const handler = requestHandlerOf(this.#options, {
       answers,
+      readerShares: new PortShares({ connectionsMax, answers, answersBytesMax }),
       bodies: budget,
       stopping: this.#stopping.signal,
       streams:
@@ -276,7 +282,7 @@ function sum(counts: readonly number[]): number {
   return counts.reduce((total, count) => total + count, 0);
 }
 
-interface IngressState extends Pick<RequestHandlerOptions, "answers" | "streams"> {
+interface IngressState extends Pick<RequestHandlerOptions, "answers" | "readerShares" | "streams"> {
   readonly bodies: ByteBudget;
   /** Aborts when the node is about to stop. */
   readonly stopping: AbortSignal;
@@ -284,7 +290,7 @@ interface IngressState extends Pick<RequestHandlerOptions, "answers" | "streams"
 
 function requestHandlerOf(
   options: IngressOptions,
-  { answers, bodies, stopping, streams }: IngressState,
+  { answers, readerShares, bodies, stopping, streams }: IngressState,
 ): RequestHandler {
   const { schema, partitions, random, clock, logger, limits, features, metrics } = options;
   const { requestsPerSecondPerClientMax: count } = limits;
@@ -292,6 +298,7 @@ function requestHandlerOf(
   const rates = new RequestRates(clock);
   return new RequestHandler({
     answers,
+    readerShares,
     isStopping: () => stopping.aborted,
     route: answerRequest,
     streams,

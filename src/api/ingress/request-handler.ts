@@ -17,6 +17,7 @@ import { parseRequestPath } from "./http/request-path.ts";
 import { emptyResponse } from "./http/responses.ts";
 import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
 import { LINKS_PATH } from "./links/answer-link.ts";
+import type { PortShares } from "./streams/port-shares.ts";
 import type { StreamRequests } from "./streams/stream-requests.ts";
 import { STREAMS_PATH } from "./streams/stream-target.ts";
 
@@ -32,6 +33,7 @@ export interface RequestHandlerOptions {
   /** Counts a request of a client address, as `RequestRates` does; undefined: no limit. */
   readonly waitMsOf?: ((client: string) => number) | undefined;
   readonly answers: ByteBudget;
+  readonly readerShares: PortShares;
   /** Called with each request for a stream. Without it, there are none. */
   readonly streams?: ((environment: RouteEnvironment) => StreamRequests) | undefined;
   /** The node is about to stop: probes hear it while requests are still served. */
@@ -85,7 +87,7 @@ export class RequestHandler {
     } else if (!this.#isInRate(exchange)) {
       metrics.onRequestRateLimited();
     } else {
-      void streams.handle(exchange);
+      void streams.handle(exchange, this.#options.readerShares);
     }
   }
 

@@ -1,9 +1,12 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
+import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { Batch } from "./batch.ts";
 import { BATCH_BYTES, type Feed, type Followed, type Waiter } from "./feed.ts";
 import type { PageRead, PageReads } from "./page-reads.ts";
+import type { PortShares } from "./port-shares.ts";
+import type { ShareOwner } from "./shares.ts";
 
 /** What the readers of a node share. */
 export interface ReaderHost {
@@ -15,7 +18,16 @@ export interface ReaderHost {
   leave(reader: Reader, followed: Followed | undefined): void;
 }
 
-/** Thrown to cut the connection of a client that does not read the end of its response. */
+/** Who reads, and over what. */
+export interface ReaderClient {
+  readonly owner: ShareOwner;
+  readonly port: PortShares;
+  readonly connection: ConnectionFacts;
+  /** When its signed token expires; undefined if it has none. */
+  readonly expiresAtMs: number | undefined;
+}
+
+/** Thrown to cut the connection of a client that does not read its response. */
 export class ReaderStalled extends Error {}
 
 const RETRY_MS = 250;
@@ -28,8 +40,7 @@ const LAST_READ_MS = 250;
  */
 export class Reader implements Waiter {
   offset: StreamOffset = FIRST_OFFSET;
-  /** When its signed token expires; undefined if it has none. */
-  readonly expiresAtMs: number | undefined;
+  readonly client: ReaderClient;
   readonly #host: ReaderHost;
   #followed: Followed | undefined;
   #feed: Feed | undefined;
@@ -41,9 +52,9 @@ export class Reader implements Waiter {
   #timer: ScheduledCall | undefined;
   #cut: (() => void) | undefined;
 
-  constructor(host: ReaderHost, expiresAtMs: number | undefined) {
+  constructor(host: ReaderHost, client: ReaderClient) {
     this.#host = host;
-    this.expiresAtMs = expiresAtMs;
+    this.client = client;
   }
 
   get isEnded(): boolean {
@@ -106,12 +117,17 @@ export class Reader implements Waiter {
     }
   }
 
-  /** Waits until the client has room. Rejects with `ReaderStalled` if the reader ends meanwhile. */
-  untilRoom(room: Promise<void>): Promise<void> {
+  /**
+   * Waits until the client has read a part of this size. Rejects with `ReaderStalled` if the reader
+   * ends meanwhile, or if the port needs the memory.
+   */
+  untilRoom(room: Promise<void>, bytes: number): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let timer: ScheduledCall | undefined;
+    const cutNow = () => reject(new ReaderStalled());
+    const release = this.client.port.holdUnread(this.client.owner, bytes, cutNow);
     this.#cut = () => {
-      timer = this.#host.scheduler.after(LAST_READ_MS, () => reject(new ReaderStalled()));
+      timer = this.#host.scheduler.after(LAST_READ_MS, cutNow);
     };
     if (this.#isEnded) this.#cut();
     void room.then(() => {
@@ -119,7 +135,7 @@ export class Reader implements Waiter {
       timer?.cancel();
       resolve();
     });
-    return promise;
+    return promise.finally(release);
   }
 
   /** Idempotent. */
@@ -170,7 +186,7 @@ export class Reader implements Waiter {
   }
 
   #leftMs(): number {
-    const { expiresAtMs } = this;
+    const { expiresAtMs } = this.client;
     if (expiresAtMs === undefined) return Number.POSITIVE_INFINITY;
     return expiresAtMs - this.#host.clock.nowMs();
   }

@@ -3,7 +3,8 @@ import { formatStreamAddress } from "#core/model/index";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { Feed, type Followed } from "./feed.ts";
 import { PageReads } from "./page-reads.ts";
-import { Reader, type ReaderHost } from "./reader.ts";
+import { Reader, type ReaderClient, type ReaderHost } from "./reader.ts";
+import { Shares } from "./shares.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
 /** The readers of a node, and the feeds that they share. */
@@ -13,6 +14,7 @@ export class Readers implements ReaderHost {
   readonly pages: PageReads;
   readonly #options: StreamOptions;
   readonly #readers = new Set<Reader>();
+  readonly #shares = new Shares<Reader>();
   readonly #feeds = new Map<string, Feed>();
   #isClosed = false;
 
@@ -22,7 +24,7 @@ export class Readers implements ReaderHost {
     this.scheduler = options.scheduler;
     this.pages = new PageReads(options.service);
     options.signingKeys.onRotation(() => {
-      for (const reader of this.#readers) if (reader.expiresAtMs !== undefined) reader.end();
+      for (const reader of this.#readers) if (reader.client.expiresAtMs !== undefined) reader.end();
     });
   }
 
@@ -30,15 +32,25 @@ export class Readers implements ReaderHost {
     return { streamReaders: this.#readers.size, streamFeeds: this.#feeds.size };
   }
 
-  /** The caller has to end the reader. @throws IngressError if the node has too many */
-  open(expiresAtMs: number | undefined): Reader {
+  /**
+   * The caller has to end the reader. A full node ends one of whoever has the most.
+   *
+   * @throws IngressError if the node is full, and the client has its share
+   */
+  open(client: ReaderClient): Reader {
     const { readersMax, metrics } = this.#options;
+    const { owner, port, connection } = client;
+    port.makeRoom(connection, owner);
+    if (this.#readers.size >= readersMax) this.#shares.findVictimFor(owner)?.end();
     if (this.#readers.size >= readersMax) {
-      const text = `a node serves at most ${readersMax} readers of streams (streams.max-readers)`;
+      const bound = `a node serves at most ${readersMax} readers of streams (streams.max-readers)`;
+      const text = `${bound}, and this one has its share`;
       throw new IngressError("TOO_MANY_REQUESTS", text, ["retry-after", "1"]);
     }
-    const reader = new Reader(this, expiresAtMs);
+    const reader = new Reader(this, client);
     this.#readers.add(reader);
+    this.#shares.add(reader, owner);
+    port.add(reader);
     metrics.onReaders(1);
     // It still gets its first page.
     if (this.#isClosed) reader.end();
@@ -62,6 +74,8 @@ export class Readers implements ReaderHost {
   leave(reader: Reader, followed: Followed | undefined): void {
     const { metrics } = this.#options;
     this.#readers.delete(reader);
+    this.#shares.remove(reader);
+    reader.client.port.remove(reader);
     metrics.onReaders(-1);
     const key = followed === undefined ? "" : keyOf(followed);
     const feed = this.#feeds.get(key);

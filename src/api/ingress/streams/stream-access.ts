@@ -7,19 +7,22 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { Identity } from "#security/auth/identity";
 import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
-import { describeRefusal } from "#security/permissions/limits";
+import { describeRefusal, scopesWithin } from "#security/permissions/limits";
 import { seesStream } from "#security/permissions/stream-limits";
 import { type Grant, SIGNED_TOKEN_PREFIX } from "#security/signing/grant";
 import { admitRequest, credentialsOf, describeEnd } from "../admit-request.ts";
 import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
+import type { PortShares } from "./port-shares.ts";
 import type { Reader } from "./reader.ts";
+import type { ShareOwner } from "./shares.ts";
 import type { StreamOptions } from "./stream-options.ts";
 import { findParameter, type StreamTarget } from "./stream-target.ts";
 
 /** A request for a stream. */
 export interface StreamAsked {
   readonly exchange: ServerExchange;
+  readonly port: PortShares;
   readonly target: StreamTarget;
   readonly operation: Operation;
   /** Set by a read. It ends with the request, however that ends. */
@@ -29,6 +32,7 @@ export interface StreamAsked {
 /** With what a request was let in; an open port asks for neither. */
 export interface StreamPass {
   readonly grant?: Grant;
+  readonly caller?: Identity | undefined;
   /** Whether the token of a caller is still valid. */
   readonly isStillValid?: () => Promise<boolean>;
 }
@@ -102,7 +106,8 @@ export class StreamAccess {
     return admitRequest(request, authorizer, this.#environment, {
       operation,
       answer({ limits, onOutside }) {
-        if (limits === undefined || seesStream(limits, address)) return answer({ isStillValid });
+        if (limits === undefined || seesStream(limits, address))
+          return answer({ isStillValid, caller: request.pass?.identity });
         onOutside?.();
         throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
       },
@@ -116,6 +121,18 @@ export class StreamAccess {
     this.#options.authorizer.tellRefusal({ operation, credentials, identity, code: error.code });
     return error;
   }
+}
+
+/** All signed tokens for one stream or prefix count as one, since handlers sign them freely. */
+export function ownerOf({ address }: StreamTarget, { grant, caller }: StreamPass): ShareOwner {
+  if (caller === undefined) {
+    const { name } = grant !== undefined && "name" in grant ? grant : address;
+    return { tenant: `@${address.scope ?? ""}`, holder: `/${name}` };
+  }
+  // A caller that may choose among scopes would get a share for each.
+  const holder = `${caller.proof} ${caller.name}`;
+  const scopes = scopesWithin(caller.limits);
+  return { tenant: scopes?.length === 1 ? `@${scopes[0]}` : holder, holder };
 }
 
 /** Whatever is in the query counts as a signed token: those of callers do not belong in URLs. */

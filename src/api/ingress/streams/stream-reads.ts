@@ -2,7 +2,11 @@
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import { formatOffset } from "#core/model/index";
-import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
+import {
+  EMPTY_BODY,
+  type IngressResponse,
+  type ServerExchange,
+} from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import type { StreamPage } from "#runtime/streams/stream-service";
 import { findHeader } from "#runtime/submit/header-fields";
@@ -13,7 +17,7 @@ import { BATCH_BYTES } from "./feed.ts";
 import { nextCursor, type ReadQuery, readQuery } from "./read-query.ts";
 import type { Reader } from "./reader.ts";
 import type { Readers } from "./readers.ts";
-import type { StreamAsked, StreamPass } from "./stream-access.ts";
+import { ownerOf, type StreamAsked, type StreamPass } from "./stream-access.ts";
 
 /** An answer that is not live ends with the append that reaches this size. */
 const PAGE_BYTES = 1024 * 1024;
@@ -36,10 +40,10 @@ export class StreamReads {
     this.#longPollMs = longPollMs;
   }
 
-  async head(asked: StreamAsked): Promise<IngressResponse> {
+  async head(asked: StreamAsked, pass: StreamPass): Promise<IngressResponse> {
     const { address, view } = readQuery(asked);
     const read = { address, view, from: "now", bytesMax: 1, isQuiet: true } as const;
-    const { page } = await this.#open(asked, {}).first(read);
+    const { page } = await this.#open(asked, pass).first(read);
     const { contentType, next, isAtEnd, ttlMs, expiresAtMs } = page;
     const headers = ["content-type", contentType, "stream-next-offset", formatOffset(next)];
     if (isAtEnd) headers.push("stream-closed", "true");
@@ -61,18 +65,28 @@ export class StreamReads {
     const isOver = query.knowsClose && isEmpty && batch.page.isAtEnd;
     if (live === "sse" && !isOver) return this.#events(reader, batch, { query, pass });
     if (live === "long-poll" && isEmpty && !batch.page.isAtEnd) {
+      dropBody(asked.exchange);
       reader.wakeEvery(this.#longPollMs);
       const next = await reader.next();
       if (next !== undefined && (await pass.isStillValid?.()) !== false) batch = next;
     }
-    return this.#answer(batch, query, findHeader(asked.exchange.headers, "if-none-match"));
+    const answer = this.#answer(batch, query, findHeader(asked.exchange.headers, "if-none-match"));
+    return asked.port.isTight && answer.body.length > 0 ? countedPage(answer, reader) : answer;
   }
 
-  #open(asked: StreamAsked, { grant }: StreamPass): Reader {
+  #open(asked: StreamAsked, pass: StreamPass): Reader {
+    const { exchange, port, target } = asked;
+    const { grant } = pass;
     const expiresAtMs = grant && "expiresAtMs" in grant ? grant.expiresAtMs : undefined;
-    const reader = this.#readers.open(expiresAtMs);
+    const { connection } = exchange;
+    const reader = this.#readers.open({
+      owner: ownerOf(target, pass),
+      port,
+      connection,
+      expiresAtMs,
+    });
     asked.reader = reader;
-    asked.exchange.onAbandoned(() => reader.end());
+    exchange.onAbandoned(() => reader.end());
     return reader;
   }
 
@@ -116,6 +130,24 @@ export class StreamReads {
   }
 }
 
+/** A body that came with a long poll would take the memory of other requests while it waits. */
+function dropBody(exchange: ServerExchange): void {
+  const body = exchange.readBody(0);
+  if (body instanceof Promise) body.catch(() => undefined);
+}
+
+/** Only a streamed response tells when its client has read it, and can be cut. */
+function countedPage({ status, headers, body }: IngressResponse, reader: Reader): StreamedResponse {
+  return {
+    status,
+    headers,
+    untilRoom: (room) => reader.untilRoom(room, body.length),
+    async *parts() {
+      yield body;
+    },
+  };
+}
+
 /** A function of its own, so that the response keeps no page alive. */
 function eventResponse(
   headers: readonly string[],
@@ -125,7 +157,7 @@ function eventResponse(
   return {
     status: 200,
     headers,
-    untilRoom: (room) => reader.untilRoom(room),
+    untilRoom: (room) => reader.untilRoom(room, events.lastBytes),
     parts(signal) {
       if (signal.aborted) reader.end();
       signal.addEventListener("abort", () => reader.end());
@@ -145,6 +177,8 @@ const DONE = { done: true, value: undefined } as const;
 
 /** The parts of a response. Unlike a generator, it holds nothing of a part that has left. */
 class Events implements AsyncIterableIterator<Uint8Array> {
+  /** The size of the last part. */
+  lastBytes = 0;
   readonly #source: Following;
   #opening: Uint8Array | undefined;
   #isOver: boolean;
@@ -163,19 +197,24 @@ class Events implements AsyncIterableIterator<Uint8Array> {
     const { reader, clock, pass } = this.#source;
     const opening = this.#opening;
     this.#opening = undefined;
-    if (opening !== undefined) return { done: false, value: opening };
+    if (opening !== undefined) return this.#part(opening);
     if (this.#isOver) return DONE;
     try {
       const batch = await reader.next();
       if (pass.isStillValid !== undefined && !(await pass.isStillValid())) return DONE;
-      if (batch === undefined) return reader.isEnded ? DONE : { done: false, value: COMMENT };
+      if (batch === undefined) return reader.isEnded ? DONE : this.#part(COMMENT);
       this.#isOver = batch.page.isAtEnd;
-      return { done: false, value: batch.events(nextCursor(clock.nowMs())) };
+      return this.#part(batch.events(nextCursor(clock.nowMs())));
     } catch (error) {
       // The client connects again, and then gets the refusal with its status.
       if (error instanceof IngressError || error instanceof ServerError) return DONE;
       throw error;
     }
+  }
+
+  #part(value: Uint8Array): IteratorResult<Uint8Array> {
+    this.lastBytes = value.length;
+    return { done: false, value };
   }
 }
 

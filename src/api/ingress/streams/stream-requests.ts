@@ -12,6 +12,7 @@ import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
 import { withCrossOrigin } from "../cross-origin.ts";
 import type { RouteAnswer, RouteEnvironment, RouteResponse } from "../http/environment.ts";
 import { ingressErrorResponse } from "../http/responses.ts";
+import type { PortShares } from "./port-shares.ts";
 import { ReaderStalled } from "./reader.ts";
 import { Readers } from "./readers.ts";
 import { StreamAccess, type StreamAsked, type StreamPass } from "./stream-access.ts";
@@ -61,11 +62,11 @@ export class StreamRequests {
   }
 
   /** Never rejects. */
-  async handle(exchange: ServerExchange): Promise<void> {
+  async handle(exchange: ServerExchange, port: PortShares): Promise<void> {
     let asked: StreamAsked | undefined;
     let response: RouteResponse;
     try {
-      const known = askedIn(exchange);
+      const known = askedIn(exchange, port);
       asked = known;
       response = await this.#access.admit(known, (pass) => this.#answer(known, pass));
     } catch (error) {
@@ -94,7 +95,7 @@ export class StreamRequests {
       case "GET":
         return this.#reads.get(asked, pass);
       case "HEAD":
-        return draft === undefined ? this.#reads.head(asked) : DRAFT_HEAD;
+        return draft === undefined ? this.#reads.head(asked, pass) : DRAFT_HEAD;
       case "PUT":
         return this.#writes.create(asked);
       default:
@@ -116,10 +117,16 @@ export class StreamRequests {
 }
 
 /** @throws IngressError */
-function askedIn(exchange: ServerExchange): StreamAsked {
+function askedIn(exchange: ServerExchange, port: PortShares): StreamAsked {
   const operation = OPERATIONS.get(exchange.method);
   if (operation === undefined) throw methodNotAllowed([...OPERATIONS.keys()].join(","));
-  return { exchange, target: parseStreamTarget(exchange.target), operation, reader: undefined };
+  return {
+    exchange,
+    port,
+    target: parseStreamTarget(exchange.target),
+    operation,
+    reader: undefined,
+  };
 }
 
 function asRefusal(error: unknown): IngressError {

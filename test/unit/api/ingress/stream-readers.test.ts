@@ -3,7 +3,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { RouteEnvironment } from "#api/ingress/http/environment";
 import type { StreamOptions } from "#api/ingress/index";
+import { PortShares } from "#api/ingress/streams/port-shares";
 import { StreamRequests } from "#api/ingress/streams/stream-requests";
+import { ByteBudget } from "#async/byte-budget";
 import { ServerError } from "#core/errors/index";
 import { readPage } from "#core/state-machine/streams/read-page";
 import type { StreamChunk, StreamHead } from "#core/state-machine/streams/stream-rows";
@@ -121,6 +123,7 @@ class Client {
     }
   }
 
+  readBody = () => new Uint8Array(0);
   onAbandoned(): void {}
 }
 
@@ -155,11 +158,16 @@ async function open(readersMax = 1_000) {
     { clock: time } as unknown as RouteEnvironment,
     logger,
   );
+  const port = new PortShares({
+    connectionsMax: 100,
+    answers: new ByteBudget(1),
+    answersBytesMax: 1,
+  });
   const get = (rest = "", name = "chat/1", live = "sse") => {
     const target = `/stet.streams/${name}?offset=-1&live=${live}${rest}`;
     const request = { method: "GET", target, headers: [], connection: LOCAL_CLIENT };
     const client = Object.assign(new Client(), request);
-    void requests.handle(client as unknown as ServerExchange);
+    void requests.handle(client as unknown as ServerExchange, port);
     return client;
   };
   const tokenOf = (name: string, isPrefix?: true) =>

@@ -4,6 +4,7 @@ import { answerRequest } from "#api/ingress/answer-request";
 import type { Route } from "#api/ingress/http/environment";
 import type { IngressMetrics } from "#api/ingress/ingress-metrics";
 import { RequestHandler } from "#api/ingress/request-handler";
+import { PortShares } from "#api/ingress/streams/port-shares";
 import { ByteBudget } from "#async/byte-budget";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
@@ -247,6 +248,11 @@ export class Harness {
       },
       concurrentRequestsMax: options.concurrentRequestsMax,
       answers: this.answers,
+      readerShares: new PortShares({
+        connectionsMax: 1,
+        answers: this.answers,
+        answersBytesMax: ANSWERS_BYTES_MAX,
+      }),
       isStopping: () => this.isStopping,
       metrics: options.metrics ?? silentMetrics(),
       logger: this.logger,

@@ -1,0 +1,97 @@
+/** Whose a reader is. Neither more tokens nor more streams give a tenant a larger share. */
+export interface ShareOwner {
+  /** A scope, or the token of a caller that is not limited to one. */
+  readonly tenant: string;
+  /** The stream or prefix of a signed token, or the name of a caller's token. */
+  readonly holder: string;
+}
+
+interface Holder<Item> {
+  total: number;
+  /** The oldest comes first. */
+  readonly amounts: Map<Item, number>;
+}
+
+interface Tenant<Item> {
+  total: number;
+  readonly holders: Map<string, Holder<Item>>;
+}
+
+/**
+ * Counts how much of one resource each tenant and each holder uses, and says who has to give some
+ * up when it runs out. It reserves nothing, so one token can use all that nobody else needs.
+ */
+export class Shares<Item> {
+  readonly #tenants = new Map<string, Tenant<Item>>();
+  readonly #owners = new Map<Item, ShareOwner>();
+  #total = 0;
+
+  get total(): number {
+    return this.#total;
+  }
+
+  /** The item must not be counted yet. */
+  add(item: Item, owner: ShareOwner, amount = 1): void {
+    const tenant = this.#tenants.get(owner.tenant) ?? { total: 0, holders: new Map() };
+    const holder = tenant.holders.get(owner.holder) ?? { total: 0, amounts: new Map() };
+    this.#tenants.set(owner.tenant, tenant);
+    tenant.holders.set(owner.holder, holder);
+    this.#owners.set(item, owner);
+    holder.amounts.set(item, amount);
+    this.#count(tenant, holder, amount);
+  }
+
+  /** Idempotent. */
+  remove(item: Item): void {
+    const owner = this.#owners.get(item);
+    if (owner === undefined) return;
+    const tenant = this.#tenants.get(owner.tenant) as Tenant<Item>;
+    const holder = tenant.holders.get(owner.holder) as Holder<Item>;
+    this.#count(tenant, holder, -(holder.amounts.get(item) as number));
+    this.#owners.delete(item);
+    holder.amounts.delete(item);
+    if (holder.amounts.size === 0) tenant.holders.delete(owner.holder);
+    if (tenant.holders.size === 0) this.#tenants.delete(owner.tenant);
+  }
+
+  /** The oldest item of the largest holder of the largest tenant. */
+  findLargest(): Item | undefined {
+    return oldestOf(largestOf(largestOf(this.#tenants)?.holders));
+  }
+
+  /**
+   * The item that has to make room for one more of this owner; undefined if the owner has its
+   * share. Whoever gives way keeps at least as much as the owner then has, so no two take turns.
+   */
+  findVictimFor(owner: ShareOwner): Item | undefined {
+    const own = this.#tenants.get(owner.tenant);
+    const largest = largestOf(this.#tenants);
+    if (exceeds(largest, own)) return oldestOf(largestOf(largest?.holders));
+    const neighbour = largestOf(own?.holders);
+    return exceeds(neighbour, own?.holders.get(owner.holder)) ? oldestOf(neighbour) : undefined;
+  }
+
+  #count(tenant: Tenant<Item>, holder: Holder<Item>, amount: number): void {
+    this.#total += amount;
+    tenant.total += amount;
+    holder.total += amount;
+  }
+}
+
+interface Counted {
+  readonly total: number;
+}
+
+function exceeds(other: Counted | undefined, own: Counted | undefined): boolean {
+  return (other?.total ?? 0) > (own?.total ?? 0) + 1;
+}
+
+function largestOf<Each extends Counted>(all: ReadonlyMap<string, Each> | undefined) {
+  let largest: Each | undefined;
+  for (const each of all?.values() ?? []) if (each.total > (largest?.total ?? -1)) largest = each;
+  return largest;
+}
+
+function oldestOf<Item>(holder: Holder<Item> | undefined): Item | undefined {
+  return holder?.amounts.keys().next().value;
+}
