@@ -1,6 +1,7 @@
 /** What a token with limits sees of the tables: rows that are outside never reach a statement. */
 
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import { findSharedLimits } from "#runtime/calls/shared-limits";
 import type { PartitionScanner, ScanFilter, ScheduleFilter } from "#runtime/partition/index";
 import { limitSnapshot, type RuleBook } from "#runtime/schema/index";
 import {
@@ -8,9 +9,9 @@ import {
   isWithin,
   mayConcern,
   scopesWithin,
-  seesLimit,
   type TokenRestrictions,
 } from "#security/permissions/limits";
+import { type IsShared, seesLimit, seesRule } from "#security/permissions/rule-limits";
 import { seesStream } from "#security/permissions/stream-limits";
 import type { TableSources } from "./table.ts";
 
@@ -22,17 +23,17 @@ export function limitSources(
   limits: TokenRestrictions | undefined,
 ): TableSources {
   if (limits === undefined) return sources;
+  const shared = () => findSharedLimits(sources.schema());
   return {
-    scanner: limitScanner(inScopes(sources.scanner, scopesWithin(limits)), limits),
+    scanner: limitScanner(inScopes(sources.scanner, scopesWithin(limits)), limits, shared),
     schema: () => limitSnapshot(sources.schema(), (name) => mayConcern(limits, name)),
-    rules: () => limitRules(sources.rules(), limits),
+    rules: () => limitRules(sources.rules(), limits, shared()),
   };
 }
 
-/** Rules and paused queues say nothing of services; the first part of a pattern is a scope. */
-function limitRules(book: RuleBook, { scopes }: TokenRestrictions): RuleBook {
-  const isShown = (scope = "") => scope === "*" || isWithin({ scopes }, { service: "", scope });
-  return { ...book, rules: book.rules.filter(({ pattern }) => isShown(pattern.split("/")[0])) };
+function limitRules(book: RuleBook, limits: TokenRestrictions, isShared: IsShared): RuleBook {
+  const rules = book.rules.filter(({ pattern }) => seesRule(limits, pattern, isShared));
+  return { ...book, rules };
 }
 
 /** Reads the ranges of these scopes alone. */
@@ -62,7 +63,11 @@ function inScopes(scanner: PartitionScanner, scopes?: readonly string[]): Partit
   };
 }
 
-function limitScanner(scanner: PartitionScanner, limits: TokenRestrictions): PartitionScanner {
+function limitScanner(
+  scanner: PartitionScanner,
+  limits: TokenRestrictions,
+  shared: () => IsShared,
+): PartitionScanner {
   const within = (belongings: Belongings): boolean => isWithin(limits, belongings);
   const ownsState = ({ service, scope, serviceKey: key }: StateOwner) =>
     within({ service, scope, key });
@@ -82,7 +87,8 @@ function limitScanner(scanner: PartitionScanner, limits: TokenRestrictions): Par
     async *limitLevels() {
       // Without a page, the queue tables count the invocations that the token sees.
       if ((limits.services ?? limits.keys ?? limits.anyOf) !== undefined) return;
-      yield* filtered(scanner.limitLevels(), ({ path }) => seesLimit(limits, path));
+      const isShared = shared();
+      yield* filtered(scanner.limitLevels(), ({ path }) => seesLimit(limits, path, isShared));
     },
     async *limitWaits() {
       for await (const page of byInvocation(scanner.limitWaits(), (row) => row.invocationId)) {

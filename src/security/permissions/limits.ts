@@ -39,7 +39,6 @@ export function mayList(
   range: { readonly scope: string | undefined } | "all-scopes",
 ): boolean {
   const { services, scopes, keys, anyOf } = limits;
-  const fitsAll = (patterns: readonly string[] | undefined) => patterns?.includes("*") ?? true;
   const seesRange = range === "all-scopes" ? fitsAll(scopes) : fits(scopes, range.scope);
   if (!(fits(services, service) && fitsAll(keys) && seesRange)) return false;
   return anyOf === undefined || anyOf.some((each) => mayList(each, service, range));
@@ -73,12 +72,27 @@ export function scopesWithin(limits: TokenRestrictions | undefined): readonly st
   return isListed ? [...new Set(scopes)] : undefined;
 }
 
-/** Whether a client may see the use of a limit: only if it sees all of the scope with that name. */
-export function seesLimit(limits: TokenRestrictions | undefined, path: string): boolean {
-  if (limits === undefined) return true;
-  if (limits.anyOf !== undefined) return limits.anyOf.some((each) => seesLimit(each, path));
-  const { services, scopes, keys } = limits;
-  return services === undefined && keys === undefined && fits(scopes, path.split("/")[0]);
+/**
+ * The patterns of the keys that a client may use in the service and scope of a call, sorted;
+ * undefined if it may use all of them.
+ */
+export function keysWithin(
+  limits: TokenRestrictions | undefined,
+  { service, scope }: Belongings,
+): readonly string[] | undefined {
+  const patterns = alternativesOf(limits)
+    .filter(({ services, scopes }) => fits(services, service) && fits(scopes, scope))
+    .flatMap(({ keys }) => keys ?? ["*"]);
+  return fitsAll(patterns) ? undefined : [...new Set(patterns)].sort();
+}
+
+/** Something is within the limits if it fits one of these. */
+export function alternativesOf(limits: TokenRestrictions | undefined): readonly Patterns[] {
+  return limits?.anyOf ?? [limits ?? {}];
+}
+
+export function fitsAll(patterns: readonly string[] | undefined): boolean {
+  return patterns?.includes("*") ?? true;
 }
 
 /** Why something is refused that is outside. */

@@ -1,8 +1,9 @@
 import { z } from "zod";
 import type { LevelUse, LimitUsage, RuleHistory } from "#core/api-types/limits";
 import { formatTime } from "#core/model/index";
+import { findSharedLimits } from "#runtime/calls/shared-limits";
 import { HISTORY_STEP_MS, RuleUses } from "#runtime/partition/index";
-import { seesLimit } from "#security/permissions/limits";
+import { seesLimit } from "#security/permissions/rule-limits";
 import { viewOf } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { routeWith } from "../route.ts";
@@ -39,17 +40,16 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
   errors: [400, 503],
   records: "nothing",
 
-  async handle({ query, identity, signal }, { limitUsage, clock }) {
+  async handle({ query, identity, signal }, { limitUsage, registry, clock }) {
     const { limits } = viewOf(identity);
+    const isShared = limits && findSharedLimits(registry.view());
+    const isSeen = (path: string) => isShared === undefined || seesLimit(limits, path, isShared);
     const isAsked = (pattern: string | null) => (query.rule ?? pattern) === pattern;
     const uses = new RuleUses(query.levels);
     for await (const page of limitUsage.levels()) {
       if (signal.aborted) break;
-      uses.add(page.filter(({ rule, path }) => isAsked(rule) && seesLimit(limits, path)));
+      uses.add(page.filter(({ rule, path }) => isAsked(rule) && isSeen(path)));
     }
-    // The history of a rule for all scopes tells of all of them.
-    const isSeen = (pattern: string) =>
-      limits === undefined || (!pattern.startsWith("*") && seesLimit(limits, pattern));
     const history = await limitUsage.history();
     const usage: LimitUsage = {
       as_of: formatTime(Math.floor(clock.nowMs())),

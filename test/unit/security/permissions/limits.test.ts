@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { fitsPattern } from "#base/fits-pattern";
-import { isWithin, mayList } from "#security/permissions/limits";
+import { isWithin, keysWithin, mayList } from "#security/permissions/limits";
+import { seesLimit, seesRule } from "#security/permissions/rule-limits";
 
 test.each([
   ["Shop*", "ShopOrders", true],
@@ -42,4 +43,22 @@ test.each([
   const ranges = [{ scope: "acme" }, { scope: "us" }, { scope: undefined }, "all-scopes"] as const;
 
   expect(ranges.map((range) => mayList(limits, "Chat", range))).toEqual(allowed);
+});
+
+const MIXED = { anyOf: [{ scopes: ["acme"] }, { services: ["Chat"], keys: ["bob*", "ada*"] }] };
+
+test("of several roles, only those for the service and scope of a call give it keys", () => {
+  const calls = [{ scope: "acme" }, { scope: "beta" }].map((each) => ({
+    service: "Chat",
+    ...each,
+  }));
+
+  expect(calls.map((call) => keysWithin(MIXED, call))).toEqual([undefined, ["ada*", "bob*"]]);
+});
+
+test("a role for some keys adds no rules and no counters to a role for one scope", () => {
+  const names = ["*", "acme/bob", "beta", "beta/bob"];
+
+  expect(names.filter((name) => seesRule(MIXED, name, () => false))).toEqual(["*", "acme/bob"]);
+  expect(names.filter((name) => seesLimit(MIXED, name, () => false))).toEqual(["acme/bob"]);
 });

@@ -1,0 +1,21 @@
+import { fitsPattern } from "#base/fits-pattern";
+import type { SchemaView } from "#runtime/schema/index";
+import type { IsShared } from "#security/permissions/rule-limits";
+
+/**
+ * Tells which names the limits in the metadata of handlers can begin with. A limit that begins with
+ * `{scope}` is left out, since only the calls of that scope count against it.
+ */
+export function findSharedLimits(schema: SchemaView): IsShared {
+  const patterns = new Set<string>();
+  for (const service of schema.serviceNames()) {
+    for (const handler of schema.handlerNames(service)) {
+      const first = schema.resolveHandler(service, handler)?.flow?.limit?.[0] ?? [];
+      const [only] = first;
+      if (first.length === 1 && typeof only === "object" && only.text === "scope") continue;
+      patterns.add(first.map((part) => (typeof part === "string" ? part : "*")).join(""));
+    }
+  }
+  const all = [...patterns];
+  return (name) => all.some((pattern) => fitsPattern(pattern, name));
+}
