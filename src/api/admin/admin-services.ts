@@ -1,7 +1,6 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import type { Secret } from "#base/secret";
 import type { ServiceName } from "#base/service-table";
 import type { NodeCallOptions } from "#cluster";
 import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
@@ -18,6 +17,7 @@ import type {
 } from "#runtime/partition/index";
 import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/schema/index";
 import type { Audit } from "#security/audit/no-audit";
+import type { Identity } from "#security/auth/identity";
 import type { View } from "#security/permissions/view";
 import type { Board } from "./board/board.ts";
 import type { OperationDirectory } from "./bulk/operation-directory.ts";
@@ -99,8 +99,8 @@ export interface QueryRunner {
 /** Sends a call under the rules of the ingress; rejects with `ServerError` if it is refused. */
 export type SendCall = (
   call: NamedCall,
-  /** The secret by which the sender was let in; `servicesFor` adds it. */
-  accepted?: Secret,
+  /** The secret by which the sender was let in, and its limits; `servicesFor` adds them. */
+  sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<{ readonly invocationId: InvocationId; readonly isNew: boolean }>;
 
 /** Asks a service of the node port of this node, or of another one; resolves with its answer. */

@@ -27,7 +27,7 @@ export function servicesFor(services: AllServices, identity: Identity): AllServi
   const client = `${identity.proof} ${identity.name}`;
   const introspection =
     services.introspection && limitQueries(services.introspection, client, view);
-  const sendCall: AdminServices["sendCall"] = (call) => services.sendCall(call, identity.secret);
+  const sendCall: AdminServices["sendCall"] = (call) => services.sendCall(call, identity);
   if (limits === undefined) return { ...services, introspection, sendCall };
   const { registry, live, schedules, changes } = services;
   const partitions = limitClient(services.partitions, limits);

@@ -1,6 +1,5 @@
 /** Calls of handlers by others than the ports of the ingress, such as the console. */
 
-import type { Secret } from "#base/secret";
 import { encodeSegment } from "#base/url-path";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
@@ -16,6 +15,7 @@ import {
 import { findHeader, findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
 import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
 import { validateInput } from "#runtime/submit/input-rules";
+import type { Identity } from "#security/auth/identity";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import { inputTypeOf } from "./grpc/payload-form.ts";
 
@@ -29,9 +29,12 @@ export interface SentCall {
 /**
  * Sends a call, and does not wait for its end; rejects with `ServerError` if it is refused.
  *
- * @param accepted the secret by which the sender was let in
+ * @param sender the secret by which the sender was let in, and the limits of its token
  */
-export type SendCall = (call: NamedCall, accepted?: Secret) => Promise<SentCall>;
+export type SendCall = (
+  call: NamedCall,
+  sender?: Pick<Identity, "secret" | "limits">,
+) => Promise<SentCall>;
 
 /** What sending takes. */
 export interface CallerOptions extends Entrance {
@@ -64,9 +67,9 @@ export function createCaller(options: CallerOptions): {
       return refuse(error);
     }
   };
-  const sendCall: SendCall = async (call, accepted) => {
+  const sendCall: SendCall = async (call, { secret, limits } = {}) => {
     checkSize(call.payload);
-    return send({ call, accepted }, handlers, options).catch(refuse);
+    return send({ call, accepted: secret }, handlers, { ...options, limits }).catch(refuse);
   };
   return { sendCall, payloadRules: { checkSize, checkInput } };
 }
@@ -94,7 +97,7 @@ function contentTypeOf(payload: Uint8Array, entry: HandlerEntry): string | undef
 }
 
 async function send(
-  { call, accepted }: { readonly call: NamedCall; readonly accepted: Secret | undefined },
+  { call, accepted }: { readonly call: NamedCall; readonly accepted: Identity["secret"] },
   handlers: HandlerCache,
   entrance: CallerOptions,
 ): Promise<SentCall> {
