@@ -9,10 +9,14 @@ import {
   NO_LIST_PROBLEM,
 } from "#core/model/index";
 import { countJsonItems } from "#core/model/json-scan";
+import { keysWithin, type TokenRestrictions } from "#security/permissions/limits";
 import type { FlowSource, FoundFlow, ReportUnreadable } from "./call-flow.ts";
 
 /** The parts of a call that decide which group it is in. */
-export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload">;
+export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload"> & {
+  /** The limits of the token that calls. Handlers and schedules have none. */
+  readonly tokenLimits?: TokenRestrictions | undefined;
+};
 
 /** The lists are joined as bytes, so no invalid byte and no mark of the byte order may pass. */
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -24,7 +28,7 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export function withGroup(
   found: FoundFlow,
   source: Pick<FlowSource, "flow" | "reportUnreadable">,
-  { target, limitKey, headers, payload }: GroupedCall,
+  { target, limitKey, headers, payload, tokenLimits }: GroupedCall,
 ): FoundFlow {
   if (source.flow?.group === undefined) return found;
   const { policy, name } = source.flow.group;
@@ -37,10 +41,15 @@ export function withGroup(
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const key = name === undefined && !isWorkflowRun(target) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
+  // The calls of a group get each other's results and cancel each other, except with `refuse`. So
+  // a token for some keys shares a group of several keys only with tokens for the same keys.
+  const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
+  const spansKeys = key !== target.key && !hasKey && policy.mode !== "refuse";
+  const keys = spansKeys ? keysWithin(tokenLimits, target) : undefined;
   // One invocation runs a whole batch, and it has one key and counts against one limit.
   const id = isBatch
     ? groupIdOf(target, ["batch", fields, found.flow.limit, limitKey])
-    : groupIdOf({ ...target, key }, [kind, fields]);
+    : groupIdOf({ ...target, key }, keys ? [kind, fields, keys] : [kind, fields]);
   const group: CallGroup = { ...policy, id, items, parts: [] };
   return { flow: { ...found.flow, group }, problem };
 }

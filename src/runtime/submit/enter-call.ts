@@ -126,7 +126,15 @@ export function prepareCall(
   if (startMs !== undefined && mode === "call") throw delayOnCall();
   const { id, isFresh, idempotencyKey, retention, flow } = acceptCall(
     entry,
-    { target, headers, payload, limitKey, idempotencyKey: givenKey, mayMissOutcome: true },
+    {
+      target,
+      headers,
+      payload,
+      limitKey,
+      idempotencyKey: givenKey,
+      mayMissOutcome: true,
+      tokenLimits: entrance.limits,
+    },
     entrance,
   );
   const given = content.traceParent;
