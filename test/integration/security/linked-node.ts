@@ -71,10 +71,12 @@ const tools = restate.service({
   },
 });
 
-export async function startLinkedNode() {
+type Services = Parameters<typeof restate.createEndpointHandler>[0]["services"];
+
+export async function startLinkedNode(more: Services = []) {
   const folder = mkdtempSync(join(tmpdir(), "stet-links-"));
   writeFileSync(join(folder, "master.key"), randomBytes(32).toString("base64"));
-  const services = [approval, tools];
+  const services = [approval, tools, ...more];
   const deployment = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   await once(deployment.listen(0, "127.0.0.1"), "listening");
   const collector = await OtlpCollector.start("http");

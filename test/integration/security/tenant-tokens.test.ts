@@ -1,0 +1,245 @@
+// A token with limits reaches nothing of other tenants through groups, limits and rules.
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { LimitUsage } from "#core/api-types/limits";
+import { outputOf } from "#fixtures/run-built";
+import { exchange, PATIENTLY } from "#fixtures/webhooks";
+import { startLinkedNode } from "./linked-node.ts";
+
+/** The awakeable that each running call waits for, by the input of the call. */
+const waiting = new Map<string, string>();
+
+interface Input {
+  readonly page: string;
+  readonly name: string;
+}
+
+async function hold(context: restate.Context, { name }: Input): Promise<string> {
+  const { id, promise } = context.awakeable();
+  waiting.set(name, id);
+  await promise;
+  return `result of ${name}`;
+}
+
+const singleton = (mode: string, group: string) =>
+  restate.handlers.object.exclusive(
+    { metadata: { "stet.singleton": mode, "stet.group": group } },
+    hold,
+  );
+
+const pages = restate.object({
+  name: "Pages",
+  handlers: {
+    join: singleton("join", "{$.page}"),
+    replace: singleton("replace", "{$.page}"),
+    refuse: singleton("refuse", "{$.page}"),
+    joinOwn: singleton("join", "{key}/{$.page}"),
+  },
+});
+
+const report = restate.workflow({
+  name: "Report",
+  handlers: {
+    run: restate.handlers.workflow.workflow({ metadata: { "stet.singleton": "join" } }, hold),
+  },
+});
+
+const model = restate.service({
+  name: "Model",
+  handlers: {
+    ask: restate.handlers.handler(
+      { metadata: { "stet.limit": "openai/{$.name}" } },
+      async (_: restate.Context, { name }: Input) => name,
+    ),
+    hold,
+  },
+});
+
+let cluster: Awaited<ReturnType<typeof startLinkedNode>>;
+let secret: string;
+const tokens = new Map<string, string>();
+
+const LIMITS = {
+  ada: { keys: ["ada*"] },
+  bob: { keys: ["bob*"] },
+  anyKey: { keys: ["*"] },
+  acme: { scopes: ["acme"] },
+  adaOfAcme: { scopes: ["acme"], keys: ["ada*"] },
+  openai: { scopes: ["openai"] },
+  anyScope: { scopes: ["*"] },
+};
+type Who = keyof typeof LIMITS | "root";
+
+beforeAll(async () => {
+  cluster = await startLinkedNode([pages, report, model]);
+  secret = await cluster.prepare();
+  for (const [name, limits] of Object.entries(LIMITS)) {
+    const body = { name: name.toLowerCase(), roles: ["admin"], limits };
+    tokens.set(name, await cluster.createToken(body));
+  }
+});
+
+afterAll(() => cluster?.close());
+
+const call = (who: Who, path: string, input?: unknown) =>
+  cluster.call(path, input, cluster.as(tokens.get(who)));
+
+async function sql(who: Who, query: string): Promise<Record<string, unknown>[]> {
+  return (await cluster.admin("/query", { query }, tokens.get(who))).json.rows;
+}
+
+/** Resolves when the call runs, or waits for another call of its group. */
+async function begin(who: Who, path: string, input: Input) {
+  const headers = { ...cluster.as(tokens.get(who)) };
+  const once = path.startsWith("/Report") ? {} : { "idempotency-key": input.name };
+  const { json } = await cluster.call(`${path}/send`, input, { ...headers, ...once });
+  return await settled(json.invocationId, input.name);
+}
+
+async function settled(id: string, name: string) {
+  const query = "SELECT * FROM sys_scheduler WHERE blocked_on = 'group'";
+  const waits = async () => JSON.stringify(await sql("root", query)).includes(id);
+  await expect.poll(async () => waiting.has(name) || (await waits()), PATIENTLY).toBe(true);
+  return id;
+}
+
+/** Lets all handlers end, now and when they start, and reads the results. */
+async function resultsOf(...ids: string[]): Promise<unknown[]> {
+  const outputs = async () => {
+    for (const id of waiting.values()) await call("root", `/restate/awakeables/${id}/resolve`, 1);
+    const url = (id: string) => `${cluster.node.ingress}/restate/invocation/${id}/output`;
+    return await Promise.all(ids.map((id) => exchange("GET", url(id), undefined, cluster.as())));
+  };
+  const areReady = async () => (await outputs()).every(({ status }) => status !== 470);
+  await expect.poll(areReady, PATIENTLY).toBe(true);
+  const results = (await outputs()).map(({ json }) => json.message ?? json);
+  waiting.clear();
+  return results;
+}
+
+test.each<[string, Who, string, Who, string]>([
+  ["reads", "bob", "/Pages/bob/join", "ada", "/Pages/ada/join"],
+  ["reads a backend's", "root", "/Pages/bob/join", "ada", "/Pages/ada/join"],
+  ["cancels", "bob", "/Pages/bob/replace", "ada", "/Pages/ada/replace"],
+  ["answers", "ada", "/Pages/ada/join", "root", "/Pages/bob/join"],
+  ["joins a workflow's", "bob", "/Report/bob/run", "ada", "/Report/ada/run"],
+])("a token for one key never %s call of another key", async (page, one, first, other, second) => {
+  const ids = [
+    await begin(one, first, { page, name: `first ${page}` }),
+    await begin(other, second, { page, name: `second ${page}` }),
+  ];
+
+  expect(await resultsOf(...ids)).toEqual([`result of first ${page}`, `result of second ${page}`]);
+});
+
+test("nor does a call that such a token makes in the console", async () => {
+  const page = "console";
+  const first = await begin("root", "/Pages/bob/join", { page, name: "of bob" });
+  const input = { page, name: "of ada" };
+  const body = { service: "Pages", handler: "join", key: "ada", input, idempotency_key: page };
+
+  const { json } = await cluster.admin("/stet/invocations", body, tokens.get("ada"));
+
+  const second = await settled(json.id, input.name);
+  expect(await resultsOf(first, second)).toEqual(["result of of bob", "result of of ada"]);
+});
+
+test.each<[string, Who, string, Who, string]>([
+  ["the keys of one token", "ada", "/Pages/ada-1/join", "ada", "/Pages/ada-2/join"],
+  ["a token for all keys", "root", "/Pages/bob/join", "anyKey", "/Pages/ada/join"],
+  ["a name with the key", "root", "/Pages/ada/joinOwn", "ada", "/Pages/ada/joinOwn"],
+])("calls still share a group with %s", async (page, one, first, other, second) => {
+  const ids = [
+    await begin(one, first, { page, name: `first ${page}` }),
+    await begin(other, second, { page, name: `second ${page}` }),
+  ];
+
+  expect(await resultsOf(...ids)).toEqual(Array(2).fill(`result of first ${page}`));
+});
+
+test("a singleton that refuses still spans all keys, since it shares no result", async () => {
+  const input = { page: "refuse", name: "only" };
+  const id = await begin("bob", "/Pages/bob/refuse", input);
+
+  expect((await call("ada", "/Pages/ada/refuse", input)).status).toBe(409);
+  expect(await resultsOf(id)).toEqual(["result of only"]);
+});
+
+const RULES = ["*", "*/bob", "acme", "acme/*", "acme/bob", "beta", "openai", "openai/beta"];
+
+test("a token sees the use of its scope, and not that of a limit with the same name", async () => {
+  const rules = RULES.map((pattern) => ({ pattern, limits: { budgets: ["100/1mo"] } }));
+  await exchange("PUT", `${cluster.node.admin}/limits/rules`, rules, cluster.as());
+  await call("root", "/restate/scope/beta/call/Model/ask", { name: "beta" });
+  await call("acme", "/restate/scope/acme/call/Model/ask", { name: "acme" });
+  const usageOf = async (who: Who): Promise<LimitUsage> =>
+    (await cluster.admin("/stet/limits/usage", undefined, tokens.get(who))).json;
+  const history = async () => (await usageOf("root")).history.map(({ pattern }) => pattern);
+  await expect.poll(history, PATIENTLY).toEqual(expect.arrayContaining(["acme", "openai/beta"]));
+  const seenBy = async (who: Who) => {
+    const { rules, history } = await usageOf(who);
+    const names = [
+      rules.flatMap(({ levels }) => levels.map(({ path }) => path)),
+      history.map(({ pattern }) => pattern),
+      (await sql(who, "SELECT level FROM sys_limit_levels")).map(({ level }) => level),
+      (await sql(who, "SELECT level FROM sys_limit_amounts")).map(({ level }) => level),
+    ];
+    return names.map((each) => each.toSorted());
+  };
+
+  expect(await seenBy("openai")).toEqual([[], [], [], []]);
+  expect(await seenBy("ada")).toEqual([[], [], [], []]);
+  expect(await seenBy("acme")).toEqual(Array(4).fill(["acme"]));
+  expect(await seenBy("anyScope")).toEqual(
+    Array(4).fill(["acme", "beta", "openai", "openai/beta"]),
+  );
+});
+
+test.each<[Who, readonly string[]]>([
+  ["ada", ["*"]],
+  ["adaOfAcme", ["*", "acme", "acme/*"]],
+  ["acme", ["*", "*/bob", "acme", "acme/*", "acme/bob"]],
+  ["openai", ["*", "*/bob"]],
+  ["anyKey", RULES],
+  ["anyScope", RULES],
+])("the token %s sees the rules %j", async (who, expected) => {
+  for (const table of ["sys_rules", "sys_rule_limits"]) {
+    const rows = await sql(who, `SELECT pattern FROM ${table}`);
+    expect(rows.map(({ pattern }) => pattern).toSorted()).toEqual(expected);
+  }
+});
+
+test("nothing takes an answer for a scope whose key is destroyed", async () => {
+  const workflow = { workflow: "Approval", key: "doomed", scope: "doomed" };
+  const links = await cluster.begin(
+    "doomed",
+    [
+      ["resolve", { value: 1 }],
+      ["resolve", {}],
+      ["reject", { reason: "no" }],
+      ["resolve", { ...workflow, promise: "other" }],
+      ["reject", { ...workflow, promise: "other" }],
+      ["result", workflow],
+    ],
+    "doomed",
+  );
+  const sent = await call("root", "/restate/scope/doomed/send/Model/hold", { name: "doomed" });
+  await expect.poll(() => waiting.get("doomed"), PATIENTLY).toBeDefined();
+  const awakeable = waiting.get("doomed");
+  const use = (method: string, path: string) => exchange(method, cluster.node.ingress + path);
+  const env = { RESTATE_AUTH_TOKEN: secret };
+
+  await outputOf(["keys", "destroy", "doomed", "--yes", "--admin", cluster.node.admin], { env });
+
+  const complete = `/stet/invocations/${sent.json.invocationId}/complete`;
+  const answers = [];
+  for (const path of links) answers.push(await use("GET", path));
+  for (const path of links.slice(0, -1)) answers.push(await use("POST", path));
+  answers.push(
+    await call("root", `/restate/awakeables/${awakeable}/resolve`, 1),
+    await call("root", `/restate/awakeables/${awakeable}/reject`, "no"),
+    await cluster.admin(complete, { awakeable, value: 1 }),
+    await cluster.admin("/stet/streams/tokens", { scope: "doomed", name: "chat" }),
+  );
+  expect(answers.map(({ status }) => status)).toEqual(Array(15).fill(410));
+});
