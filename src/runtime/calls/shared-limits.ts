@@ -12,7 +12,7 @@ export function findSharedLimits(schema: SchemaView): IsShared {
     for (const handler of schema.handlerNames(service)) {
       const first = schema.resolveHandler(service, handler)?.flow?.limit?.[0] ?? [];
       const [only] = first;
-      if (first.length === 1 && typeof only === "object" && only.text === "scope") continue;
+      if (first.length === 1 && typeof only === "object" && only.kind === "scope") continue;
       patterns.add(first.map((part) => (typeof part === "string" ? part : "*")).join(""));
     }
   }

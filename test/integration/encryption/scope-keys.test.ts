@@ -115,8 +115,8 @@ test("with its key, the data of a scope is lost on all nodes and in snapshots", 
     );
   }
   await expectRecordsToGoOn();
-  await callNode(node(0), `restate/awakeables/${waiting[0]}/resolve`, "now");
-  expect((await held).status).toBe(410);
+  const resolved = await callNode(node(0), `restate/awakeables/${waiting[0]}/resolve`, "now");
+  expect([resolved.status, (await held).status]).toEqual([410, 410]);
   const state = await queryNode(node(0), "SELECT scope, value_utf8 FROM state");
   expect(state.find(({ scope }) => scope === "acme")?.["value_utf8"]).toContain("destroyed");
   expect(state.find(({ scope }) => scope === "other")?.["value_utf8"]).toContain(OTHER);

@@ -223,9 +223,9 @@ test("nothing takes an answer for a scope whose key is destroyed", async () => {
     ],
     "doomed",
   );
-  const sent = await call("root", "/restate/scope/doomed/send/Model/hold", { name: "doomed" });
-  await expect.poll(() => waiting.get("doomed"), PATIENTLY).toBeDefined();
-  const awakeable = waiting.get("doomed");
+  const send = (name: string) => call("root", "/restate/scope/doomed/send/Model/hold", { name });
+  const [sent] = [await send("admin"), await send("resolve"), await send("reject")];
+  await expect.poll(() => waiting.size, PATIENTLY).toBe(3);
   const use = (method: string, path: string) => exchange(method, cluster.node.ingress + path);
   const env = { RESTATE_AUTH_TOKEN: secret };
 
@@ -236,9 +236,9 @@ test("nothing takes an answer for a scope whose key is destroyed", async () => {
   for (const path of links) answers.push(await use("GET", path));
   for (const path of links.slice(0, -1)) answers.push(await use("POST", path));
   answers.push(
-    await call("root", `/restate/awakeables/${awakeable}/resolve`, 1),
-    await call("root", `/restate/awakeables/${awakeable}/reject`, "no"),
-    await cluster.admin(complete, { awakeable, value: 1 }),
+    await call("root", `/restate/awakeables/${waiting.get("resolve")}/resolve`, 1),
+    await call("root", `/restate/awakeables/${waiting.get("reject")}/reject`, "no"),
+    await cluster.admin(complete, { awakeable: waiting.get("admin"), value: 1 }),
     await cluster.admin("/stet/streams/tokens", { scope: "doomed", name: "chat" }),
   );
   expect(answers.map(({ status }) => status)).toEqual(Array(15).fill(410));

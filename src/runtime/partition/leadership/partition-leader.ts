@@ -32,6 +32,7 @@ import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import { type BuiltCommand, buildCommand, type LoggedRequest } from "../rpc/build-command.ts";
+import { submitSignal } from "../rpc/encrypt-request.ts";
 import { findAnswer } from "../rpc/find-answer.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
 import { attemptInput, decryptedInput, NO_SCOPE } from "./attempt-input.ts";
@@ -283,7 +284,11 @@ export class PartitionLeader implements InvokerHost {
     }
     const encryption = services.encryption?.();
     if (encryption?.isActive !== true) return this.#submit(request, deduplicationId, caller);
-    const submit = (encrypted: LoggedRequest) => this.#submit(encrypted, deduplicationId, caller);
+    const submit = (encrypted: LoggedRequest) => {
+      const send = () => this.#submit(encrypted, deduplicationId, caller);
+      if (encrypted.kind !== "append-signal") return send();
+      return submitSignal(encrypted, encryption, store, send);
+    };
     try {
       const encrypted = encryptRequest(request, encryption, store);
       return encrypted instanceof Promise ? encrypted.then(submit) : submit(encrypted);

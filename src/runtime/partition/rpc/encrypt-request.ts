@@ -22,15 +22,33 @@ export function encryptSignal(
   store: Pick<PartitionStore, "readStored">,
 ): LoggedRequest | Promise<LoggedRequest> {
   if (request.result.kind === "void") return request;
-  const { invocationId } = request;
   const encrypt = (scope: string | undefined) => {
-    encryption.requireKey(scope);
     return { ...request, result: encryption.for(scope).result(request.result) };
   };
-  const scope = store.readStored(
-    (state) => state.invocations.get(invocationId)?.metadata.target.scope,
-  );
+  const scope = scopeOf(request, store);
   return scope instanceof Promise ? scope.then(encrypt) : encrypt(scope);
+}
+
+/**
+ * Submits a signal, and then refuses it if the key of its scope is destroyed. Nobody can read its
+ * value, but the record wakes the handler, which fails and so frees its callers.
+ */
+export async function submitSignal<Reply>(
+  request: RequestOf<"append-signal">,
+  encryption: Encryption,
+  store: Pick<PartitionStore, "readStored">,
+  submit: () => Promise<Reply>,
+): Promise<Reply> {
+  const [scope, reply] = await Promise.all([scopeOf(request, store), submit()]);
+  if (request.result.kind !== "void") encryption.requireKey(scope);
+  return reply;
+}
+
+function scopeOf(
+  { invocationId }: RequestOf<"append-signal">,
+  store: Pick<PartitionStore, "readStored">,
+) {
+  return store.readStored((state) => state.invocations.get(invocationId)?.metadata.target.scope);
 }
 
 export function encryptPromise(request: RequestOf<"complete-promise">, encryption: Encryption) {

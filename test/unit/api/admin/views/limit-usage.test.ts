@@ -9,6 +9,7 @@ const level = (path: string) => ({
 });
 const services = {
   clock: { nowMs: () => 0 },
+  registry: { view: () => ({ serviceNames: () => [] }) },
   limitUsage: {
     async *levels() {
       yield [level("eu")];
