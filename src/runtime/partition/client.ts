@@ -76,6 +76,8 @@ export type PartitionRequest =
       readonly inputType?: string | undefined;
       readonly checksState?: boolean | undefined;
       readonly given?: GivenResult | undefined;
+      /** Set by `limitClient` for a token that may use only some keys. They decide the group. */
+      readonly tokenLimits?: { readonly keys: readonly string[] } | undefined;
     }
   | { readonly kind: "purge-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "purge-journal"; readonly invocationId: InvocationId }

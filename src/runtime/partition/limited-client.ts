@@ -3,6 +3,7 @@ import {
   type Belongings,
   describeRefusal,
   isWithin,
+  keysWithin,
   type TokenRestrictions,
 } from "#security/permissions/limits";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
@@ -34,10 +35,13 @@ export function limitClient(
     homeBuckets: (service) => client.homeBuckets(service),
     async request(id, request, caller): Promise<PartitionReply> {
       const named = belongingsOf(request, limits);
-      if (named !== undefined) check(named);
+      const owner = named ?? (await progress({ invocationId: id, known: undefined }))?.target;
       // Asking all the same could reach one that begins at this moment.
-      else if ((await progress({ invocationId: id, known: undefined })) === undefined) return GONE;
-      return client.request(id, request, caller);
+      if (owner === undefined) return GONE;
+      check(owner);
+      if (request.kind !== "restart-invocation") return client.request(id, request, caller);
+      const keys = keysWithin(limits, owner);
+      return client.request(id, keys ? { ...request, tokenLimits: { keys } } : request, caller);
     },
     async requestByPartitionKey(partitionKey, request, caller): Promise<PartitionReply> {
       const named = belongingsOf(request, limits);

@@ -144,6 +144,20 @@ test("nor does a call that such a token makes in the console", async () => {
   expect(await resultsOf(first, second)).toEqual(["result of of bob", "result of of ada"]);
 });
 
+test.each(["old", "new"])("nor does a rerun by such a token, with the %s input", async (age) => {
+  const own = { page: `rerun ${age}`, name: `ada ${age}` };
+  const before = age === "old" ? own : { ...own, page: "elsewhere" };
+  const ended = await begin("root", "/Pages/ada/join", before);
+  await resultsOf(ended);
+  const first = await begin("root", "/Pages/bob/join", { ...own, name: `bob ${age}` });
+  const body = age === "old" ? {} : { input: own };
+
+  const { json } = await cluster.admin(`/stet/invocations/${ended}/rerun`, body, tokens.get("ada"));
+
+  const second = await settled(json.id, own.name);
+  expect(await resultsOf(first, second)).toEqual([`result of bob ${age}`, `result of ada ${age}`]);
+});
+
 test.each<[string, Who, string, Who, string]>([
   ["the keys of one token", "ada", "/Pages/ada-1/join", "ada", "/Pages/ada-2/join"],
   ["a token for all keys", "root", "/Pages/bob/join", "anyKey", "/Pages/ada/join"],

@@ -134,6 +134,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     given: optional(5, givenResultCodec),
     inputType: optional(6, string),
     checksState: optional(7, bool),
+    tokenLimits: optional(8, message({ keys: repeated(1, string) })),
   }),
   "purge-invocation": variant(10, target),
   "purge-journal": variant(11, target),

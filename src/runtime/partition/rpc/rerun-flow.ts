@@ -1,4 +1,4 @@
-/** The limit, cost and group of a rerun whose input an operator has replaced. */
+/** The limit, cost and group of a rerun with a new input, or by a token for some keys. */
 import { type CallFlow, decodeInput } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { withInput } from "#core/state-machine/given-results";
@@ -21,16 +21,20 @@ export function findRerunFlow(
   request: Extract<PartitionRequest, { readonly kind: "restart-invocation" }>,
   { schema, encryption, format }: RerunSources,
 ): CallFlow | undefined {
-  if (request.input === undefined || !allows(format, "limited-reruns")) return undefined;
+  const { tokenLimits } = request;
+  if (!allows(format, "limited-reruns")) return undefined;
+  if (request.input === undefined && tokenLimits === undefined) return undefined;
   const status = state.invocations.get(request.invocationId);
   if (status?.kind !== "completed" || status.journalLength === 0) return undefined;
   const { target, limitKey, flow: before } = status.metadata;
+  if (request.input === undefined && before?.group === undefined) return undefined;
   const entry = findHandler(schema, target);
   const [input] = withInput(state.journals.view(request.invocationId).entries, request);
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
-  const call = { target, limitKey, ...contents };
+  const call = { target, limitKey, tokenLimits, ...contents };
   const { flow } = buildTerms(entry, call, { hasIdempotencyKey: false });
+  if (request.input === undefined) return before && { ...before, group: flow?.group };
   if (flow === undefined && before === undefined) return undefined;
   // The priority may be that of the handler which made the first call.
   return { cost: [], ...flow, priority: flow?.priority ?? before?.priority };
