@@ -278,8 +278,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "an idempotency key does not reach the invocation",
     file: "src/runtime/submit/enter-call.ts",
-    from: "limitKey, idempotencyKey: givenKey,",
-    to: "limitKey, idempotencyKey: undefined,",
+    from: "      idempotencyKey: givenKey,",
+    to: "      idempotencyKey: undefined,",
   },
   {
     name: "a registration forgets the deployments before",
