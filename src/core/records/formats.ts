@@ -94,8 +94,6 @@ const FIRST_FORMATS = {
   import: 5,
   /** Services may be confined to their scope. The build before would ignore that. */
   "confined-scopes": 6,
-  /** The producers and sequences of streams are encrypted. */
-  "encrypted-producers": 6,
   /** The calls of `stet.on-expiry` count against the limit of their handler. */
   "limited-expiry": 6,
   /** A rerun with another input takes its limit, cost and group from that input. */
