@@ -5,6 +5,7 @@ import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { AdminError, textError } from "./admin-error.ts";
 import { BODY_SIZES } from "./body-size.ts";
 import { parseBounded, parseLongStrings } from "./bounded-json.ts";
+import { findMisspelledMember } from "./misspelled-member.ts";
 import type { Route } from "./route.ts";
 import { describeIssue, describeProblem } from "./shape-problem.ts";
 
@@ -59,8 +60,12 @@ async function parse(route: Route, raw: RawBody, look: (json: unknown) => void):
   const json = await parseJson(raw, route);
   look(json);
   const parsed = route.body.safeParse(json, { error: describeIssue });
-  if (parsed.success) return parsed.data;
-  const detail = describeProblem(parsed.error);
+  // Restate's routes ignore all members that they do not know.
+  const isOurs = route.path.startsWith("/stet/");
+  const detail = parsed.success
+    ? isOurs && findMisspelledMember(route.body, json)
+    : describeProblem(parsed.error);
+  if (!detail) return parsed.data;
   throw textError(
     "UNPROCESSABLE",
     `Failed to deserialize the JSON body into the target type: ${detail}`,

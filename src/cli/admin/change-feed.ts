@@ -8,6 +8,7 @@ import type {
   PageEnd,
   SkippedChanges,
 } from "#core/api-types/change-feed";
+import type { ServiceList } from "#core/api-types/registry";
 import {
   adminCommand,
   commandGroup,
@@ -73,8 +74,17 @@ function enableCommand(): Command {
       export: await exportOf(run),
     };
     await report(run, await run.client.call<FeedStatus>(PATH, { method: "PATCH", body }));
+    if (service !== undefined) await warnOfUnknown(run, service);
     return 0;
   });
+}
+
+/** A service may be registered later, so its name is no reason to refuse. */
+async function warnOfUnknown(run: Run, names: readonly string[]): Promise<void> {
+  const { services } = await run.client.call<ServiceList>("/services");
+  for (const name of names.filter((each) => !services.some((known) => known.name === each))) {
+    run.note(`Warning: no service "${name}" is registered, so the feed has no changes of it`);
+  }
 }
 
 async function sizeOf(text: string): Promise<number> {

@@ -17,7 +17,8 @@ In a terminal, [\`stet\`](commands.md) does the same. Failures have a [code](err
 
 A body may have 64 KiB, and [more](limits.md#admin-api) where it holds SQL, lists or payloads. Few
 routes have a dry run, and \`/openapi\` shows how to ask for it. Stet refuses a request that
-asks for one in any other way, or of another route, and does nothing.`;
+asks for one in any other way, or of another route, and does nothing. Below \`/stet\`, it also
+refuses a member that looks like a misspelling of one that it knows.`;
 
 /** Titles by the tags of routes, in the order of the page. */
 const GROUPS: readonly (readonly [title: string, ...tags: string[]])[] = [

@@ -106,3 +106,16 @@ test.each([
 
   expect(outcome).toMatchObject({ exitCode: 0, noted: expect.stringMatching(noted) });
 });
+
+test("enabling the change feed for a service that is not registered gets a warning", async () => {
+  const admin = await startAdmin({
+    "GET /services": { services: [{ name: "Shelf" }] },
+    PATCH: { enabled: false },
+  });
+  onTestFinished(() => admin.close());
+
+  const variables = { RESTATE_ADMIN_URL: admin.url };
+  const { noted } = await runCommand("change-feed enable --service Shelf Shelv", { variables });
+
+  expect(noted.match(/no service "\w+"/g)).toEqual(['no service "Shelv"']);
+});
