@@ -100,6 +100,8 @@ const FIRST_FORMATS = {
   "limited-reruns": 6,
   /** The index of objects reads Python's JSON, and marks state that it cannot read. */
   "unreadable-state": 6,
+  /** A rule keeps the text of a pattern whose parts are stored as hashes. */
+  "written-patterns": 6,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;
