@@ -1,6 +1,7 @@
 /** What an operator writes in a rule besides its concurrency, and what that means. */
 import type { Budget, FlowLimits, Rate } from "./flow.ts";
 import {
+  daysOfMonths,
   parseAmount,
   parseBudget,
   parseRate,
@@ -174,7 +175,9 @@ function isTimeZone(timeZone: string): boolean {
 
 function readMaxWait(text: string): number {
   const ms = parseWholeMs(text) ?? 0;
-  const reason = `${quote(text)} is not a duration from 1ms to 365d, such as 30s`;
+  const days = daysOfMonths(text) ?? 0;
+  const example = days >= 1 && days <= 365 ? `${days}d` : "30s";
+  const reason = `${quote(text)} is not a duration from 1ms to 365d, such as ${example}`;
   need(ms >= 1 && ms <= WAIT_MS_MAX, "max_wait", reason);
   return ms;
 }

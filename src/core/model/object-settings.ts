@@ -2,7 +2,7 @@
 import { type AboutPath, parseAboutFields } from "./about-fields.ts";
 import type { Parsed } from "./call-template.ts";
 import { findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
-import { parseWholeMs } from "./rate-text.ts";
+import { daysOfMonths, parseWholeMs } from "./rate-text.ts";
 import { xxh3 } from "./xxh3.ts";
 
 /** The names of the metadata, by the settings with which operators replace them. */
@@ -40,7 +40,8 @@ export type IndexValue = string | number | boolean | null;
  */
 export const UNREADABLE = "\udfff";
 
-const EXPIRY_MS = { min: 1_000, max: 100 * 366 * 24 * 60 * 60_000 };
+const DAY_MS = 24 * 60 * 60_000;
+const EXPIRY_MS = { min: 1_000, max: 100 * 366 * DAY_MS };
 /** A longer text is kept as its start and a hash. */
 export const TEXT_LENGTH_MAX = 200;
 const SHORTENED = new RegExp(`^.{${TEXT_LENGTH_MAX}}…[\\da-z]{1,13}$`, "s");
@@ -50,6 +51,10 @@ export function parseExpiresAfter(text: string): Parsed<number | undefined> {
   if (text === "never") return { ok: true, value: undefined };
   const ms = parseWholeMs(text) ?? 0;
   if (ms >= EXPIRY_MS.min && ms <= EXPIRY_MS.max) return { ok: true, value: ms };
+  const days = daysOfMonths(text) ?? 0;
+  if (days > 0 && days * DAY_MS <= EXPIRY_MS.max) {
+    return { ok: false, problem: `months and years differ in length, so write ${days}d` };
+  }
   return { ok: false, problem: "it must be a duration like 30d, from 1s to 100 years, or never" };
 }
 

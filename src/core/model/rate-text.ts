@@ -10,6 +10,12 @@ const RATE_PERIOD_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
 const UNIT_NAME = /^[a-z][a-z0-9_-]{0,31}$/;
 /** Whoever writes `5k` or `1e6` means a number, not 5 of the unit "k". */
 const NUMBER_SUFFIX = /^(?:[kmb]|e\d.*)$/;
+const NUMBER = "(\\d{1,4}(?:\\.\\d+)?) ?";
+/** A lowercase `m` means minutes. */
+const MONTHS_AND_YEARS = new RegExp(
+  `^P?(?:${NUMBER}[yY](?:ears?|rs?)?,? ?)?(?:${NUMBER}(?:[mM]o(?:nths?|ns?|s)?|M),? ?)?` +
+    "(?:(\\d{1,4}) ?[dD](?:ays?)?)?$",
+);
 /** The first spelling of each is printed. */
 const CALENDAR_PERIODS = {
   hour: ["1h", "h", "hour", "1hour"],
@@ -43,8 +49,13 @@ export function parseRate(text: string): Rate | string {
   if (parts === undefined) return "a rate is a count and a period, as in 500/1m or 200000tokens/1m";
   const amount = parseAmount(parts.amount);
   if (typeof amount === "string") return amount;
-  const periodMs = parseWholeMs(/^[a-z]/.test(parts.period) ? `1${parts.period}` : parts.period);
-  if (periodMs === undefined) return "the period must be a duration such as 1s, 1m or 1h";
+  const period = /^[a-z]/.test(parts.period) ? `1${parts.period}` : parts.period;
+  const periodMs = parseWholeMs(period);
+  if (periodMs === undefined) {
+    const usual = "the period must be a duration such as 1s, 1m or 1h";
+    if (daysOfMonths(period) === undefined) return usual;
+    return `${usual}; for a month, write 30d, or set a budget per calendar month`;
+  }
   if (periodMs < RATE_PERIOD_MS_MIN || periodMs > RATE_PERIOD_MS_MAX) {
     return "the period must be from 100ms to 31d";
   }
@@ -82,6 +93,14 @@ export function parseWholeMs(text: string): number | undefined {
     if (error instanceof DurationError) return undefined;
     throw error;
   }
+}
+
+/** About how many days `6mo`, `1 year` or `P1Y6M` are; undefined without months and years. */
+export function daysOfMonths(text: string): number | undefined {
+  const [, years, months, days] = MONTHS_AND_YEARS.exec(text) ?? [];
+  if (years === undefined && months === undefined) return undefined;
+  const all = 12 * Number(years ?? 0) + Number(months ?? 0);
+  return Math.round(365 * Math.floor(all / 12) + 30 * (all % 12)) + Number(days ?? 0);
 }
 
 /** Prints a duration as one word, so that a shell does not split it. */
