@@ -1,18 +1,22 @@
 /** What partitions follow of the rule book, and of the metadata of services. */
 
+import type { ConditionFinding } from "#base/conditions";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
 import { KEY_SOURCE } from "#core/model/object-settings";
 import { allows } from "#core/records/formats";
 import { type LimitRule, type PartitionRule, pauseOf } from "#core/state-machine/index";
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import {
+  currentReports,
   findFlowProblems,
   impliedRules,
   type Rule,
   type RuleBook,
   type SchemaSnapshot,
+  servingRevisions,
   zoneOffsets,
 } from "#runtime/schema/index";
+import { findIdleMetadata } from "#runtime/schema/metadata-warnings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 
 interface Present {
@@ -56,6 +60,36 @@ export function objectRules(
 export function ignoredMetadata(schema: SchemaSnapshot): readonly { readonly detail: string }[] {
   const problems = schema.latestRevisions().flatMap(({ service }) => findFlowProblems(service));
   return problems.slice(0, 1).map((detail) => ({ detail }));
+}
+
+/** The services with `stet.*` metadata that has no effect. */
+export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFinding[] {
+  return byService(
+    servingRevisions(schema).flatMap((revision) =>
+      findIdleMetadata(revision).map((text) => ({ service: revision.service.name, text })),
+    ),
+  );
+}
+
+/** The units and limits that only the rules name, or only the metadata. */
+export function unmatchedLimits(
+  book: RuleBook,
+  schema: SchemaSnapshot,
+): readonly ConditionFinding[] {
+  if (schema.allowsFlow?.() === false) return [];
+  const { unmatched } = currentReports(schema, book);
+  return byService(unmatched.map(({ services: [service], text }) => ({ service, text })));
+}
+
+/** One finding for each service, and one for what concerns none. It quotes the first text. */
+function byService(
+  found: readonly { readonly service: string | undefined; readonly text: string }[],
+): readonly ConditionFinding[] {
+  return [...Map.groupBy(found, ({ service }) => service)].map(([service, own]) => {
+    const [first, ...others] = new Set(own.map(({ text }) => text));
+    const detail = `${first}${others.length > 0 ? ` (and ${others.length} more)` : ""}`;
+    return service === undefined ? { detail } : { service, detail };
+  });
 }
 
 /** Undefined for a rule that is switched off or sets nothing. */

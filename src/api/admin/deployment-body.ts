@@ -1,7 +1,13 @@
 import type { Secret } from "#base/secret";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { ReleaseSummary } from "#core/api-types/releases";
-import { revealUri, type SchemaSnapshot, type StoredDeployment } from "#runtime/schema/index";
+import {
+  type Rule,
+  revealUri,
+  type SchemaSnapshot,
+  ServiceReports,
+  type StoredDeployment,
+} from "#runtime/schema/index";
 import { lastChangeOf } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { formatNanoTimestamp } from "./nano-timestamp.ts";
@@ -74,9 +80,9 @@ export function deploymentSummary(
 export function deploymentDetails(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,
-  hidesSecrets = false,
+  { hidesSecrets = false, rules }: { hidesSecrets?: boolean; rules?: readonly Rule[] },
 ): DeploymentReply<ServiceReply> {
-  const body = deploymentBody(deployment, servicesOf(deployment, snapshot), hidesSecrets);
+  const body = deploymentBody(deployment, servicesOf(deployment, snapshot, rules), hidesSecrets);
   return { ...body, release: releaseOf(deployment, snapshot) };
 }
 
@@ -91,9 +97,13 @@ function releaseOf(
   return { state, percent };
 }
 
+/** @param rules without them, the reports say nothing about rules */
 export function servicesOf(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,
+  rules: readonly Rule[] | undefined,
 ): readonly ServiceReply[] {
-  return deployment.services.map((service) => serviceBody({ deployment, service }, snapshot));
+  const revisions = deployment.services.map((service) => ({ deployment, service }));
+  const reports = new ServiceReports(snapshot, rules, revisions);
+  return revisions.map((revision) => serviceBody(revision, snapshot, reports));
 }

@@ -15,6 +15,7 @@ import {
   resolveServiceOptions,
   type SchemaMaxima,
   type SchemaSnapshot,
+  type ServiceReports,
   type ServiceRevision,
   type StoredHandler,
   statePreloadOf,
@@ -29,7 +30,11 @@ const HANDLER_TYPES = { exclusive: "Exclusive", shared: "Shared", workflow: "Wor
 const ON_MAX_ATTEMPTS = { pause: "Pause", kill: "Kill" } as const;
 
 /** Prints a service revision with its effective options. */
-export function serviceBody(revision: ServiceRevision, snapshot: SchemaSnapshot): ServiceReply {
+export function serviceBody(
+  revision: ServiceRevision,
+  snapshot: SchemaSnapshot,
+  reports: ServiceReports,
+): ServiceReply {
   const { service, deployment } = revision;
   const options = resolveServiceOptions(deployment, service, snapshot.defaults);
   const { retryPolicy } = options;
@@ -58,6 +63,7 @@ export function serviceBody(revision: ServiceRevision, snapshot: SchemaSnapshot)
       maxima: snapshot.defaults.maxima,
       subject: "service",
     }),
+    ...reports.of(revision),
   };
 }
 

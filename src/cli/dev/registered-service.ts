@@ -9,6 +9,7 @@ import {
   listServices,
   register,
   type Service,
+  tellOfMetadata,
 } from "#libraries/endpoint/registration";
 import { checkWaitingCalls } from "./check-waiting.ts";
 
@@ -201,6 +202,7 @@ export class RegisteredService {
     this.#registered = served;
     this.#note(digest);
     print(`Registered ${uri}: ${listServices(result.services)}`);
+    tellOfMetadata(result.services, this.#options);
     if (isFirst) onFirst(result.services);
     await this.#retryCalls();
   }

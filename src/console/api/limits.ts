@@ -3,10 +3,13 @@
 import type { LimitUsage, RuleUse } from "#core/api-types/limits";
 import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
 import type { PausedQueues } from "#core/api-types/server";
+import { unhashPath } from "#core/model/rule-pattern";
 import { Refusal, request, runSql } from "./client.ts";
 
 export interface Rule extends FlowSettings {
   readonly pattern: string;
+  /** The pattern as its author wrote it, if `pattern` has hashes of it. */
+  readonly written?: string | undefined;
   /** Any number if it is missing. */
   readonly concurrency?: number | undefined;
   readonly description?: string | undefined;
@@ -89,9 +92,13 @@ export async function getLimits(signal: AbortSignal): Promise<Limits> {
   return { rules, usages, usage, queues, tookMs: performance.now() - startMs };
 }
 
-function usagesOf({ pattern, running, held, levels }: RuleUse): readonly Usage[] {
+function usagesOf({ pattern, written, running, held, levels }: RuleUse): readonly Usage[] {
   const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
-  const named = limited.map((level) => ({ ...level, pattern, name: level.path }));
+  const named = limited.map((level) => ({
+    ...level,
+    pattern,
+    name: unhashPath(level.path, written),
+  }));
   return [{ pattern, running, waiting: held }, ...named];
 }
 
@@ -105,14 +112,20 @@ async function listPaused(signal: AbortSignal): Promise<readonly string[]> {
   }
 }
 
-/** Refused if a colleague has changed the rule since it was read. Other limits stay. */
-export function putRule(rule: Rule, changes: FlowChanges = {}): Promise<unknown> {
+/**
+ * Refused if a colleague has changed the rule since it was read. Other limits stay.
+ *
+ * @returns the warnings about the rule
+ */
+export async function putRule(rule: Rule, changes: FlowChanges = {}): Promise<readonly string[]> {
   const { pattern, concurrency, description, disabled, version } = rule;
   const precondition = { type: version === undefined ? "does_not_exist" : "matches", version };
   const json = [
     { pattern, description, disabled, limits: { concurrency, ...changes }, precondition },
   ];
-  return request(["limits", "rules"], { method: "PUT", json });
+  type Written = readonly { readonly warnings?: readonly string[] }[];
+  const [written] = await request<Written>(["stet", "rules"], { method: "PUT", json });
+  return written?.warnings ?? [];
 }
 
 export function deleteRule({ pattern, version }: Rule): Promise<unknown> {

@@ -50,6 +50,8 @@ export interface LevelUse {
 /** All levels of a rule. */
 export interface RuleUse {
   readonly pattern: string;
+  /** The pattern as its author wrote it, if `pattern` has hashes of it. */
+  readonly written?: string | undefined;
   readonly level_count: number;
   /** Of the level with the most. */
   readonly running: number;

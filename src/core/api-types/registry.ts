@@ -20,8 +20,34 @@ export interface ServiceName {
   readonly revision: number;
 }
 
+/** One thing that metadata does, in words. */
+export interface InForce {
+  /** `Chat`, or `Chat/say` if it holds for only that handler. */
+  readonly subject: string;
+  /** Such as "state expires after 6 minutes without a write". */
+  readonly text: string;
+}
+
+/** What the `stet.*` metadata of a service does. An empty list is left out. */
+export interface ServiceReport {
+  readonly in_force?: readonly InForce[] | undefined;
+  /** Metadata that has no effect or is unclear, and limits that only one side names. */
+  readonly warnings?: readonly string[] | undefined;
+}
+
+/** The lines that a registration prints. Services may share a warning, which is said once. */
+export function printReports(services: readonly ServiceReport[]) {
+  const warnings = new Set(services.flatMap((service) => service.warnings ?? []));
+  return {
+    inForce: services
+      .flatMap((service) => service.in_force ?? [])
+      .map(({ subject, text }) => `${subject}: ${text}`),
+    warnings: [...warnings].map((text) => `Warning: ${text}`),
+  };
+}
+
 /** `GET /services/{name}`. Its other members are the settings of the service. */
-export interface ServiceReply extends ServiceName {
+export interface ServiceReply extends ServiceName, ServiceReport {
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly handlers: readonly HandlerReply[];
   readonly deployment_id: string;

@@ -9,6 +9,7 @@ import {
   type RegistrationOptions,
   type RegistrationResult,
   register,
+  tellOfMetadata,
 } from "./registration.ts";
 
 export interface ConnectOptions {
@@ -123,8 +124,10 @@ async function registerFirst(
   if (result.isNew) {
     const isOwn = missing.length + added.length === 0;
     const own = isOwn ? result : await registerOwn(options, handlers);
-    if (own.kind === "registered") print(`Registered ${listServices(own.services)}`);
-    else warn(`The handlers serve, and could not be registered: ${own.reason}`);
+    if (own.kind === "registered") {
+      print(`Registered ${listServices(own.services)}`);
+      tellOfMetadata(own.services, { print, warn });
+    } else warn(`The handlers serve, and could not be registered: ${own.reason}`);
     return undefined;
   }
   if (missing.length > 0) {
@@ -135,6 +138,7 @@ async function registerFirst(
   }
   if (added.length > 0) return registerFirst({ ...options, isForced: true }, handlers, warn);
   print(`"${name}" was registered before; if options of its services have changed, add --force`);
+  tellOfMetadata(result.services, { print, warn });
   return undefined;
 }
 
@@ -192,6 +196,7 @@ function reportChange(
 ): void {
   if (result.kind === "registered") {
     print(`The handlers have changed. Registered ${listServices(result.services)}`);
+    tellOfMetadata(result.services, { print, warn });
     return;
   }
   warn(`The handlers have changed, and could not be registered anew: ${result.reason}`);

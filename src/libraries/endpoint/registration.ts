@@ -1,5 +1,6 @@
 /** Tells a cluster what handlers serve. */
 
+import { printReports, type ServiceReport } from "#core/api-types/registry";
 import type { ProxyRules } from "#platform/outbound/index";
 import { createTransport, deploymentPath, fetchOnce, targetOf } from "#runtime/invoker/index";
 import type { ServedHandlers } from "./local-handlers.ts";
@@ -26,7 +27,7 @@ export type RegistrationResult =
   | { readonly kind: "unreachable"; readonly reason: string };
 
 /** A registered service, as the admin API describes it. */
-export interface Service {
+export interface Service extends ServiceReport {
   readonly name: string;
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly revision: number;
@@ -146,6 +147,16 @@ export function compareHandlers(
     missing: [...registered].filter((handler) => !served.has(handler)),
     added: [...served.keys()].filter((handler) => !registered.has(handler)),
   };
+}
+
+/** Says what the metadata of registered services does, and warns of what has no effect. */
+export function tellOfMetadata(
+  services: readonly Service[],
+  { print, warn }: Readonly<Record<"print" | "warn", (line: string) => void>>,
+): void {
+  const { inForce, warnings } = printReports(services);
+  for (const line of inForce) print(line);
+  for (const line of warnings) warn(line);
 }
 
 /** `Greeter (revision 2), Counter (revision 1)` */

@@ -5,6 +5,7 @@ import type {
   VirtualObjectDefinitionFrom,
 } from "@restatedev/restate-sdk";
 import type { Ingress, IngressClient } from "@restatedev/restate-sdk-clients";
+import { printReports, type ServiceList, type ServiceReport } from "#core/api-types/registry";
 import { findValueProblem } from "#core/model/scope-name";
 import { createTransport } from "#runtime/invoker/index";
 import { createScanner } from "#runtime/partition/index";
@@ -111,7 +112,8 @@ export class TestServer {
       const { addresses } = machine.node;
       closers.push(noteOwnAddresses([addresses.ingress, addresses.admin]));
       for (const uri of uris) await register(addresses.admin, uri);
-      if (options.rules !== undefined) await applyRules(addresses.admin, options.rules);
+      const ofRules = options.rules ? await applyRules(addresses.admin, options.rules) : {};
+      for (const line of await readWarnings(addresses.admin, ofRules)) machine.note(line);
       const ingress = (await findClients(copies))?.connect({ url: addresses.ingress });
       const control = new ServerTime({ time, machine, hangs, onWait: () => gate?.noteRequest() });
       return new TestServer(machine, { time: control, ingress, close });
@@ -193,8 +195,9 @@ export class TestServer {
   }
 
   /** Replaces the rules that the test has set so far; they hold when this resolves. */
-  setRules(rules: TestRules): Promise<void> {
-    return applyRules(this.#machine.node.addresses.admin, rules);
+  async setRules(rules: TestRules): Promise<void> {
+    const report = await applyRules(this.#machine.node.addresses.admin, rules);
+    for (const line of printReports([report]).warnings) this.#machine.note(line);
   }
 
   /** Ends the server, and starts it again: running handlers are interrupted, and continue. */
@@ -224,7 +227,7 @@ async function register(adminUrl: string, uri: string): Promise<void> {
   if (!response.ok) throw new Error(`Services at ${uri} cannot be registered: ${text}`);
 }
 
-async function applyRules(adminUrl: string, rules: TestRules): Promise<void> {
+async function applyRules(adminUrl: string, rules: TestRules): Promise<ServiceReport> {
   const declared = Object.entries(rules).map(([pattern, limits]) => ({ ...limits, pattern }));
   const response = await fetch(new URL("stet/rule-sets/test?replace=true", adminUrl), {
     method: "PUT",
@@ -233,6 +236,15 @@ async function applyRules(adminUrl: string, rules: TestRules): Promise<void> {
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`The rules cannot be set: ${text}`);
+  return JSON.parse(text);
+}
+
+/** It asks after the rules are set, since a registration would find every limit without one. */
+async function readWarnings(adminUrl: string, ofRules: ServiceReport): Promise<readonly string[]> {
+  const response = await fetch(new URL("services", adminUrl));
+  const text = await response.text();
+  if (!response.ok) throw new Error(`The services cannot be read: ${text}`);
+  return printReports([...(JSON.parse(text) as ServiceList).services, ofRules]).warnings;
 }
 
 function checkScope(scope: string): string {

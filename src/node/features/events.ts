@@ -7,7 +7,14 @@ import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
 import type { NodeParts } from "../feature.ts";
-import { declaredRules, ignoredMetadata, objectRules, partitionRules } from "../partition-rules.ts";
+import {
+  declaredRules,
+  ignoredMetadata,
+  objectRules,
+  partitionRules,
+  unknownMetadata,
+  unmatchedLimits,
+} from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
 
@@ -150,6 +157,8 @@ class NodeEvents {
     const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
     const declared = declaredRules(rules.registry.view(), registry.view());
     conditions.replace("METADATA_IGNORED", ignoredMetadata(registry.view()));
+    conditions.replace("METADATA_UNKNOWN", unknownMetadata(registry.view()));
+    conditions.replace("LIMIT_UNMATCHED", unmatchedLimits(rules.registry.view(), registry.view()));
     const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
     const storesIndex = keys?.encryption.isActive !== true;
     const objects = allows(format, "object-catalogue")

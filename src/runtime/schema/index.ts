@@ -21,12 +21,13 @@ export type { ServiceRevision } from "./latest-services.ts";
 export { limitSnapshot } from "./limit-snapshot.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";
-export { findPatternProblem } from "./rule-book.ts";
+export { findPatternProblem, nameOfRule } from "./rule-book.ts";
 export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
 export { findFlowProblems, impliedRules } from "./service-flow.ts";
+export { currentReports, ServiceReports, servingRevisions } from "./service-reports.ts";
 export type {
   HandlerOptions,
   InputRule,

@@ -27,6 +27,8 @@ const FORMAT_VERSION = 1;
 export interface Rule extends Partial<SetLimits> {
   /** `scope`, `scope/l1` or `scope/l1/l2`; each part a literal or `*`. */
   readonly pattern: string;
+  /** The pattern as its author wrote it, if that needed a hash. Only with `written-patterns`. */
+  readonly written?: string | undefined;
   /** Only in a cluster whose format allows `flow-control`; never empty. */
   readonly flow?: FlowSettings | undefined;
   /** The set whose file declares it. */
@@ -50,7 +52,9 @@ export interface RuleBook {
 /** What the author of a rule says. */
 type RuleContent = Required<Omit<Rule, "version" | "lastModifiedMs">>;
 
-export interface RuleWrite extends Omit<RuleContent, "flow" | "set"> {
+export interface RuleWrite extends Omit<RuleContent, "flow" | "set" | "written"> {
+  /** Without it, the rule keeps the text that it has. */
+  readonly written?: string | undefined;
   /** Without it, the rule stays in its set. */
   readonly set?: string | undefined;
   /** Clients that know only of concurrency leave the rest as it is. */
@@ -70,6 +74,11 @@ export interface RuleDeletion {
 }
 
 export const EMPTY_RULE_BOOK: RuleBook = { version: 0, rules: [], pausedQueues: [] };
+
+/** The pattern as people know it. */
+export function nameOfRule({ pattern, written }: Pick<Rule, "pattern" | "written">): string {
+  return written ?? pattern;
+}
 
 /** Finds what is wrong with a pattern; undefined if nothing is. */
 export function findPatternProblem(pattern: string): string | undefined {
@@ -97,7 +106,7 @@ export function putRules(
   let isChanged = false;
   for (const write of writes) {
     const present = rules.get(write.pattern);
-    assertPrecondition(write.pattern, write.precondition, present);
+    assertPrecondition(nameOfRule(write), write.precondition, present);
     const rule = ruleAfter(write, present, { bookVersion: book.version + 1, nowMs });
     if (rule === present) continue;
     rules.set(write.pattern, rule);
@@ -129,9 +138,10 @@ function ruleAfter(
   present: Rule | undefined,
   { bookVersion, nowMs }: { readonly bookVersion: number; readonly nowMs: number },
 ): Rule {
-  const { precondition: _, ...written } = write;
+  const { precondition: _, ...given } = write;
   const content: RuleContent = {
-    ...written,
+    ...given,
+    written: write.written ?? present?.written,
     flow: flowAfter(write, present),
     set: write.set ?? present?.set,
   };
@@ -140,8 +150,8 @@ function ruleAfter(
   const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
   const rule = { ...present, ...content };
-  // A description or a set is not enforced, so the version that callers compare stays.
-  if (changed.every((name) => name === "description" || name === "set")) return rule;
+  // These are not enforced, so the version that callers compare stays.
+  if (changed.every((name) => ["description", "set", "written"].includes(name))) return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }
 
@@ -153,7 +163,7 @@ function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | 
     return checkFlowSettings(settings, write);
   } catch (error) {
     if (!(error instanceof FlowSettingError)) throw error;
-    const field = `The field 'limits.${error.field}' of the rule '${write.pattern}'`;
+    const field = `The field 'limits.${error.field}' of the rule '${nameOfRule(write)}'`;
     throw new ServerError("INVALID_ARGUMENT", `${field} is invalid. Reason: ${error.message}`);
   }
 }

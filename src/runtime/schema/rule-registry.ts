@@ -72,36 +72,37 @@ export class RuleRegistry {
   }
 
   /**
-   * Adds or replaces rules, all or none.
+   * Adds or replaces rules, all or none. A dry run only says what they would be.
    *
    * @throws ServerError `UPGRADE_UNFINISHED`, and what `putRules` throws
    */
-  async put(writes: readonly RuleWrite[]): Promise<readonly Rule[]> {
+  async put(writes: readonly RuleWrite[], { isDryRun = false } = {}): Promise<readonly Rule[]> {
     this.#checkFormat(writes);
     const nowMs = this.#clock.nowMs();
     return this.#document.change((present) => {
-      const { book, rules } = putRules(present, writes, nowMs);
-      return { content: book, result: rules };
+      const { book, rules } = putRules(present, this.#storable(writes), nowMs);
+      return { content: isDryRun ? present : book, result: rules };
     });
   }
 
   /**
    * Makes the rules of a set as declared, all or none. A dry run only says what would change.
    *
+   * @returns also the book as it is then, or would be
    * @throws ServerError `UPGRADE_UNFINISHED`, and what `applyRuleSet` throws
    */
   async apply(
     set: RuleSet,
     { isDryRun }: { readonly isDryRun: boolean },
-  ): Promise<readonly SetChange[]> {
+  ): Promise<{ readonly book: RuleBook; readonly changes: readonly SetChange[] }> {
     if (!allows(this.#format(), "flow-control")) {
       const text = 'Rules can be applied from a file after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
     const nowMs = this.#clock.nowMs();
     return this.#document.change((present) => {
-      const { book, changes } = applyRuleSet(present, set, nowMs);
-      return { content: isDryRun ? present : book, result: changes };
+      const result = applyRuleSet(present, { ...set, rules: this.#storable(set.rules) }, nowMs);
+      return { content: isDryRun ? present : result.book, result };
     });
   }
 
@@ -130,6 +131,12 @@ export class RuleRegistry {
     await this.#document.change((present) => {
       return { content: withQueue(present, queueId, isPaused), result: undefined };
     });
+  }
+
+  /** Until the upgrade is finished, a rule keeps only its hashes, which every build applies. */
+  #storable<T extends Pick<RuleWrite, "written">>(writes: readonly T[]): readonly T[] {
+    if (allows(this.#format(), "written-patterns")) return writes;
+    return writes.map((write) => ({ ...write, written: undefined }));
   }
 
   #checkFormat(writes: readonly RuleWrite[]): void {

@@ -3,7 +3,14 @@ import { isDeepStrictEqual } from "node:util";
 import type { SetChange } from "#core/api-types/schedules";
 import { ServerError } from "#core/errors/index";
 import { FLOW_FIELDS } from "#core/model/index";
-import { deleteRules, putRules, type Rule, type RuleBook, type RuleWrite } from "./rule-book.ts";
+import {
+  deleteRules,
+  nameOfRule,
+  putRules,
+  type Rule,
+  type RuleBook,
+  type RuleWrite,
+} from "./rule-book.ts";
 
 export interface RuleSet {
   readonly name: string;
@@ -28,12 +35,13 @@ export function applyRuleSet(
 ): { readonly book: RuleBook; readonly changes: readonly SetChange[] } {
   const before = new Map(book.rules.map((rule) => [rule.pattern, rule]));
   const declared = new Set<string>();
-  for (const { pattern } of set.rules) {
-    if (declared.has(pattern)) refuse(`The rule '${pattern}' is declared twice`);
+  for (const rule of set.rules) {
+    const [{ pattern }, name] = [rule, nameOfRule(rule)];
+    if (declared.has(pattern)) refuse(`The rule '${name}' is declared twice`);
     declared.add(pattern);
     const owner = before.get(pattern)?.set ?? set.name;
     if (owner !== set.name && !set.isReplacing) {
-      refuse(`The rule '${pattern}' belongs to the set '${owner}'. Use replace to take it over`);
+      refuse(`The rule '${name}' belongs to the set '${owner}'. Use replace to take it over`);
     }
   }
   const gone = book.rules.filter((rule) => rule.set === set.name && !declared.has(rule.pattern));
@@ -48,13 +56,13 @@ export function applyRuleSet(
   const after = putRules(deleteRules(book, deletions).book, writes, nowMs);
   const changes = [
     ...after.rules.map((rule) => compare(before.get(rule.pattern), rule)),
-    ...gone.map(({ pattern }) => ({ name: pattern, change: "deleted" }) as const),
+    ...gone.map((rule) => ({ name: nameOfRule(rule), change: "deleted" }) as const),
   ];
   return { book: after.book, changes };
 }
 
 function compare(before: Rule | undefined, after: Rule): SetChange {
-  const name = after.pattern;
+  const name = nameOfRule(after);
   if (before === undefined) return { name, change: "created" };
   const [old, now] = [
     { ...before, ...before.flow },

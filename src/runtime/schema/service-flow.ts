@@ -27,6 +27,11 @@ export function handlerFlowOf(
   return compileFlow(placeOf(service), placeOfHandler(service, handler));
 }
 
+/** What the service says, and then what each of its handlers says. */
+export function flowPlacesOf(service: StoredService): readonly FlowPlace[] {
+  return [placeOf(service), ...service.handlers.map((handler) => placeOfHandler(service, handler))];
+}
+
 /** What an operator has set replaces the metadata, and an empty text removes it. */
 function placeOf({ name, metadata, options }: StoredService): FlowPlace {
   const texts = declaredTexts(metadata, options);

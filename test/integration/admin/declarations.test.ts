@@ -22,6 +22,7 @@ const DRY_RUNS = new Map([
   ["roll_back_release", "query dry_run"],
   ["put_contract", "query dry_run"],
   ["put_rule_set", "query dry_run"],
+  ["put_rules", "query dry_run"],
   ["put_schedule_set", "query dry_run"],
   ["config.set", "body isDryRun"],
   ["metadata.put", "body isDryRun"],

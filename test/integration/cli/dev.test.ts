@@ -103,8 +103,12 @@ test("a service is started, shown at work, and registered again when it is edite
   await call("prize");
   await development.whenSaid("Shop/prize  refused: the service 'Shop' exists");
 
-  writeService("price: async () => 6, discount: async () => 1");
+  const metadata = JSON.stringify({ "stet.concurrency": "2", "stet.limits": "shop" });
+  const discount = `restate.handlers.handler({ metadata: ${metadata} }, async () => 1)`;
+  writeService(`price: async () => 6, discount: ${discount}`);
   await development.whenSaid("Registered", 2);
+  await development.whenSaid("Shop/discount: at most 2 calls at a time");
+  await development.whenSaid("has no effect (did you mean stet.limit?");
   expect([await call("price"), await call("discount")]).toEqual([6, 1]);
 
   expect(await development.end("SIGINT")).toBe(0);

@@ -57,6 +57,7 @@ const away = restate.service({
 /** The same with one handler more. */
 const awayAnew = restate.service({
   name: "Away",
+  metadata: { "stet.limits": "away" },
   handlers: {
     echo: async (_context: restate.Context, value: unknown): Promise<unknown> => value,
     repeat: async (_context: restate.Context, size: number): Promise<string> => "x".repeat(size),
@@ -185,6 +186,12 @@ test("handlers that only one of two processes has are called there, from its sta
   expect(said).toContain("Registered Away");
   const calls = Array.from({ length: 40 }, () => call("added", undefined));
   expect(await Promise.all(calls)).toEqual(Array(40).fill("here"));
+});
+
+test("connecting handlers are warned of metadata that has no effect", async () => {
+  const said = await connect("open sesame", "did you mean", { at: newPort });
+
+  expect(said).toMatch(/"stet.limits" of the service Away is unknown.*stet.limit\?/);
 });
 
 test("handlers find a node whose name only an HTTP proxy can resolve", async () => {

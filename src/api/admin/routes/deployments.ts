@@ -55,7 +55,7 @@ export const getDeployment = route({
     if (deployment === undefined) throw deploymentNotFound(id);
     return {
       status: 200,
-      json: deploymentDetails(deployment, snapshot, hidesHeadersFrom(identity)),
+      json: deploymentDetails(deployment, snapshot, { hidesSecrets: hidesHeadersFrom(identity) }),
     };
   },
 });

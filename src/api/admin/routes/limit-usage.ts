@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { LevelUse, LimitUsage, RuleHistory } from "#core/api-types/limits";
 import { formatTime } from "#core/model/index";
+import { hashPattern } from "#core/model/rule-pattern";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import { HISTORY_STEP_MS, RuleUses } from "#runtime/partition/index";
 import { seesLimit } from "#security/permissions/rule-limits";
@@ -40,20 +41,22 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
   errors: [400, 503],
   records: "nothing",
 
-  async handle({ query, identity, signal }, { limitUsage, registry, clock }) {
+  async handle({ query, identity, signal }, { limitUsage, registry, rules, clock }) {
     const { limits } = viewOf(identity);
     const isShared = limits && findSharedLimits(registry.view());
     const isSeen = (path: string) => isShared === undefined || seesLimit(limits, path, isShared);
-    const isAsked = (pattern: string | null) => (query.rule ?? pattern) === pattern;
+    const asked = query.rule && hashPattern(query.rule);
+    const isAsked = (pattern: string | null) => (asked ?? pattern) === pattern;
     const uses = new RuleUses(query.levels);
     for await (const page of limitUsage.levels()) {
       if (signal.aborted) break;
       uses.add(page.filter(({ rule, path }) => isAsked(rule) && isSeen(path)));
     }
     const history = await limitUsage.history();
+    const texts = new Map(rules.view().rules.map(({ pattern, written }) => [pattern, written]));
     const usage: LimitUsage = {
       as_of: formatTime(Math.floor(clock.nowMs())),
-      rules: uses.all,
+      rules: uses.all.map((use) => ({ ...use, written: texts.get(use.pattern) })),
       history: history.filter(({ pattern }) => isAsked(pattern) && isSeen(pattern)),
       history_step_ms: HISTORY_STEP_MS,
     };

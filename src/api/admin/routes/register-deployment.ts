@@ -83,7 +83,7 @@ export const registerDeployment = route({
     if (known !== undefined && !isForced) {
       requireRepeatable(snapshot.document, known, release);
       if (!body.dry_run) await followDeclaredLimits(services, known.services, snapshot);
-      return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion);
+      return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion, services);
     }
     const discovered = await discoverDeployment(services, connection, request);
     if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
@@ -106,13 +106,14 @@ export const registerDeployment = route({
     services.noteDeploymentChange();
     if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services, snapshot);
     if (!body.dry_run) await followExpiry(services, snapshot);
-    return reply({ ...outcome, snapshot: stored }, apiVersion);
+    return reply({ ...outcome, snapshot: stored }, apiVersion, services);
   },
 });
 
 function reply(
   { outcome, deployment, snapshot, expiry }: Outcome & Pick<RegisteredDeployment, "expiry">,
   apiVersion: number,
+  { rules }: AdminServices,
 ): RouteReply {
   if (outcome === "unchanged" && apiVersion === 2) {
     throw new AdminError(
@@ -126,7 +127,7 @@ function reply(
     headers: { location: `deployments/${deployment.id}` },
     json: {
       id: deployment.id,
-      services: servicesOf(deployment, snapshot),
+      services: servicesOf(deployment, snapshot, rules.view().rules),
       min_protocol_version: deployment.minProtocolVersion,
       max_protocol_version: deployment.maxProtocolVersion,
       sdk_version: deployment.sdkVersion,

@@ -2,10 +2,17 @@ import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
 import { ServerError } from "#core/errors/index";
 import { queueNumberIn, type SetLimits } from "#core/model/index";
-import { findPatternProblem, type Rule, type RuleRegistry } from "#runtime/schema/index";
+import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
+import {
+  findPatternProblem,
+  type Rule,
+  type RuleRegistry,
+  type SchemaRegistry,
+  ServiceReports,
+} from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
 import { queryBoolean } from "../request-body.ts";
-import { routeWith } from "../route.ts";
+import { type RouteReply, routeWith } from "../route.ts";
 import { describeValue, wrongType } from "../shape-problem.ts";
 
 export interface RuleServices {
@@ -14,7 +21,9 @@ export interface RuleServices {
   readonly awaitLimits: (patienceMs: number) => Promise<readonly number[]>;
 }
 
-const route = routeWith<RuleServices>();
+type Services = RuleServices & { readonly registry: SchemaRegistry };
+
+const route = routeWith<Services>();
 
 /** How long a write waits for the partitions; less than commands wait for an answer. */
 const FOLLOW_WAIT_MS = 8_000;
@@ -25,11 +34,15 @@ const CONCURRENCY_MAX = 4_294_967_295;
 const QUEUE_ID_LENGTH = "vq_1".length + 11 + 22;
 const about = { subject: "rules", tag: "limits" } as const;
 
-/** A pattern of one to three parts. */
-const patternSchema = z.string().superRefine((pattern, context) => {
-  const problem = findPatternProblem(pattern);
-  if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
-});
+const checkedBy = (findProblem: (pattern: string) => string | undefined) =>
+  z.string().superRefine((pattern, context) => {
+    const problem = findProblem(pattern);
+    if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
+  });
+
+/** Restate's routes refuse a part that no scope or limit key can be. Ours take its hash. */
+const patternSchema = checkedBy(findPatternProblem);
+const writtenPatternSchema = checkedBy(findWrittenPatternProblem);
 
 const concurrencySchema = z
   .number({ error: (issue) => wrongType(issue.input, "a nonzero u32") })
@@ -86,40 +99,74 @@ const ruleSchema = z.object({
   precondition: preconditionSchema,
 });
 
-const putRules = route({
+const writtenRuleSchema = ruleSchema.extend({ pattern: writtenPatternSchema });
+
+/** The pattern to store, and the text to show if that is another. */
+function readPattern(text: string): Pick<Rule, "pattern" | "written"> {
+  const pattern = hashPattern(text);
+  return { pattern, written: pattern === text ? undefined : text };
+}
+
+async function writeRules(
+  body: readonly z.output<typeof ruleSchema>[],
+  { rules, registry, awaitLimits }: Services,
+  isDryRun = false,
+): Promise<RouteReply> {
+  const writes = body.map(
+    ({ pattern, limits: { concurrency, ...flow }, description, disabled, precondition }) => ({
+      ...readPattern(pattern),
+      concurrency: concurrency ?? undefined,
+      flow,
+      description: description ?? undefined,
+      disabled,
+      precondition:
+        precondition.type === "does_not_exist"
+          ? ({ kind: "does-not-exist" } as const)
+          : precondition.type === "matches"
+            ? ({ kind: "matches", version: precondition.version } as const)
+            : ({ kind: "none" } as const),
+    }),
+  );
+  const written = await rules.put(writes, { isDryRun });
+  const namesFlow = writes.some(({ flow }) => Object.keys(flow).length > 0);
+  if (!isDryRun) {
+    await (namesFlow ? requireFollowed(awaitLimits) : awaitLimits(BRIEF_FOLLOW_WAIT_MS));
+  }
+  const all = new Map([...rules.view().rules, ...written].map((rule) => [rule.pattern, rule]));
+  const warnings = new ServiceReports(registry.view(), [...all.values()]).ofRules(written);
+  const json = written.map((rule) => ({ ...ruleBody(rule), warnings: warnings.get(rule.pattern) }));
+  return { status: 200, json };
+}
+
+const writing = {
   ...about,
   method: "PUT",
-  path: "/limits/rules",
-  operationId: "upsert_rules",
   access: "change",
-  summary: "Add or replace flow-control rules, all or none",
-  body: z.array(ruleSchema),
-  replies: { 200: "The rules as they are now, in the order of the request" },
+  replies: { 200: "The rules as they are now, in the order of the request, with their warnings" },
   errors: [400, 409, 422, 503],
   bodySize: "lists",
-  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
+} as const;
 
-  async handle({ body }, { rules, awaitLimits }) {
-    const writes = body.map(
-      ({ pattern, limits: { concurrency, ...flow }, description, disabled, precondition }) => ({
-        pattern,
-        concurrency: concurrency ?? undefined,
-        flow,
-        description: description ?? undefined,
-        disabled,
-        precondition:
-          precondition.type === "does_not_exist"
-            ? ({ kind: "does-not-exist" } as const)
-            : precondition.type === "matches"
-              ? ({ kind: "matches", version: precondition.version } as const)
-              : ({ kind: "none" } as const),
-      }),
-    );
-    const written = await rules.put(writes);
-    const namesFlow = writes.some(({ flow }) => Object.keys(flow).length > 0);
-    await (namesFlow ? requireFollowed(awaitLimits) : awaitLimits(BRIEF_FOLLOW_WAIT_MS));
-    return { status: 200, json: written.map(ruleBody) };
-  },
+const putRules = route({
+  ...writing,
+  path: "/limits/rules",
+  operationId: "upsert_rules",
+  summary: "Add or replace flow-control rules, all or none",
+  body: z.array(ruleSchema),
+  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
+  handle: ({ body }, services) => writeRules(body, services),
+});
+
+const putWrittenRules = route({
+  ...writing,
+  path: "/stet/rules",
+  operationId: "put_rules",
+  summary: "Add or replace rules whose patterns may have any text, such as mail/ada@example.com",
+  query: z.object({ dry_run: queryBoolean().describe("Only tell what the rules would be") }),
+  body: z.array(writtenRuleSchema),
+  dryRun: { in: "query", as: "dry_run" },
+  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
+  handle: ({ body, query }, services) => writeRules(body, services, query.dry_run === true),
 });
 
 const putRuleSet = route({
@@ -139,12 +186,12 @@ const putRuleSet = route({
   body: z.strictObject({
     rules: z.array(
       z.strictObject({
-        ...ruleSchema.pick({ pattern: true, description: true, disabled: true }).shape,
+        ...writtenRuleSchema.pick({ pattern: true, description: true, disabled: true }).shape,
         ...limitsSchema.shape,
       }),
     ),
   }),
-  replies: { 200: "What was done to each rule, or would be" },
+  replies: { 200: "What was done to each rule, or would be, and warnings about all limits" },
   errors: [400, 409, 422, 503],
   bodySize: "lists",
   dryRun: { in: "query", as: "dry_run" },
@@ -153,11 +200,11 @@ const putRuleSet = route({
     replace: query.replace,
   }),
 
-  async handle({ params, query, body }, { rules, awaitLimits }) {
+  async handle({ params, query, body }, { rules, registry, awaitLimits }) {
     const { set: name = "" } = params;
     if (!SET_NAME.test(name)) throw invalidField("set", "a name has 1 to 200 printable characters");
     const declared = body.rules.map(({ pattern, concurrency, description, disabled, ...flow }) => ({
-      pattern,
+      ...readPattern(pattern),
       concurrency: concurrency ?? undefined,
       flow,
       description: description ?? undefined,
@@ -165,9 +212,10 @@ const putRuleSet = route({
     }));
     const isDryRun = query.dry_run === true;
     const set = { name, rules: declared, isReplacing: query.replace === true };
-    const changes = await rules.apply(set, { isDryRun });
+    const { book, changes } = await rules.apply(set, { isDryRun });
     if (!isDryRun) await requireFollowed(awaitLimits);
-    return { status: 200, json: { changes } };
+    const warnings = new ServiceReports(registry.view(), book.rules).ofAllRules();
+    return { status: 200, json: { changes, warnings } };
   },
 });
 
@@ -182,6 +230,7 @@ export async function requireFollowed(awaitLimits: RuleServices["awaitLimits"]):
 function ruleBody(rule: Rule): Readonly<Record<string, unknown>> {
   return {
     pattern: rule.pattern,
+    written: rule.written,
     limits: { concurrency: rule.concurrency, ...rule.flow } satisfies SetLimits,
     description: rule.description,
     disabled: rule.disabled,
@@ -190,29 +239,43 @@ function ruleBody(rule: Rule): Readonly<Record<string, unknown>> {
   };
 }
 
-const deleteRules = route({
-  ...about,
-  method: "POST",
-  path: "/limits/rules/bulk-delete",
-  operationId: "delete_rules",
-  access: "change",
-  summary: "Delete flow-control rules, all or none",
-  body: z.array(z.object({ pattern: patternSchema, expected_version: z.int().min(0).nullish() })),
-  replies: { 200: "The patterns that were removed" },
-  errors: [409, 422],
-  bodySize: "lists",
-  records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
-
-  async handle({ body }, { rules, awaitLimits }) {
-    const deletions = body.map(({ pattern, expected_version: version }) => ({
-      pattern,
-      expectedVersion: version ?? undefined,
-    }));
-    const deleted = await rules.delete(deletions);
-    await awaitLimits(BRIEF_FOLLOW_WAIT_MS);
-    return { status: 200, json: deleted };
+const deleteRules = [
+  {
+    path: "/limits/rules/bulk-delete",
+    operationId: "delete_rules",
+    summary: "Delete flow-control rules, all or none",
+    pattern: patternSchema,
   },
-});
+  {
+    path: "/stet/rules/bulk-delete",
+    operationId: "delete_written_rules",
+    summary: "Delete rules whose patterns may have any text, all or none",
+    pattern: writtenPatternSchema,
+  },
+].map(({ pattern, ...names }) =>
+  route({
+    ...about,
+    ...names,
+    method: "POST",
+    access: "change",
+    body: z.array(z.object({ pattern, expected_version: z.int().min(0).nullish() })),
+    replies: { 200: "The patterns that were removed" },
+    errors: [409, 422],
+    bodySize: "lists",
+    records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
+
+    async handle({ body }, { rules, awaitLimits }) {
+      const deletions = body.map(({ pattern, expected_version: version }) => ({
+        pattern: hashPattern(pattern),
+        expectedVersion: version ?? undefined,
+      }));
+      const texts = new Map(body.map(({ pattern }) => [hashPattern(pattern), pattern]));
+      const deleted = await rules.delete(deletions);
+      await awaitLimits(BRIEF_FOLLOW_WAIT_MS);
+      return { status: 200, json: deleted.map((each) => texts.get(each)) };
+    },
+  }),
+);
 
 const listPausedQueues = route({
   ...about,
@@ -255,4 +318,11 @@ const changeQueue = (["pause", "resume"] as const).map((verb) =>
   }),
 );
 
-export const ruleRoutes = [putRules, putRuleSet, deleteRules, ...changeQueue, listPausedQueues];
+export const ruleRoutes = [
+  putRules,
+  putWrittenRules,
+  putRuleSet,
+  ...deleteRules,
+  ...changeQueue,
+  listPausedQueues,
+];

@@ -8,7 +8,11 @@ import {
   type SettingValue,
 } from "#core/model/index";
 import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { currentReports, type SchemaSnapshot, ServiceReports } from "#runtime/schema/index";
+import type { Identity } from "#security/auth/identity";
+import { viewOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
+import type { AdminServices } from "../admin-services.ts";
 import { followDeclaredLimits } from "../declared-limits.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { forecastChange } from "../expiry-forecast.ts";
@@ -28,6 +32,12 @@ const about = {
   errors: [404],
 } as const;
 
+/** A client with limits sees only some rules and services, so its reports say nothing of rules. */
+function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: SchemaSnapshot) {
+  const seesAll = viewOf(identity).limits === undefined;
+  return seesAll ? currentReports(snapshot, rules.view()) : new ServiceReports(snapshot, undefined);
+}
+
 export const listServices = route({
   ...about,
   method: "GET",
@@ -38,10 +48,11 @@ export const listServices = route({
   errors: [],
   records: "nothing",
 
-  handle(_request, { registry }) {
-    const snapshot = registry.view();
-    const services = snapshot.latestRevisions().map((latest) => serviceBody(latest, snapshot));
-    return { status: 200, json: { services } satisfies ServiceList };
+  handle({ identity }, services) {
+    const snapshot = services.registry.view();
+    const reports = reportsFor(identity, services, snapshot);
+    const all = snapshot.latestRevisions().map((latest) => serviceBody(latest, snapshot, reports));
+    return { status: 200, json: { services: all } satisfies ServiceList };
   },
 });
 
@@ -54,10 +65,11 @@ export const getService = route({
   replies: { 200: "The latest revision of the service" },
   records: "nothing",
 
-  handle({ params }, { registry }) {
-    const snapshot = registry.view();
+  handle({ params, identity }, services) {
+    const snapshot = services.registry.view();
     const latest = findService(snapshot, params["service"]);
-    return { status: 200, json: serviceBody(latest, snapshot) };
+    const reports = reportsFor(identity, services, snapshot);
+    return { status: 200, json: serviceBody(latest, snapshot, reports) };
   },
 });
 
@@ -110,7 +122,7 @@ export const modifyService = route({
   errors: [400, 404, 422, 503],
   records: ({ body: { dry_run, ...changes } }) => changes,
 
-  async handle({ params, body }, services) {
+  async handle({ params, body, identity }, services) {
     const { registry } = services;
     const name = params["service"] ?? "";
     const modification = mapSettings(({ name }) => body[name]);
@@ -123,7 +135,8 @@ export const modifyService = route({
         ? await registry.modifyService(name, modification, { withdrawn, isDryRun })
         : before;
     if (isDryRun) {
-      const planned = serviceBody(findService(changed, name), changed);
+      const reports = reportsFor(identity, services, changed);
+      const planned = serviceBody(findService(changed, name), changed, reports);
       const expiry = await forecastChange(services, before, changed);
       return { status: 200, json: { ...planned, expiry } };
     }
@@ -134,7 +147,8 @@ export const modifyService = route({
       withdrawn.length > 0 || LASTING_SETTINGS.some((each) => body[each] !== undefined);
     if (namesExpiry) await requireFollowed(services.awaitLimits);
     else await followDeclaredLimits(services, [latest.service], before);
-    return { status: 200, json: serviceBody(latest, snapshot) };
+    const reports = reportsFor(identity, services, snapshot);
+    return { status: 200, json: serviceBody(latest, snapshot, reports) };
   },
 });
 

@@ -77,13 +77,14 @@ async function update(
   const { registry } = services;
   const id = deploymentIdOf(params["deployment"]);
   const snapshot = registry.view();
+  const { rules } = services.rules.view();
   const present = snapshot.storedDeployment(id);
   if (present === undefined) throw deploymentNotFound(id);
   const fields = [body.uri, body.use_http_11, body.arn, body.assume_role_arn];
   const isChange = [...fields, body.additional_headers].some((each) => (each ?? null) !== null);
   // Without anything new to look at, there is nothing to overwrite with either.
   if (!isChange) {
-    return { status: 200, json: deploymentDetails(present, snapshot) };
+    return { status: 200, json: deploymentDetails(present, snapshot, { rules }) };
   }
   const connection = connectionOf(body, present);
   const discovered = await discoverDeployment(services, connection, request);
@@ -99,6 +100,6 @@ async function update(
   );
   if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services, snapshot);
   if (!body.dry_run) await followExpiry(services, snapshot);
-  const details = deploymentDetails(updated.deployment, updated.snapshot);
+  const details = deploymentDetails(updated.deployment, updated.snapshot, { rules });
   return { status: 200, json: { ...details, expiry: updated.expiry } };
 }

@@ -48,6 +48,7 @@ export const sysRuleLimits = table<Rule>({
         ({ flow }) => flow?.back_off_on,
       ],
       ["text set", "Set with which it is declared", "set"],
+      ["text written", "The pattern as it was written, if `pattern` has hashes of it", "written"],
     ]),
   ],
   pushed: {},

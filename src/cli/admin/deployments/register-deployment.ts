@@ -1,5 +1,10 @@
 import { type Command, Option } from "commander";
-import type { DeploymentReply, RegisteredDeployment, ServiceReply } from "#core/api-types/registry";
+import {
+  type DeploymentReply,
+  printReports,
+  type RegisteredDeployment,
+  type ServiceReply,
+} from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { countedAs } from "#core/api-types/replay-check";
 import { changingCommand, type Run, runs } from "../../command.ts";
@@ -91,9 +96,10 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   if (isThere && options.force !== true) return tellOfKnown(run, plan, isGradual);
   if (isGradual && plan.release === undefined) throw notUpgraded("Nothing was registered");
   if (options.requireReplay === true && !(await understandsCalls(run, body))) return 1;
-  const list = () => printChanges(changes, run);
+  const list = () => [printChanges(changes, run), ...printInForce(plan)].join("\n");
   await tellOfNeeds(run, changes);
   for (const service of plan.services) noteLasting(run, service);
+  for (const warning of printReports(plan.services).warnings) run.note(warning);
   for (const note of plan.release?.notes ?? []) run.note(note);
   const superseded = isGradual ? [] : known.filter((each) => isSupersededBy(plan, each));
   for (const { id } of superseded)
@@ -127,6 +133,7 @@ function tellOfKnown(run: Run, known: RegisteredDeployment, isGradual: boolean):
     throw new OperatorError("RELEASE_INCOMPATIBLE", text, { advice });
   }
   run.report({ ...known, changes: [] }, `${id} is registered already: nothing changes`);
+  for (const warning of printReports(known.services).warnings) run.note(warning);
   if (release?.state === "running") {
     run.note(`Its release is running: ${describeState(release)}`);
     run.note(`To change that: stet releases set ${id}`);
@@ -242,6 +249,13 @@ function compare(service: ServiceReply, services: readonly ServiceReply[]): Serv
     removed: before.filter((name) => !after.includes(name)),
     kept: after.filter((name) => before.includes(name)),
   };
+}
+
+/** During a release, the metadata of the old deployment holds for both sides. */
+function printInForce({ services, release }: RegisteredDeployment): readonly string[] {
+  const { inForce } = printReports(services);
+  const heading = release?.state === "running" ? ["From the promotion on:"] : [];
+  return inForce.length === 0 ? [] : ["", ...heading, ...inForce, ""];
 }
 
 function printChanges(changes: readonly ServiceChange[], { table }: Run): string {

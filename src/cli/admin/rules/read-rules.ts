@@ -1,4 +1,5 @@
 import { FLOW_FIELDS, type FlowSettings } from "#core/model/flow-settings";
+import { hashPattern } from "#core/model/rule-pattern";
 import { OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { literal } from "../sql-text.ts";
@@ -19,10 +20,9 @@ export interface RuleRow extends WantedRule {
 }
 
 const COLUMNS = "pattern, concurrency, description, disabled, version, last_modified";
-const FLOW_COLUMNS = [...FLOW_FIELDS, "set"].map((name) => `"${name}"`).join(", ");
 
 /**
- * All rules, or the one with a pattern.
+ * All rules, or the one with a pattern. Their patterns are as their authors wrote them.
  *
  * @returns also whether the server is of an earlier release, which ignores all but a concurrency
  */
@@ -30,10 +30,17 @@ export async function readRules(
   client: AdminClient,
   pattern?: string,
 ): Promise<{ readonly rules: readonly RuleRow[]; readonly isOldServer: boolean }> {
-  const which = pattern === undefined ? "ORDER BY pattern" : `WHERE pattern = ${literal(pattern)}`;
+  const which =
+    pattern === undefined ? "ORDER BY pattern" : `WHERE pattern = ${literal(hashPattern(pattern))}`;
   try {
-    const sql = `SELECT ${COLUMNS}, ${FLOW_COLUMNS} FROM sys_rule_limits ${which}`;
-    return { rules: await client.rows<RuleRow>(sql), isOldServer: false };
+    // It names no columns, since servers of earlier releases lack `written`.
+    const sql = `SELECT * FROM sys_rule_limits ${which}`;
+    const rows = await client.rows<RuleRow & { readonly written?: string }>(sql);
+    const rules = rows.map(({ written, ...rule }) => ({
+      ...rule,
+      pattern: written ?? rule.pattern,
+    }));
+    return { rules, isOldServer: false };
   } catch (error) {
     if (!(error instanceof OperatorError && /sys_rule_limits' not found/.test(error.message)))
       throw error;

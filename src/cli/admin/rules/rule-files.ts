@@ -10,17 +10,23 @@ import { flowOf, type RuleRow, readRules } from "./read-rules.ts";
 
 const RULES: SetKind = { noun: "rule", key: "pattern" };
 
+interface AppliedRules {
+  readonly changes: readonly SetChange[];
+  readonly warnings?: readonly string[];
+}
+
 export function applyCommand(): Command {
-  return runs<ApplyOptions>(applyingCommand(RULES), (run) =>
-    applyFile(run, RULES, async (set, body) => {
+  return runs<ApplyOptions>(applyingCommand(RULES), async (run) => {
+    let warnings: readonly string[] = [];
+    await applyFile(run, RULES, async (set, body) => {
       const query = { dry_run: run.options.dryRun, replace: run.options.replace };
-      const { changes } = await run.client.call<{ readonly changes: readonly SetChange[] }>(
-        urlPath`/stet/rule-sets/${set}`,
-        { method: "PUT", query, body },
-      );
-      return changes;
-    }),
-  );
+      const path = urlPath`/stet/rule-sets/${set}`;
+      const applied = await run.client.call<AppliedRules>(path, { method: "PUT", query, body });
+      warnings = applied.warnings ?? [];
+      return applied.changes;
+    });
+    for (const warning of warnings) run.note(`Warning: ${warning}`);
+  });
 }
 
 export function exportCommand(): Command {

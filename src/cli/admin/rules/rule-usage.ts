@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { AmountUse, LevelUse, LimitUsage } from "#core/api-types/limits";
+import { unhashPath } from "#core/model/rule-pattern";
 import { runs, watchedCommand } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 
@@ -12,7 +13,13 @@ export function usageCommand(): Command {
     const [rule] = run.parameters;
     const query = { levels, ...(rule && { rule }) };
     const { rules } = await run.client.call<LimitUsage>("/stet/limits/usage", { query });
-    const shown = rules.flatMap((each) => each.levels);
+    const shown = rules.flatMap(({ levels, written }) =>
+      levels.map((level) => ({
+        ...level,
+        path: unhashPath(level.path, written),
+        rule: written ?? level.rule,
+      })),
+    );
     run.report({ rules }, () =>
       run.table(
         ["LEVEL", "RULE", "RUNNING", "WAITING", "OLDEST", "LACKS", "USED"],

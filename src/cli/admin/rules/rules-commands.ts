@@ -5,6 +5,7 @@ import {
   type FlowChanges,
   FlowSettingError,
 } from "#core/model/flow-settings";
+import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -14,7 +15,7 @@ import { flowOf, type RuleRow, readRules, type WantedRule } from "./read-rules.t
 import { applyCommand, exportCommand } from "./rule-files.ts";
 import { usageCommand } from "./rule-usage.ts";
 
-const PATTERN = "which calls: *, scope/*, or scope/limit-key";
+const PATTERN = "which calls: *, scope/*, scope/limit-key, or a limit like mail/ada@example.com";
 
 export function rulesCommands(): Command {
   return commandGroup("rules", "limits on the concurrency, rate and budget of calls", [
@@ -80,6 +81,8 @@ function setCommand(): Command {
     if (concurrency !== undefined && unlimited === true) {
       throw usageError("--concurrency and --unlimited exclude each other");
     }
+    const problem = findWrittenPatternProblem(pattern);
+    if (problem !== undefined) throw usageError(`"${pattern}" is no pattern: ${problem}`);
     const changes = readFlowFlags(run.options);
     const { rules, isOldServer } = await readRules(run.client, pattern);
     const [old] = rules;
@@ -109,9 +112,9 @@ function setCommand(): Command {
 
 /** A new rule inherits nothing: a weight for one tenant would silently lift its budget. */
 async function findLoss({ client }: Run, rule: WantedRule): Promise<string | undefined> {
-  const parts = rule.pattern.split("/");
+  const parts = hashPattern(rule.pattern).split("/");
   const covers = ({ pattern, disabled }: RuleRow): boolean => {
-    const others = pattern.split("/");
+    const others = hashPattern(pattern).split("/");
     const fits = others.every((part, at) => part === "*" || part === parts[at]);
     return fits && others.length === parts.length && !disabled;
   };
@@ -146,7 +149,7 @@ function deleteCommand(): Command {
     }
     await run.confirm(`Delete this rule? ${sentenceOf(rule)}`);
     const body = [{ pattern, expected_version: version }];
-    await run.client.call("/limits/rules/bulk-delete", { method: "POST", body });
+    await run.client.call(`${routeOf(pattern)}/bulk-delete`, { method: "POST", body });
     run.report({ pattern }, `${pattern} is deleted`);
   });
 }
@@ -157,19 +160,39 @@ async function put(
   rule: WantedRule,
   changes: FlowChanges = {},
 ): Promise<0> {
-  if (run.options.dryRun === true) {
-    run.report({ rule, dry_run: true }, `Would be: ${sentenceOf(rule)}`);
-    return 0;
-  }
   const { pattern, concurrency = null, description = null, disabled } = rule;
   const precondition =
     old === undefined ? { type: "does_not_exist" } : { type: "matches", version: old.version };
-  const [written] = await run.client.call<readonly unknown[]>("/limits/rules", {
-    method: "PUT",
-    body: [{ pattern, limits: { concurrency, ...changes }, description, disabled, precondition }],
-  });
-  run.report(written, sentenceOf(rule));
+  const limits = { concurrency, ...changes };
+  const body = [{ pattern, limits, description, disabled, precondition }];
+  const isDryRun = run.options.dryRun === true;
+  const [written] = isDryRun
+    ? await tryRules(run, body)
+    : await run.client.call<WrittenRules>(routeOf(pattern), { method: "PUT", body });
+  const warnings = written?.warnings;
+  if (isDryRun) run.report({ rule, warnings, dry_run: true }, `Would be: ${sentenceOf(rule)}`);
+  else run.report(written, sentenceOf(rule));
+  for (const warning of warnings ?? []) run.note(`Warning: ${warning}`);
   return 0;
+}
+
+type WrittenRules = readonly { readonly warnings?: readonly string[] }[];
+
+/** A dry run also works for a token that only reads, and with a server of an earlier release. */
+async function tryRules(run: Run, body: object): Promise<WrittenRules> {
+  try {
+    const query = { dry_run: true };
+    return await run.client.call<WrittenRules>("/stet/rules", { method: "PUT", query, body });
+  } catch (error) {
+    if (!(error instanceof OperatorError)) throw error;
+    run.note(`The server has not compared the rule with the handlers: ${error.message}`);
+    return [];
+  }
+}
+
+/** Every server has Restate's route, which refuses a pattern that needs a hash. */
+function routeOf(pattern: string): string {
+  return hashPattern(pattern) === pattern ? "/limits/rules" : "/stet/rules";
 }
 
 /** The rule with its changes, checked as the server would, so that a dry run refuses the same. */

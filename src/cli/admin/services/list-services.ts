@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { printReports } from "#core/api-types/registry";
 import { runs, watchedCommand } from "../../command.ts";
 import {
   addressOf,
@@ -69,6 +70,7 @@ export function describeServiceCommand(): Command {
     const older = others.filter(({ own }) => own.revision <= service.revision);
     const newer = others.filter(({ own }) => own.revision > service.revision);
     const lists = { older_deployments: older, newer_deployments: newer };
+    const { inForce, warnings } = printReports([service]);
     run.report({ ...service, deployment, ...lists }, () => {
       const fields = [
         ["type", kindOf(service)],
@@ -92,8 +94,10 @@ export function describeServiceCommand(): Command {
         run.table([service.name, ""], known),
         "",
         run.table(["HANDLER", "INPUT", "OUTPUT"], handlerRows(service)),
+        ...(inForce.length === 0 ? [] : ["", ...inForce]),
         ...(rows.length === 0 ? [] : ["", run.table(["REVISION", "OLDER DEPLOYMENT", ""], rows)]),
       ].join("\n");
     });
+    for (const warning of warnings) run.note(warning);
   });
 }

@@ -2,7 +2,7 @@ import { Argument, type Command, Option } from "commander";
 import { parse as parseToml, stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
 import type { ExpiryForecast } from "#core/api-types/expiry";
-import type { ServiceReply } from "#core/api-types/registry";
+import { printReports, type ServiceReply } from "#core/api-types/registry";
 import { SERVICE_SETTINGS } from "#core/model/index";
 import { LASTING_SETTINGS } from "#core/model/object-settings";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
@@ -121,6 +121,8 @@ async function applyChanges(
     throw new OperatorError("UPGRADE_UNFINISHED", text);
   }
   run.report(changed, `${service.name} is changed`);
+  const { inForce, warnings } = printReports([changed]);
+  for (const line of [...inForce, ...warnings]) run.note(line);
   noteLasting(run, changed);
   return 0;
 }

@@ -1,3 +1,4 @@
+import { useSignal } from "@preact/signals";
 import { getLimits, type Limits, QUEUES_SHOWN, type Rule } from "../../api/limits.ts";
 import { useKeys } from "../../frame/keys.ts";
 import { place, show, to } from "../../frame/place.ts";
@@ -7,6 +8,7 @@ import type { Sentence } from "../../model/sentence.ts";
 import { PageHead, Teach } from "../../parts/page-head.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
+import { Warnings } from "../../parts/warnings.tsx";
 import { QueueTable } from "./queue-table.tsx";
 import { RulePanel, UsageMeter } from "./rule-panel.tsx";
 import { RuleUsage } from "./rule-usage.tsx";
@@ -23,13 +25,20 @@ export function LimitsPage() {
   const { state, refresh } = useResource("limits", getLimits, ({ tookMs }) =>
     Math.max(EVERY_MS, Math.min(USUAL_MS_MAX, tookMs * USUAL_REST_FACTOR), tookMs * REST_FACTOR),
   );
+  const warnings = useSignal<readonly string[] | undefined>(undefined);
+  const onChange = (texts?: readonly string[]) => {
+    warnings.value = texts;
+    refresh();
+  };
   const add = () => show({ rule: undefined, new: "yes" });
   useKeys([{ key: "n", does: "add a rule", run: add }]);
   const { value, problem } = state.value;
   if (value === undefined) return <Problem problem={problem} waitsFor="limits" isPage />;
   const { query } = place.value;
   const { rules, usages, queues } = value;
-  const named = rules.find(({ pattern }) => pattern === query.get("rule"));
+  const named = rules.find(({ pattern, written }) =>
+    [pattern, written].includes(query.get("rule") ?? ""),
+  );
   const chosen = query.has("new") ? undefined : (named ?? fullest(value) ?? rules[0]);
   return (
     <>
@@ -39,6 +48,7 @@ export function LimitsPage() {
         </button>
       </PageHead>
       <Problem problem={problem} />
+      <Warnings texts={warnings.value} />
       <div class="split">
         <div>
           <h2 class="caption">Rules</h2>
@@ -65,7 +75,7 @@ export function LimitsPage() {
           <QueueTable queues={queues} onChange={refresh} />
         </div>
         {(chosen !== undefined || query.has("new")) && (
-          <RulePanel key={chosen?.pattern} rule={chosen} usages={usages} onChange={refresh} />
+          <RulePanel key={chosen?.pattern} rule={chosen} usages={usages} onChange={onChange} />
         )}
       </div>
     </>
@@ -76,10 +86,10 @@ function columnsOf(limits: Limits): readonly Column<Rule>[] {
   return [
     [
       "Scope / limit key",
-      ({ pattern, description = "" }) => (
+      ({ pattern, written = pattern, description = "" }) => (
         <>
           <a class="ink" href={to(["limits"], { rule: pattern })}>
-            <b>{pattern}</b>
+            <b>{oneLine(written)}</b>
           </a>{" "}
           <span class="soft users">{oneLine(description)}</span>
         </>
@@ -115,7 +125,12 @@ function describe(limits: Limits): Sentence & { readonly lead: string } {
   ].join(" ");
   if (rule !== undefined) {
     const strong = counted(usageOf(rule, limits).waiting, "call waits", "calls wait");
-    return { strong, rest: ` for the limit of ${rule.pattern}.`, tone: "failing", lead };
+    return {
+      strong,
+      rest: ` for the limit of ${oneLine(rule.written ?? rule.pattern)}.`,
+      tone: "failing",
+      lead,
+    };
   }
   const rest = total === 0 ? ", and no call waits." : ".";
   return { strong: "No limit is reached", rest, tone: "plain", lead };

@@ -1,7 +1,7 @@
 import { deleteRule, putRule, type Rule, type Usage } from "../../api/limits.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { show } from "../../frame/place.ts";
-import { formatCount } from "../../model/format.ts";
+import { formatCount, visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { Form } from "../../parts/form.tsx";
 import { Meter } from "../../parts/table.tsx";
@@ -11,7 +11,7 @@ interface RulePanelProps {
   /** Undefined for a new one. */
   readonly rule: Rule | undefined;
   readonly usages: readonly Usage[];
-  readonly onChange: () => void;
+  readonly onChange: (warnings?: readonly string[]) => void;
 }
 
 /** A rule: who uses it up, and a form that changes it. */
@@ -20,17 +20,17 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
     const pattern = rule?.pattern ?? text("pattern").trim();
     const concurrency = text("limit") === "" ? undefined : Number(text("limit"));
     const description = text("about") || undefined;
-    await putRule(
+    const warnings = await putRule(
       { disabled: false, ...rule, pattern, concurrency, description },
       readFlowFields(text),
     );
     show({ rule: pattern, new: undefined });
-    onChange();
+    onChange(warnings);
   };
   const used = usages.filter(({ pattern, name }) => pattern === rule?.pattern && name);
   return (
     <aside class="sheet detail below-caption" aria-label="Rule">
-      <h2>{rule?.pattern ?? "New rule"}</h2>
+      <h2 class="users">{visible(rule?.written ?? rule?.pattern ?? "New rule")}</h2>
       <p class="soft">
         {rule === undefined ? "The most specific rule applies; * stands for each." : effectOf(rule)}
       </p>
@@ -81,7 +81,7 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
   );
 }
 
-function Changes({ rule, onChange }: { readonly rule: Rule; readonly onChange: () => void }) {
+function Changes({ rule, onChange }: Pick<RulePanelProps, "onChange"> & { readonly rule: Rule }) {
   return (
     <>
       <Deed
@@ -92,7 +92,7 @@ function Changes({ rule, onChange }: { readonly rule: Rule; readonly onChange: (
         name="Delete"
         isGrave
         warning="Calls that wait for it start at once."
-        run={() => deleteRule(rule).then(onChange)}
+        run={() => deleteRule(rule).then(() => onChange())}
       />
     </>
   );

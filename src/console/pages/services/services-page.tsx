@@ -13,10 +13,12 @@ import { sum } from "../../model/troubles.ts";
 import { Card } from "../../parts/card.tsx";
 import { PageHead, Teach } from "../../parts/page-head.tsx";
 import { Problem } from "../../parts/sentence.tsx";
+import { Warnings } from "../../parts/warnings.tsx";
 import { mostOpen, PaceRow, PaceTable } from "../now/handler-paces.tsx";
 import { showsDay } from "../now/river.tsx";
 import { CallForm } from "./call-form.tsx";
 import { StepTimes } from "./handler-steps.tsx";
+import { InForce } from "./in-force.tsx";
 import { SettingTable } from "./setting-table.tsx";
 
 /** They change with registrations, and may be long. */
@@ -27,13 +29,15 @@ const KINDS = { Service: "Service", VirtualObject: "Object", Workflow: "Workflow
 const NO_PACE = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: null };
 
 export function ServicesPage() {
-  const { state } = useResource("services", listServices, () => EVERY_MS);
+  const { state, refresh } = useResource("services", listServices, () => EVERY_MS);
   const summary = useResource("summary", getSummary, livePause).state.value.value;
   const { value, problem } = state.value;
   if (value === undefined) return <Problem problem={problem} waitsFor="services" isPage />;
   const [, name] = place.value.path;
   const service = value.find((each) => each.name === name);
-  if (service !== undefined) return <OneService key={name} service={service} summary={summary} />;
+  if (service !== undefined) {
+    return <OneService key={name} service={service} summary={summary} onChange={refresh} />;
+  }
   if (name !== undefined) {
     return (
       <p class="sheet empty users">
@@ -177,23 +181,25 @@ function timedHandler(props: ServiceProps): string | undefined {
   return place.value.query.get("steps") ?? (props.summary && busiest?.handler);
 }
 
-function OneService({ service, summary }: ServiceProps) {
+function OneService({ service, summary, onChange }: ServiceProps & { onChange: () => void }) {
   const timed = timedHandler({ service, summary });
   const { name, documentation } = service;
   return (
     <>
       <PageHead strong={oneLine(name)} rest="" tone="plain" lead={<Origin service={service} />} />
       {typeof documentation === "string" && <p class="lead users">{visible(documentation)}</p>}
+      <Warnings texts={service.warnings} />
       <PaceTable>
         <Handlers service={service} summary={summary} chosen={timed} />
       </PaceTable>
       {timed !== undefined && <StepTimes service={name} handler={timed} />}
+      <InForce service={service} />
       <div class="service-forms">
         <Card title="Call a handler">
           <CallForm service={service} />
         </Card>
         <Card title="Settings">
-          <SettingTable key={name} service={name} />
+          <SettingTable key={name} service={name} onChange={onChange} />
         </Card>
       </div>
     </>

@@ -23,8 +23,13 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   on_expiry: "archive",
 };
 
+interface SettingTableProps {
+  readonly service: string;
+  readonly onChange: () => void;
+}
+
 /** What holds for calls of a service, and who said so; most of it can be changed here. */
-export function SettingTable({ service }: { readonly service: string }) {
+export function SettingTable({ service, onChange }: SettingTableProps) {
   const { state, refresh } = useResource(service, (signal) => getSettings(service, signal));
   const { value, problem } = state.value;
   const asked = useSignal<{ readonly changes: object; readonly text: string } | null>(null);
@@ -32,6 +37,7 @@ export function SettingTable({ service }: { readonly service: string }) {
     await changeSettings(service, changes);
     asked.value = null;
     refresh();
+    onChange();
   };
   const change = async (changes: object): Promise<void> => {
     asked.value = null;

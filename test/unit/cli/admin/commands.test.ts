@@ -218,7 +218,10 @@ test("state without a key is refused with an example", async () => {
 
 test("a rule keeps what is not given, and expects its version", async () => {
   const old = { pattern: "*", concurrency: 5, description: "hi", disabled: false, version: 3 };
-  const { run, asked } = await serve({ "SELECT pattern": [old], "PUT /limits/rules": {} });
+  const { run, asked } = await serve({
+    "SELECT * FROM sys_rule_limits": [old],
+    "PUT /limits/rules": {},
+  });
 
   await run("rule disable *");
 
@@ -236,7 +239,8 @@ test("a new rule says which limits of a more general one it does not inherit", a
     { pattern: "b/*", rates: ["2/1s"] },
   ];
   const { run } = await serve({
-    "SELECT pattern": ({ query }: { query: string }) => (query.includes("WHERE") ? [] : rules),
+    "SELECT * FROM sys_rule_limits": ({ query }: { query: string }) =>
+      query.includes("WHERE") ? [] : rules,
     "PUT /limits/rules": new JsonText("[{}]"),
   });
 
@@ -250,8 +254,8 @@ test("a server that would ignore a rate is not sent one, and `rules e` still ena
   const old = { pattern: "a", disabled: true, version: 3 };
   const missing = new Refusal(400, "table 'restate.public.sys_rule_limits' not found");
   const { run, asked } = await serve({
-    "SELECT pattern": ({ query }: { query: string }) =>
-      query.includes("limits") ? missing : [old],
+    "SELECT * FROM sys_rule_limits": missing,
+    "SELECT pattern": [old],
     "PUT /limits/rules": {},
   });
 

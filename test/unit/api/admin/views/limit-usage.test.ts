@@ -8,6 +8,7 @@ const level = (path: string) => ({
   ...{ cause: "concurrency", amounts: [], back_off: null },
 });
 const services = {
+  rules: { view: () => ({ rules: [] }) },
   clock: { nowMs: () => 0 },
   registry: { view: () => ({ serviceNames: () => [] }) },
   limitUsage: {

@@ -1,0 +1,23 @@
+import type { ServiceReport } from "#core/api-types/registry";
+import { visible } from "../../model/format.ts";
+import { Card } from "../../parts/card.tsx";
+
+/** What the metadata of a service does, in words. */
+export function InForce({ service }: { readonly service: ServiceReport }) {
+  if (service.in_force === undefined) return null;
+  const subjects = Map.groupBy(service.in_force, ({ subject }) => subject);
+  return (
+    <Card title="In force">
+      <dl class="pairs in-force users">
+        {[...subjects].map(([subject, lines]) => [
+          <dt key={subject}>{visible(subject)}</dt>,
+          <dd key={`${subject} `}>
+            {lines.map(({ text }) => (
+              <div key={text}>{visible(text)}</div>
+            ))}
+          </dd>,
+        ])}
+      </dl>
+    </Card>
+  );
+}

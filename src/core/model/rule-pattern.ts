@@ -1,0 +1,46 @@
+/** Patterns of rules as people write them: `mail/ada@example.com` names a template's value. */
+import { asComponent } from "./call-template.ts";
+import { LIMIT_COMPONENTS_MAX } from "./flow-metadata.ts";
+
+const PATTERN_LENGTH_MAX = 1_000;
+
+/** The pattern that rules are stored and matched by: a part that no path can have is its hash. */
+export function hashPattern(written: string): string {
+  return written
+    .split("/")
+    .map((part) => (part === "*" ? part : asComponent(part)))
+    .join("/");
+}
+
+/** Refuses the slips that `hashPattern` would turn into a rule that never applies. */
+export function findWrittenPatternProblem(written: string): string | undefined {
+  if (written === "") return "pattern cannot be empty";
+  if (written.length > PATTERN_LENGTH_MAX) {
+    return `a pattern has at most ${PATTERN_LENGTH_MAX} characters`;
+  }
+  const parts = written.split("/");
+  if (parts.length > LIMIT_COMPONENTS_MAX) {
+    return `too many path components (max ${LIMIT_COMPONENTS_MAX})`;
+  }
+  const problem = parts.map(findPartProblem).find((each) => each !== undefined);
+  return problem && `invalid component: ${problem}`;
+}
+
+function findPartProblem(part: string): string | undefined {
+  if (part === "") return "value cannot be empty";
+  if (part !== "*" && part.includes("*")) return "* stands for a whole part, as in mail/*";
+  if (/\{(?:\$|key\}|scope\}|header\.)/.test(part)) {
+    return "a pattern has no templates: write * for each value, as in mail/*";
+  }
+  if (part !== part.trim()) return "it begins or ends with a space";
+  return /[\p{C}\uFFFD]/u.test(part) ? "it has an invisible or damaged character" : undefined;
+}
+
+/** A path with the texts of its rule's pattern in place of their hashes. */
+export function unhashPath(path: string, written: string | undefined): string {
+  const texts = written?.split("/") ?? [];
+  return path
+    .split("/")
+    .map((part, at) => (texts[at] === undefined || texts[at] === "*" ? part : texts[at]))
+    .join("/");
+}

@@ -1,0 +1,167 @@
+/** Says in words what the metadata of a service does, after the changes of operators. */
+import { formatDuration } from "#base/duration";
+import type { InForce } from "#core/api-types/registry";
+import type { ScopeRule } from "#core/model/calling-handler";
+import { componentOfName, readShortForm, type UnitsTemplate } from "#core/model/flow-metadata";
+import type { HandlerGroup } from "#core/model/group-metadata";
+import { CALLS, readFlowSettings } from "#core/model/index";
+import {
+  type LimitRules,
+  listSome,
+  NAMES_MAX,
+  printLimit,
+  printTemplate,
+  type RuledLevel,
+} from "./limit-rules.ts";
+import { objectSettingsOf } from "./object-settings.ts";
+import type { StoredHandler, StoredService } from "./schema-document.ts";
+import { declaredScopeRule } from "./scope-rule.ts";
+import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
+
+const TIME_WORDS: Readonly<Record<string, string>> = {
+  d: "day",
+  h: "hour",
+  m: "minute",
+  s: "second",
+  ms: "millisecond",
+};
+const SINGLETONS = {
+  join: "a new call gets the result of the unfinished one",
+  refuse: "a new call fails with 409 while another is unfinished",
+  replace: "a new call cancels the unfinished one",
+  next: "the newest call runs after the unfinished one",
+} as const;
+
+/**
+ * What holds for all handlers is said once, of the service.
+ *
+ * @param rules undefined for a client that may not see them
+ */
+export function describeInForce(
+  service: StoredService,
+  rules: LimitRules | undefined,
+): readonly InForce[] {
+  const own = service.handlers.map((handler) => describeFlow(service, handler, rules));
+  const shared = (own[0] ?? []).filter((text) => own.every((texts) => texts.includes(text)));
+  const [ofService = [], ...ofHandlers] = describeShortForms(service, rules);
+  const general = [...describeObjects(service), ...describeScope(declaredScopeRule(service))];
+  return [
+    ...[...general, ...ofService, ...shared].map((text) => ({ subject: service.name, text })),
+    ...service.handlers.flatMap(({ name }, at) =>
+      [...(ofHandlers[at] ?? []), ...(own[at] ?? [])]
+        .filter((text) => !shared.includes(text))
+        .map((text) => ({ subject: `${service.name}/${name}`, text })),
+    ),
+  ];
+}
+
+/** `1 day 12 hours` */
+function inWords(ms: number): string {
+  return formatDuration(ms).replace(/(\d+)([a-z]+)/g, (_, count: string, unit: string) =>
+    counted(Number(count), TIME_WORDS[unit] ?? unit),
+  );
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+function present(...texts: readonly (string | false | undefined)[]): readonly string[] {
+  return texts.filter((text) => typeof text === "string");
+}
+
+function describeObjects(service: StoredService): readonly string[] {
+  const { expiresAfterMs, handler, fields } = objectSettingsOf(service);
+  const isOperators = service.options.expires_after !== undefined;
+  const origin = isOperators ? " (set by an operator)" : "";
+  return present(
+    expiresAfterMs === undefined
+      ? isOperators && `state never expires${origin}`
+      : `state expires after ${inWords(expiresAfterMs)} without a write${origin}`,
+    handler && `the handler ${handler} runs before the state expires`,
+    fields.length > 0 && `objects can be listed by ${fields.map(({ name }) => name).join(", ")}`,
+  );
+}
+
+function describeScope(rule: ScopeRule | undefined): readonly string[] {
+  return present(
+    rule?.isRequired && "calls without a scope are refused",
+    rule?.inherits && "calls that its handlers make inherit their scope",
+    rule?.isConfined && "its handlers use only the streams, lists and links of their scope",
+  );
+}
+
+/** For the service, and then for each of its handlers. */
+function describeShortForms(service: StoredService, rules: LimitRules | undefined) {
+  return flowPlacesOf(service).map((place, at): readonly string[] => {
+    const short = readShortForm(place);
+    if (short === undefined) return [];
+    const path = (at === 0 ? [service.name] : [service.name, place.name]).map(componentOfName);
+    const pattern = path.join("/");
+    const rule = rules?.byRoot.get(path[0] ?? "")?.find((each) => each.pattern === pattern);
+    if (rule?.stored !== undefined) {
+      const state = rule.stored.disabled ? ", and is disabled" : "";
+      return [`the rule ${pattern} replaces stet.concurrency and stet.rate${state}`];
+    }
+    const { concurrency, rates = [] } = short;
+    return present(
+      concurrency !== undefined && `at most ${counted(concurrency, "call")} at a time`,
+      ...readFlowSettings({ rates }).rates.map(({ count, unit, periodMs }) => {
+        const amount = unit === CALLS ? counted(count, "start") : `${count} ${unit}`;
+        return `at most ${amount} in ${inWords(periodMs)}`;
+      }),
+    );
+  });
+}
+
+function describeFlow(
+  service: StoredService,
+  handler: StoredHandler,
+  rules: LimitRules | undefined,
+): readonly string[] {
+  const flow = handlerFlowOf(service, handler);
+  if (flow === undefined) return [];
+  const { limit, cost, used, priority, group } = flow;
+  const isNamed = flowPlacesOf({ ...service, handlers: [handler] }).some(
+    ({ texts }) => texts.limit !== undefined,
+  );
+  const under = limit && rules ? `, under ${describeRules(rules.levelsOf(limit))}` : "";
+  return present(
+    isNamed && limit && `calls count against the limit ${printLimit(limit)}${under}`,
+    cost.length > 0 && `each start costs ${printUnits(cost)}`,
+    used && `the result says what was used: ${printUnits(used)}`,
+    priority !== undefined && `calls have the priority ${priority}`,
+    group && `${describePolicy(group)}${describeGroupName(service, group)}`,
+  );
+}
+
+function describeRules(levels: readonly RuledLevel[]): string {
+  const count = levels.reduce((sum, { rules }) => sum + rules.length, 0);
+  const names = levels
+    .flatMap(({ rules }) => rules.slice(0, NAMES_MAX))
+    .map(({ name, stored }) => (stored?.disabled ? `${name} (disabled)` : name));
+  return count === 0 ? "no rule" : `the rule${count === 1 ? "" : "s"} ${listSome(names, count)}`;
+}
+
+function printUnits(units: UnitsTemplate): string {
+  return units
+    .map(([unit, count]) => `${typeof count === "number" ? count : `{${count.text}}`} ${unit}`)
+    .join(" and ");
+}
+
+function describePolicy({ policy }: HandlerGroup): string {
+  const { mode, quietMs, maxWaitMs, itemsMax } = policy;
+  if (mode !== "debounce" && mode !== "batch") return SINGLETONS[mode];
+  const moments = present(
+    itemsMax !== undefined && `at ${counted(itemsMax, "item")}`,
+    quietMs !== undefined && `after ${inWords(quietMs)} without a new call`,
+    maxWaitMs !== undefined && `${inWords(maxWaitMs)} after the first`,
+  );
+  const effect = mode === "batch" ? "calls run as a batch" : "only the last call runs";
+  return `${effect}, ${moments.join(", or ")}`;
+}
+
+function describeGroupName({ type }: StoredService, { name }: HandlerGroup): string {
+  if (name !== undefined) return `; each ${printTemplate(name)} is a group`;
+  return type === "service" ? "; all calls of a handler are one group" : "; each key is a group";
+}

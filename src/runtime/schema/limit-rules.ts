@@ -1,0 +1,127 @@
+/** Which rules may apply to the limit of a handler, as far as its template tells. */
+import { fitsPattern } from "#base/fits-pattern";
+import type { Template } from "#core/model/call-template";
+import { CALLS, type FlowLimits, readFlowSettings } from "#core/model/index";
+import { printBudget, printRate } from "#core/model/rate-text";
+import type { Rule } from "./rule-book.ts";
+import type { StoredService } from "./schema-document.ts";
+import { impliedRules } from "./service-flow.ts";
+
+/** A rule of the book, or one that `stet.concurrency` and `stet.rate` stand for. */
+export interface KnownRule {
+  /** As it is stored, with hashes. */
+  readonly pattern: string;
+  /** As its author wrote it. */
+  readonly name: string;
+  /** The parts of `name`. */
+  readonly parts: readonly string[];
+  /** Undefined for a short form. */
+  readonly stored: Rule | undefined;
+  /** Its rates and budgets in other units than calls, each with a text like `rate 5tokens/1m`. */
+  readonly amounts: readonly { readonly unit: string; readonly text: string }[];
+}
+
+/** The rules that may apply to one level of a limit. Handlers with the same level share it. */
+export interface RuledLevel {
+  /** Such as `openai/*`, with `*` for each field. */
+  readonly path: string;
+  /** Also the disabled ones. */
+  readonly rules: readonly KnownRule[];
+  /** The enabled ones, by the units that they count. */
+  readonly counting: ReadonlyMap<string, readonly KnownRule[]>;
+}
+
+const HASH = /^[\da-f]{32}$/;
+
+/** Matches each level only once, since a book may have thousands of rules. */
+export class LimitRules {
+  readonly all: readonly KnownRule[];
+  readonly byRoot: ReadonlyMap<string, readonly KnownRule[]>;
+  readonly #levels = new Map<string, RuledLevel>();
+
+  constructor(services: readonly StoredService[], rules: readonly Rule[]) {
+    const taken = new Set(rules.map(({ pattern }) => pattern));
+    const implied = impliedRules(services).filter(({ pattern }) => !taken.has(pattern));
+    this.all = [
+      ...rules.map((stored) => {
+        const { pattern, written = pattern, flow = {} } = stored;
+        const amounts = amountsOf(readFlowSettings(flow));
+        return { pattern, name: written, parts: written.split("/"), stored, amounts };
+      }),
+      ...implied.map(({ pattern, flow }) => {
+        const parts = pattern.split("/");
+        return { pattern, name: pattern, parts, stored: undefined, amounts: amountsOf(flow) };
+      }),
+    ];
+    this.byRoot = Map.groupBy(this.all, ({ parts }) => parts[0] ?? "");
+  }
+
+  /** The levels of a limit that have a rule for some call. */
+  levelsOf(limit: readonly Template[]): readonly RuledLevel[] {
+    const globs = limit.map(globOf);
+    const levels = globs.map((_, at) => this.#levelOf(globs.slice(0, at + 1)));
+    return levels.filter(({ rules }) => rules.length > 0);
+  }
+
+  #levelOf(globs: readonly string[]): RuledLevel {
+    const path = globs.join("/");
+    const known = this.#levels.get(path);
+    if (known !== undefined) return known;
+    const [root = ""] = globs;
+    const near = root.includes("*")
+      ? this.all
+      : (this.byRoot.get(root) ?? []).concat(this.byRoot.get("*") ?? []);
+    const rules = near.filter(({ parts }) => mayMatch(parts, globs));
+    const counting = new Map<string, KnownRule[]>();
+    for (const rule of rules.filter(({ stored }) => stored?.disabled !== true)) {
+      for (const { unit } of rule.amounts) {
+        if (!counting.get(unit)?.push(rule)) counting.set(unit, [rule]);
+      }
+    }
+    const level = { path, rules, counting };
+    this.#levels.set(path, level);
+    return level;
+  }
+}
+
+function amountsOf(flow: FlowLimits | undefined): KnownRule["amounts"] {
+  const { rates = [], budgets = [] } = flow ?? {};
+  return [
+    ...rates.map((rate) => ({ unit: rate.unit, text: `rate ${printRate(rate)}` })),
+    ...budgets.map((budget) => ({ unit: budget.unit, text: `budget ${printBudget(budget)}` })),
+  ].filter(({ unit }) => unit !== CALLS);
+}
+
+/** A part of a limit with `*` for each field. */
+export function globOf(template: Template): string {
+  return template.map((part) => (typeof part === "string" ? part : "*")).join("");
+}
+
+function mayMatch(parts: readonly string[], globs: readonly string[]): boolean {
+  if (parts.length !== globs.length) return false;
+  return parts.every((part, at) => {
+    const glob = globs[at] ?? "";
+    if (part === "*" || glob === "*" || glob === part) return true;
+    return glob.includes("*") && (fitsPattern(glob, part) || HASH.test(part));
+  });
+}
+
+export function printTemplate(template: Template): string {
+  return template.map((part) => (typeof part === "string" ? part : `{${part.text}}`)).join("");
+}
+
+export function printLimit(limit: readonly Template[]): string {
+  return limit.map(printTemplate).join("/");
+}
+
+export const NAMES_MAX = 3;
+
+/**
+ * `a, b, c and 7 more`
+ *
+ * @param count of all names, if `names` has only the first ones
+ */
+export function listSome(names: readonly string[], count = names.length): string {
+  const more = count > NAMES_MAX ? ` and ${count - NAMES_MAX} more` : "";
+  return `${names.slice(0, NAMES_MAX).join(", ")}${more}`;
+}

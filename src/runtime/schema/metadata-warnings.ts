@@ -1,0 +1,131 @@
+/** Metadata that registration accepts, although it does not do what its author probably wants. */
+import { compileTemplate } from "#core/model/call-template";
+import { FLOW_METADATA } from "#core/model/flow-metadata";
+import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
+import { OBJECT_METADATA } from "#core/model/object-settings";
+import { shortenText } from "#core/model/shorten-text";
+import { suggestKey } from "#platform/config/suggestion";
+import type { ServiceRevision } from "./latest-services.ts";
+import { objectSettingText } from "./object-settings.ts";
+import type { StoredService } from "./schema-document.ts";
+import { declaredScopeRule, SCOPE_METADATA } from "./scope-rule.ts";
+import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
+
+const KNOWN_NAMES: readonly string[] = [
+  ...FLOW_METADATA.map((field) => `stet.${field}`),
+  ...Object.values(OBJECT_METADATA),
+  SCOPE_METADATA,
+  ABOUT_METADATA,
+];
+/** Also takes the wrong case, and other separators than the dot. */
+const OUR_NAME = /^\s*stet[._:/ -]/i;
+/** Other words for the same thing, which are too far from the name to count as typing mistakes. */
+const OTHER_WORDS: readonly (readonly [RegExp, string])[] = [
+  [/^on.?expir/, OBJECT_METADATA.on_expiry],
+  [/expir|ttl/, OBJECT_METADATA.expires_after],
+  [/concurren|parallel/, "stet.concurrency"],
+  [/^rate|throttl/, "stet.rate"],
+  [/^ind(?:ex|ic)/, OBJECT_METADATA.index],
+  [/^usage/, "stet.used"],
+  [/^prio/, "stet.priority"],
+];
+const NAME_LENGTH_MAX = 80;
+const TEMPLATE_FIELDS = ["limit", "cost", "used", "group"] as const;
+
+/** One sentence for each `stet.*` name that has no effect: it is unknown, or in the wrong place. */
+export function findIdleMetadata({ service, deployment }: ServiceRevision): readonly string[] {
+  const places = [
+    { where: `service ${service.name}`, metadata: service.metadata },
+    ...service.handlers.map(({ name, metadata }) => {
+      return { where: `handler ${service.name}/${name}`, metadata };
+    }),
+  ];
+  return [
+    ...places.flatMap(({ where, metadata }) => [
+      ...ourNames(metadata)
+        .filter((name) => !KNOWN_NAMES.includes(name))
+        .map((name) => describeUnknown(name, where)),
+      ...checkAbout(metadata?.[ABOUT_METADATA], where),
+    ]),
+    ...findLonelyNames(service),
+    ...ourNames(deployment.metadata).map(
+      (name) =>
+        `${quote(name)} of the deployment has no effect: Stet reads only the metadata of ` +
+        "services and handlers",
+    ),
+  ];
+}
+
+function ourNames(metadata: StoredService["metadata"]): readonly string[] {
+  return Object.keys(metadata ?? {}).filter((name) => OUR_NAME.test(name));
+}
+
+function quote(name: string): string {
+  return JSON.stringify(shortenText(name, NAME_LENGTH_MAX));
+}
+
+function describeUnknown(name: string, where: string): string {
+  const word = name.replace(OUR_NAME, "").trim().toLowerCase().slice(0, NAME_LENGTH_MAX);
+  const words = KNOWN_NAMES.map((each) => each.replace("stet.", ""));
+  const near = suggestKey(word, words) ?? words.find((each) => word.startsWith(each));
+  const meant =
+    OTHER_WORDS.find(([pattern]) => pattern.test(word))?.[1] ?? (near && `stet.${near}`);
+  const advice = meant ? ` (did you mean ${meant}?)` : `. The names are ${KNOWN_NAMES.join(", ")}`;
+  return `${quote(name)} of the ${where} is unknown, and has no effect${advice}`;
+}
+
+function checkAbout(text: string | undefined, where: string): readonly string[] {
+  const { problem } = parseAboutFields(text ?? "");
+  if (problem === undefined) return [];
+  return [
+    `A part of ${ABOUT_METADATA} of the ${where} has no effect: ${shortenText(problem, 300)}`,
+  ];
+}
+
+/** Names that only say how another one applies. An operator may have switched that one off. */
+function findLonelyNames(service: StoredService): readonly string[] {
+  const { name, handlers, options } = service;
+  const lonely = (field: string, needed: string) =>
+    `${field} of the service ${name} has no effect without ${needed}`;
+  const lacksExpiry =
+    objectSettingText(service, "on_expiry") !== undefined &&
+    objectSettingText(service, "expires_after") === undefined &&
+    options.expires_after === undefined;
+  const [general, ...own] = flowPlacesOf(service);
+  const lacksPolicy =
+    general?.texts.group !== undefined &&
+    !own.some(({ isUncombined }) => isUncombined) &&
+    !handlers.some((handler) => handlerFlowOf(service, handler)?.group);
+  return [
+    ...(lacksExpiry ? [lonely(OBJECT_METADATA.on_expiry, OBJECT_METADATA.expires_after)] : []),
+    ...(lacksPolicy ? [lonely("stet.group", "stet.debounce, stet.batch or stet.singleton")] : []),
+  ];
+}
+
+/** One sentence for each field of a template that may read something else than it seems to. */
+export function findUnclearFields(service: StoredService): readonly string[] {
+  const hasScopeRule = declaredScopeRule(service) !== undefined;
+  const found = flowPlacesOf(service).flatMap(({ name, texts }, at) => {
+    const where = at === 0 ? `service ${name}` : `handler ${service.name}/${name}`;
+    return TEMPLATE_FIELDS.flatMap((field) => {
+      const template = compileTemplate(texts[field] ?? "");
+      const place = `in stet.${field} of the ${where}`;
+      const source = field === "used" ? "result" : "input";
+      return (template.ok ? template.value : []).flatMap((part) => {
+        if (typeof part === "string") return [];
+        if (part.kind === "scope") {
+          if (hasScopeRule) return [];
+          return (
+            `{scope} ${place} is the scope of the call, but the service neither requires nor ` +
+            `inherits one. Add ${SCOPE_METADATA} = "confined", or write {$.scope} for the ` +
+            "member of the input"
+          );
+        }
+        if (part.kind !== "path" || part.text.startsWith("$")) return [];
+        const path = /^[.[]/.test(part.text) ? `$${part.text}` : `$.${part.text}`;
+        return `{${part.text}} ${place} reads the ${source}. Write {${path}} to say so`;
+      });
+    });
+  });
+  return [...new Set(found)];
+}

@@ -1,0 +1,93 @@
+/** What registrations, `stet services describe`, the console and notices say about metadata. */
+import type { ServiceReport } from "#core/api-types/registry";
+import { describeInForce } from "./in-force.ts";
+import { candidatesOf, newestOf, type ServiceRevision } from "./latest-services.ts";
+import { LimitRules } from "./limit-rules.ts";
+import { findIdleMetadata, findUnclearFields } from "./metadata-warnings.ts";
+import type { Rule, RuleBook } from "./rule-book.ts";
+import type { SchemaSnapshot } from "./schema-snapshot.ts";
+import { findFlowProblems } from "./service-flow.ts";
+import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";
+
+const WARNINGS_MAX = 50;
+/** A request may write thousands of rules, and gets the warnings of each. */
+const RULE_WARNINGS_MAX = 5;
+
+/** The reports of the services of one registry under one rule book. It reads both only once. */
+export class ServiceReports {
+  readonly #snapshot: SchemaSnapshot;
+  readonly #rules: LimitRules | undefined;
+  readonly unmatched: readonly UnmatchedLimit[];
+
+  /**
+   * @param rules undefined for a client that may not see them
+   * @param planned revisions to judge as if they were the latest, such as those of a new release
+   */
+  constructor(
+    snapshot: SchemaSnapshot,
+    rules: readonly Rule[] | undefined,
+    planned: readonly ServiceRevision[] = [],
+  ) {
+    this.#snapshot = snapshot;
+    const all = [...snapshot.latestRevisions(), ...planned];
+    const services = [...new Map(all.map(({ service }) => [service.name, service])).values()];
+    this.#rules = rules && new LimitRules(services, rules);
+    this.unmatched = this.#rules ? findUnmatchedLimits(services, this.#rules) : [];
+  }
+
+  /** Leaves out empty lists, so that a service without `stet.*` metadata reads as in Restate. */
+  of(revision: ServiceRevision): ServiceReport {
+    const { service } = revision;
+    const isInForce = this.#snapshot.allowsFlow?.() !== false;
+    const inForce = isInForce ? describeInForce(service, this.#rules) : [];
+    const warnings = [
+      ...findFlowProblems(service),
+      ...findIdleMetadata(revision),
+      ...textsOf(this.unmatched.filter(({ services }) => services.includes(service.name))),
+      ...findUnclearFields(service),
+    ];
+    return { in_force: inForce.length > 0 ? inForce : undefined, warnings: bounded(warnings) };
+  }
+
+  /** The warnings about each of these rules, by their patterns. */
+  ofRules(rules: readonly Rule[]): ReadonlyMap<string, readonly string[]> {
+    const found = new Map(rules.map(({ pattern }) => [pattern, new Set<string>()]));
+    for (const { text, rules: concerned } of this.unmatched) {
+      for (const { pattern } of concerned) {
+        const texts = found.get(pattern);
+        if (texts !== undefined && texts.size < RULE_WARNINGS_MAX) texts.add(text);
+      }
+    }
+    const warned = [...found].filter(([, texts]) => texts.size > 0);
+    return new Map(warned.map(([pattern, texts]) => [pattern, [...texts]]));
+  }
+
+  ofAllRules(): readonly string[] | undefined {
+    return bounded(textsOf(this.unmatched));
+  }
+}
+
+const lastReports = new WeakMap<SchemaSnapshot, readonly [RuleBook, ServiceReports]>();
+
+/** Pages ask for the reports regularly, and a full rule book takes a while to compare. */
+export function currentReports(snapshot: SchemaSnapshot, book: RuleBook): ServiceReports {
+  const [lastBook, last] = lastReports.get(snapshot) ?? [];
+  const reports = last && lastBook === book ? last : new ServiceReports(snapshot, book.rules);
+  lastReports.set(snapshot, [book, reports]);
+  return reports;
+}
+
+/** The revisions that take new calls: the latest, and those of running releases. */
+export function servingRevisions(snapshot: SchemaSnapshot): readonly ServiceRevision[] {
+  return [...snapshot.latestRevisions(), ...newestOf(candidatesOf(snapshot.document)).values()];
+}
+
+function textsOf(found: readonly UnmatchedLimit[]): readonly string[] {
+  return found.map(({ text }) => text);
+}
+
+function bounded(warnings: readonly string[]): readonly string[] | undefined {
+  const hidden = warnings.length - WARNINGS_MAX;
+  if (hidden <= 0) return warnings.length > 0 ? warnings : undefined;
+  return [...warnings.slice(0, WARNINGS_MAX), `${hidden} more warnings are not shown`];
+}

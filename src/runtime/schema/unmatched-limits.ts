@@ -1,0 +1,255 @@
+/**
+ * Finds the units and limits that only one side names: the rules, or the metadata of handlers.
+ *
+ * Three things reach a rule: the limit of a handler, the scope of a call, and a permit. Metadata
+ * shows only the first. So a rule that no handler names by its first part may be one for a scope,
+ * which any handler's cost counts against; and an operator marks a rule for permits in its
+ * description.
+ */
+import type { HandlerFlow } from "#core/model/flow-metadata";
+import { findValueProblem } from "#core/model/scope-name";
+import { suggestKey } from "#platform/config/suggestion";
+import {
+  globOf,
+  type KnownRule,
+  type LimitRules,
+  listSome,
+  NAMES_MAX,
+  printLimit,
+  type RuledLevel,
+} from "./limit-rules.ts";
+import type { StoredService } from "./schema-document.ts";
+import { handlerFlowOf } from "./service-flow.ts";
+
+export interface UnmatchedLimit {
+  /** Says what has no effect, what was probably meant, and what to do. */
+  readonly text: string;
+  /** The names of the services that it concerns; none if it concerns only a rule. */
+  readonly services: readonly string[];
+  /** The rules that it concerns. */
+  readonly rules: readonly KnownRule[];
+}
+
+/** The handlers of one service that have the same limit and units. */
+interface Use {
+  readonly service: string;
+  /** `Jobs/fetch, Jobs/mail` */
+  readonly name: string;
+  readonly limit: HandlerFlow["limit"];
+  readonly cost: readonly string[];
+  readonly used: readonly string[];
+  readonly levels: readonly RuledLevel[];
+}
+
+/** The handlers whose costs may count against a rule. */
+interface Reach {
+  /** Some handler's limit has the first part of the rule as a fixed text. */
+  readonly isNamed: boolean;
+  readonly uses: readonly Use[];
+  readonly units: readonly string[];
+}
+
+/** People write these for the unit that every start costs. */
+const WORDS_FOR_CALLS = "r rq req request call invocation start run job hit op time x"
+  .split(" ")
+  .flatMap((word) => [word, `${word}s`]);
+const FACTORS: Readonly<Record<string, string>> = { k: "000", m: "000000", b: "000000000" };
+/** Finding a similar name compares it with each of these. */
+const COMPARED_ROOTS_MAX = 500;
+const FOR_PERMITS = /permit/i;
+const PERMITS_ADVICE = 'If permits use the rule, put the word "permits" into its description';
+
+export function findUnmatchedLimits(
+  services: readonly StoredService[],
+  rules: LimitRules,
+): readonly UnmatchedLimit[] {
+  const uses = services.flatMap((service) => usesOf(service, rules));
+  const byLevel = Map.groupBy(
+    uses.flatMap((use) => use.levels.map((level) => ({ level, use }))),
+    ({ level }) => level,
+  );
+  const byRule = Map.groupBy(
+    [...byLevel.keys()].flatMap((level) => level.rules.map((rule) => ({ rule, level }))),
+    ({ rule }) => rule,
+  );
+  // Thousands of rules for tenants are on the same levels, and so have the same reach.
+  const reaches = new Map<string, Reach>();
+  function reachOf(rule: KnownRule): Reach {
+    const levels = byRule.get(rule)?.map(({ level }) => level) ?? [];
+    const isNamed = rule.parts[0] !== "*" && levels.some(({ path }) => /^[^*/]+(\/|$)/.test(path));
+    const key = isNamed ? levels.map(({ path }) => path).join(" ") : "";
+    const known = reaches.get(key);
+    if (known !== undefined) return known;
+    const under = isNamed
+      ? levels.flatMap((level) => byLevel.get(level)?.map(({ use }) => use) ?? [])
+      : uses.filter((use) => unitsOf(use).length > 0);
+    const reach = { isNamed, uses: under, units: [...new Set(under.flatMap(unitsOf))] };
+    reaches.set(key, reach);
+    return reach;
+  }
+  const ofRules = rules.all.flatMap((rule) => {
+    const { disabled = false, description = "" } = rule.stored ?? {};
+    if (disabled || FOR_PERMITS.test(description)) return [];
+    return (byRule.has(rule) ? undefined : checkPattern(rule)) ?? checkUnits(rule, reachOf(rule));
+  });
+  const reported = new Set(ofRules.flatMap((found) => found.rules));
+  const unused = Map.groupBy(
+    rules.all.filter((rule) => !byRule.has(rule)),
+    ({ parts }) => parts[0] ?? "",
+  );
+  const ofUses = uses.flatMap((use) => [
+    ...checkLimit(use, unused),
+    ...checkCost(use, reported),
+    ...checkUsed(use),
+  ]);
+  return [...ofRules, ...ofUses];
+}
+
+function usesOf(service: StoredService, rules: LimitRules): readonly Use[] {
+  const all = service.handlers.map((handler) => {
+    const { limit, cost = [], used = [] } = handlerFlowOf(service, handler) ?? {};
+    const units = { cost: cost.map(([unit]) => unit), used: used.map(([unit]) => unit) };
+    return { name: `${service.name}/${handler.name}`, flow: { limit, ...units } };
+  });
+  const alike = Map.groupBy(all, ({ flow }) => JSON.stringify(flow));
+  return [...alike.values()].flatMap((handlers) => {
+    const name = listSome(handlers.map((each) => each.name));
+    return handlers.slice(0, 1).map(({ flow }) => {
+      return {
+        ...flow,
+        service: service.name,
+        name,
+        levels: rules.levelsOf(flow.limit ?? []),
+      };
+    });
+  });
+}
+
+function unitsOf({ cost, used }: Use): readonly string[] {
+  return [...cost, ...used];
+}
+
+/** Neither a scope nor a limit key can be a text that needs a hash. */
+function checkPattern(rule: KnownRule): UnmatchedLimit | undefined {
+  const text = rule.parts.find((part) => part !== "*" && findValueProblem(part));
+  if (text === undefined) return undefined;
+  return {
+    text:
+      `The rule ${rule.name} applies to no call: "${text}" can only be the value of a template, ` +
+      `and no stet.limit has one in that place. ${PERMITS_ADVICE}`,
+    services: [],
+    rules: [rule],
+  };
+}
+
+function checkUnits(rule: KnownRule, { isNamed, uses, units }: Reach): readonly UnmatchedLimit[] {
+  return rule.amounts
+    .filter(({ unit }) => !units.includes(unit))
+    .map(({ unit, text }) => {
+      const { meant = "", advice } = adviseOn(unit, text, units);
+      const concerned = isNamed ? uses : uses.filter((use) => unitsOf(use).includes(meant));
+      const who = isNamed ? ` under it (${listSome(uses.map(({ name }) => name))})` : "";
+      const owner = rule.stored ? `the rule ${rule.name}` : `stet.rate of ${rule.name}`;
+      const problem = `The ${text} of ${owner} limits nothing: no handler${who} costs "${unit}"`;
+      return {
+        text: `${problem}. ${advice}${rule.stored ? `. ${PERMITS_ADVICE}` : ""}`,
+        services: concerned.map(({ service }) => service),
+        rules: [rule],
+      };
+    });
+}
+
+/** Guesses what an amount such as `rate 30ktokens/1m` was meant to be. */
+function adviseOn(unit: string, text: string, costed: readonly string[]) {
+  const respell = (written: string) => text.replace(/^\w+ (\d+)[^/]*/, `$1${written}`);
+  if (WORDS_FOR_CALLS.includes(unit)) return { advice: `To count calls, write ${respell("")}` };
+  const [zeros, rest] = [FACTORS[unit.charAt(0)], unit.slice(1)];
+  if (zeros !== undefined && WORDS_FOR_CALLS.includes(rest)) {
+    return { advice: `To count calls, write ${respell(zeros)}` };
+  }
+  if (zeros !== undefined && (costed.includes(rest) || /^tokens?$/.test(rest))) {
+    return { meant: rest, advice: `Write the count with all its digits: ${respell(zeros + rest)}` };
+  }
+  const meant = findSimilar(unit, costed);
+  if (meant !== undefined) {
+    const advice = `The cost is in "${meant}": write ${respell(meant)}, or "${unit}" in stet.cost`;
+    return { meant, advice };
+  }
+  const others = costed.length > 0 ? `Costs are in ${listSome(costed)}. ` : "";
+  return { advice: `${others}Add stet.cost = "${unit}=1", or write ${respell("")} to count calls` };
+}
+
+/** Two typing mistakes would turn any short name into any other. */
+function findSimilar(name: string, known: readonly string[]): string | undefined {
+  const isShort = (each: string) => Math.min(each.length, name.length) <= 3;
+  const begins = (each: string) => each.startsWith(name) || name.startsWith(each);
+  return suggestKey(
+    name,
+    known.filter(
+      (each) => !isShort(each) || begins(each) || each.toLowerCase() === name.toLowerCase(),
+    ),
+  );
+}
+
+/** @param unused the rules that no handler's limit has, by their first part */
+function checkLimit(
+  { limit, levels, name, service }: Use,
+  unused: ReadonlyMap<string, readonly KnownRule[]>,
+): readonly UnmatchedLimit[] {
+  if (limit === undefined || levels.length > 0) return [];
+  const globs = limit.map((part) => (globOf(part).includes("*") ? "*" : globOf(part)));
+  const [own = ""] = globs;
+  const root = unused.has(own)
+    ? own
+    : findSimilar(own, unused.keys().take(COMPARED_ROOTS_MAX).toArray());
+  const rules = unused.get(root ?? own) ?? [];
+  const hint = rules.length > 0 ? ` It does not match ${listRules(rules)}.` : "";
+  const text =
+    `No rule names the limit ${printLimit(limit)} of ${name}, so it limits nothing.${hint} ` +
+    `Correct the name, or set a rule: stet rules set '${globs.join("/")}' --concurrency 10`;
+  return [{ text, services: [service], rules }];
+}
+
+function listRules(rules: readonly KnownRule[]): string {
+  const names = rules.slice(0, NAMES_MAX).map(({ name }) => name);
+  return listSome(names, rules.length);
+}
+
+function rulesCounting({ levels }: Use, unit: string | undefined): readonly KnownRule[] {
+  return levels.flatMap(({ counting }) => counting.get(unit ?? "") ?? []);
+}
+
+/** Other handlers may cost a rule's unit, while this one misspells it and passes. */
+function checkCost(use: Use, reported: ReadonlySet<KnownRule>): readonly UnmatchedLimit[] {
+  const counted = use.levels.flatMap(({ counting }) => [...counting.keys()]);
+  const lacking = counted.filter((unit) => !use.cost.includes(unit));
+  return use.cost.flatMap((unit) => {
+    const meant = counted.includes(unit) ? undefined : findSimilar(unit, lacking);
+    const rules = rulesCounting(use, meant).filter((rule) => !reported.has(rule));
+    if (rules.length === 0) return [];
+    const text =
+      `No rule counts the cost in "${unit}" of ${use.name}. The rule ${rules[0]?.name} ` +
+      `counts "${meant}": write that in stet.cost`;
+    return { text, services: [use.service], rules };
+  });
+}
+
+function checkUsed(use: Use): readonly UnmatchedLimit[] {
+  const { cost, used, name, service } = use;
+  const unsettled = cost.filter((unit) => !used.includes(unit));
+  return used
+    .filter((unit) => !cost.includes(unit))
+    .map((unit) => {
+      const meant = findSimilar(unit, unsettled);
+      const advice =
+        meant === undefined
+          ? "Calls reserve none, so parallel ones can overspend. " +
+            `Add an estimate to stet.cost, or "${unit}=0" to accept that`
+          : `The cost in "${meant}" is never corrected. Write the same unit in both`;
+      return {
+        text: `stet.used of ${name} is in "${unit}", which its stet.cost lacks. ${advice}`,
+        services: [service],
+        rules: rulesCounting(use, meant ?? unit),
+      };
+    });
+}
