@@ -85,7 +85,12 @@ export async function readDelayed(move: Move, emit: Emit): Promise<void> {
     const invocation = unstarted(move, row);
     // Restate starts an object's calls of one second in order of arrival, and Stet by their times.
     const earliestMs = row.needsLock && row.queue === before.queue ? before.timeMs + 1 : 0;
-    const wantedMs = invocation.metadata.executionTimeMs ?? 0;
+    const wantedMs = invocation.metadata.executionTimeMs;
+    if (wantedMs === undefined) {
+      const text = `Restate shows no scheduled_start_at for the delayed call ${row.id}`;
+      const advice = "Cancel it on Restate, repeat the command, and send the call again on Stet";
+      throw new OperatorError("IMPORT_REFUSED", text, { advice });
+    }
     before = { queue: row.queue, timeMs: Math.min(Math.max(wantedMs, earliestMs), TIME_MS_MAX) };
     const metadata = { ...invocation.metadata, executionTimeMs: before.timeMs };
     await emit({ ...invocation, metadata, entries, stage: { kind: "delayed" } });

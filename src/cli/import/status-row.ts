@@ -41,12 +41,13 @@ export interface StatusRow {
   readonly future?: string;
 }
 
+/** Restate 1.8.1 fills `scheduled_start_at` only if the query also selects `scheduled_at`. */
 export const SELECT_STATUS = `SELECT id, status, target_service_name AS service,
   target_service_key AS key, target_handler_name AS handler, target_service_ty AS ty, scope,
   limit_key, idempotency_key, invoked_by_id, invoked_by_target, restarted_from, journal_size,
   invoked_by_subscription_id AS subscription, pinned_deployment_id AS deployment,
-  pinned_service_protocol_version AS protocol, created_at, scheduled_start_at, running_at,
-  completed_at, completion_retention, journal_retention, completion_failure,
+  pinned_service_protocol_version AS protocol, created_at, scheduled_at, scheduled_start_at,
+  running_at, completed_at, completion_retention, journal_retention, completion_failure,
   suspended_waiting_future_json AS future FROM sys_invocation_status`;
 
 type Named = Pick<StatusRow, "service" | "handler"> & {
