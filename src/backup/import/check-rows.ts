@@ -25,6 +25,7 @@ import type { ImportedInvocation, ImportedRow } from "#core/state-machine/import
 
 const INSTANCE = /^[\w.-]{0,36}\/[\w.-]+\//;
 const FUTURE_DEPTH_MAX = 200;
+const CLOCK_SKEW_MS_MAX = 24 * 3_600_000;
 const NOTIFICATIONS: readonly number[] = Object.values(NOTIFICATION_TYPES);
 const { call, attachInvocation, getInvocationOutput, callInvocationId } = NOTIFICATION_TYPES;
 const RESULTS: readonly number[] = [call, attachInvocation, getInvocationOutput];
@@ -97,7 +98,15 @@ function checkInvocation(row: ImportedInvocation): void {
     checkTimes(stage.atMs);
   } else if (stage.kind === "delayed" || stage.kind === "queued") {
     need(entries.length === 1, "only an input before the start");
-    need(stage.kind === "queued" || executionTimeMs !== undefined, "the time of the start");
+    if (stage.kind === "delayed") {
+      need(executionTimeMs !== undefined, "the time of the start");
+      // The command of 0.4.0 sends a time in 1970 for every delayed call.
+      const isAhead = (executionTimeMs as number) > createdAtMs - CLOCK_SKEW_MS_MAX;
+      need(
+        isAhead,
+        'a start after the creation of the call. Use the "stet import" of this version',
+      );
+    }
   } else {
     need(entries.length > 0 && runningAtMs > 0, "a journal and the time of the start");
     need(pin === undefined || isSpokenVersion(pin.protocolVersion), "a known protocol version");

@@ -1,4 +1,4 @@
-/** Copies the rows of Restate, compares both sides, and wakes the invocations. */
+/** Copies the rows of Restate, reads each back, and wakes the invocations. */
 import { Semaphore } from "#async/semaphore";
 import { digestOf, nameOf } from "#backup/import/row-digest";
 import { encode } from "#base/wire-codec";
@@ -6,12 +6,13 @@ import { type DigestsReply, IMPORT_PATH, IMPORT_ROWS_MAX } from "#core/api-types
 import { importedBytesOf } from "#core/records/command-kinds";
 import { importBatchCodec } from "#core/records/import-codec";
 import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
-import { OperatorError } from "../operator/operator-error.ts";
+import { differs } from "./compare-tables.ts";
 import { Progress } from "./progress.ts";
 import { readCompleted, readPromises, readState } from "./read-retained.ts";
 import { type Emit, readDelayed, readQueued, readStarted, readWaits } from "./read-unfinished.ts";
-import { persist, type Source } from "./source.ts";
+import type { Source } from "./source.ts";
 import type { Move } from "./stop-source.ts";
+import { persist } from "./tables.ts";
 
 type Copy = Move & { readonly ingress: Source };
 
@@ -28,7 +29,7 @@ const PARTS = {
   promises: readPromises,
 };
 
-export type Part = keyof typeof PARTS;
+type Part = keyof typeof PARTS;
 export type Counts = Readonly<Record<Part, number>>;
 
 const PART_NAMES = Object.keys(PARTS) as Part[];
@@ -36,65 +37,32 @@ export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
 /** Keeps the entries of a batch below `IMPORT_ENTRIES_MAX`. */
 const ENTRY_WEIGHT = 128;
 
-/** The number of rows, and the sum of their digests, which does not depend on their order. */
-class Tally {
-  count = 0;
-  #sum = 0n;
-
-  add(row: CopiedRow, digest: string): void {
-    if (row.kind !== "entries") this.count++;
-    this.#sum = BigInt.asUintN(64, this.#sum + BigInt(`0x${digest}`));
-  }
-
-  get result() {
-    return { count: this.count, digest: this.#sum.toString(16).padStart(16, "0") };
-  }
-}
-
-export type Comparison = Readonly<Record<Part, Record<"restate" | "stet", Tally["result"]>>>;
-
 export async function copyRows(move: Copy, totals: Counts): Promise<void> {
   const progress = new Progress(move.run, "Copying");
   for (const part of PART_NAMES) {
     let count = 0;
     const send = async (rows: readonly CopiedRow[]): Promise<void> => {
       await store(move, rows);
+      await readBack(move, rows);
       count += rows.filter(({ kind }) => kind !== "entries").length;
       progress.show(`${part}: ${count} of ${totals[part]}`);
     };
-    await inBatches((emit) => PARTS[part](move, emit, false), send);
+    await inBatches((emit) => PARTS[part](move, emit), send);
   }
 }
 
-/** @throws OperatorError `IMPORT_SOURCE_CHANGED` at the first row that differs */
-export async function compareRows(move: Copy, totals: Counts): Promise<Comparison> {
-  const progress = new Progress(move.run, "Comparing");
-  const parts = [];
-  for (const part of PART_NAMES) {
-    const [restate, stet] = [new Tally(), new Tally()];
-    const compare = async (rows: readonly CopiedRow[]): Promise<void> => {
-      const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(nameOf) });
-      for (const [at, row] of rows.entries()) {
-        const [own, stored] = [digestOf(row), digests[at]];
-        if (stored !== own) throw differs(row, stored === null);
-        restate.add(row, own);
-        stet.add(row, stored);
-      }
-      progress.show(`${part}: ${stet.count} of ${totals[part]}`);
-    };
-    await inBatches((emit) => PARTS[part](move, emit, true), compare);
-    parts.push([part, { restate: restate.result, stet: stet.result }]);
-  }
-  return Object.fromEntries(parts);
-}
-
-function differs(row: CopiedRow, isMissing: boolean): OperatorError {
+/**
+ * Checks that the cluster has stored what was sent, including what SQL does not show: seeds, and
+ * results without a journal. It keeps the rows of an earlier run that contradict them.
+ */
+async function readBack(move: Move, rows: readonly CopiedRow[]): Promise<void> {
+  const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(nameOf) });
+  const at = rows.findIndex((row, index) => digests[index] !== digestOf(row));
+  const row = rows[at];
+  if (row === undefined) return;
   const name = "id" in row ? row.id : `The ${row.kind} ${row.name} of ${row.instance}`;
-  const text = `${name} ${isMissing ? "is missing in the cluster" : "is different on Restate"}`;
-  const advice =
-    "Stop all that uses Restate, such as callbacks to awakeables, and repeat the command. If the " +
-    "difference stays, repeat it with an empty cluster";
-  return new OperatorError("IMPORT_SOURCE_CHANGED", text, { advice });
+  const problem = digests[at] ? "is different on Restate" : "is missing in the cluster";
+  throw differs(`${name} ${problem}`);
 }
 
 export async function wakeInvocations(move: Move, totals: Counts): Promise<void> {

@@ -28,7 +28,7 @@ export function importCommand(): Command {
     .option("--listen <host:port>", "where this command takes requests from Restate")
     .option("--advertise <url>", "how Restate reaches that port, if not directly")
     .option("--file <path>", "keeps what a repeat and --undo need", "stet-import.json")
-    .option("--drain-timeout <duration>", "how long running attempts may take to end", "15m")
+    .option("--drain-timeout <duration>", "how long attempts that work may take to end", "15m")
     .option("--interrupt", "after that time, cut them off; their present step runs again")
     .option("--accept-losses", "go on although something cannot move")
     .option("--undo", "let Restate work again, and keep this cluster from being released")

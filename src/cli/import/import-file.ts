@@ -102,10 +102,32 @@ export function readImportFile(path: string): ImportFile | undefined {
   try {
     const file = JSON.parse(decodeText(readFileSync(path))) as ImportFile;
     if (file.stetImport !== 1) throw new Error("stet import did not write it");
+    const member = findDamage(file);
+    if (member !== undefined) throw new Error(`its member ${member} is missing or damaged`);
     return file;
   } catch (error) {
     throw usageError(`${path} cannot be read: ${errorMessage(error)}. --file names another one`);
   }
+}
+
+/** A repeat and `--undo` decide by these members, so none may be taken for false or empty. */
+export function findDamage(file: ImportFile): string | undefined {
+  const isText = (value: unknown) => typeof value === "string";
+  const isFlag = (value: unknown) => typeof value === "boolean";
+  const all = <T>(list: readonly T[], test: (item: T) => boolean) =>
+    Array.isArray(list) && list.every((item) => item !== null && test(item));
+  const checks = {
+    id: isText(file.id),
+    deployments: all(file.deployments, (each) => {
+      return isText(each.id) && isText(each.uri ?? each.arn) && isFlag(each.isNeeded);
+    }),
+    services: all(file.services, (each) => isText(each.name) && isFlag(each.public)),
+    subscriptions: all(file.subscriptions, ({ id }) => isText(id)),
+    pausedQueues: all(file.pausedQueues, ({ id }) => isText(id)),
+    pausedInvocations: all(file.pausedInvocations, isText),
+    stoppedAt: file.stoppedAt === undefined || !Number.isNaN(Date.parse(file.stoppedAt)),
+  };
+  return Object.entries(checks).find(([, isWhole]) => !isWhole)?.[0];
 }
 
 export function writeImportFile(path: string, file: ImportFile): ImportFile {

@@ -15,8 +15,9 @@ import type { WakingRow } from "#core/state-machine/imported-rows";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { isOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
+import { Columns } from "./columns.ts";
 import type { Source } from "./source.ts";
-import { type StatusRow, timeOf } from "./status-row.ts";
+import type { StatusRow } from "./status-row.ts";
 
 /** Of the journals that are in memory together. A single one may be larger. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
@@ -37,10 +38,26 @@ interface EntryRow {
   readonly appended_at?: string;
 }
 
+export const SELECT_ENTRIES =
+  "SELECT id, index, entry_type, raw, appended_at FROM sys_journal WHERE version = 2";
+
+/** @throws UnreadableValue */
+export function entryOf(row: EntryRow): JournalEntry {
+  const index = new Columns(`an entry in the journal of ${row.id}`, row).get("index");
+  const columns = new Columns(`entry ${index} in the journal of ${row.id}`, row);
+  return {
+    type: columns.parse("entry_type", (name) => TYPES.get(name)),
+    body: columns.bytes("raw"),
+    appendedAtMs: columns.timeMs("appended_at"),
+  };
+}
+
+type Owner = Pick<StatusRow, "id" | "journal_size">;
+
 export type WithJournal<Row> = readonly [row: Row, journal: readonly JournalEntry[]];
 
 /** Hands over the rows in their order, as many at a time as fit into memory with their journals. */
-export async function withJournals<Row extends StatusRow>(
+export async function withJournals<Row extends Owner>(
   source: Source,
   rows: readonly Row[],
   take: (some: readonly WithJournal<Row>[]) => Promise<void>,
@@ -58,25 +75,17 @@ export async function withJournals<Row extends StatusRow>(
   }
 }
 
-async function readJournals(source: Source, rows: readonly StatusRow[]) {
+async function readJournals(source: Source, rows: readonly Owner[]) {
   const journals = new Map<string, JournalEntry[]>();
   const ids = rows.filter((row) => row.journal_size !== 0).map(({ id }) => id);
   if (ids.length === 0) return journals;
   let bytes = 0;
-  const columns = "id, index, entry_type, raw, appended_at";
-  const query = `SELECT ${columns} FROM sys_journal WHERE version = 2 AND ${isOneOf("id", ids)}`;
-  await source.stream<EntryRow>(query, (page) => {
-    for (const { id, index, entry_type: name, raw = "", appended_at: time } of page) {
-      const type = TYPES.get(name);
-      if (type === undefined) throw unreadable(id, `has an entry of the unknown type ${name}`);
-      const journal = journals.get(id) ?? [];
-      journal[index] = {
-        type,
-        body: Buffer.from(raw, "hex"),
-        appendedAtMs: time ? timeOf(time) : 0,
-      };
-      journals.set(id, journal);
-      bytes += raw.length / 2 + ENTRY_OVERHEAD_BYTES;
+  await source.stream<EntryRow>(`${SELECT_ENTRIES} AND ${isOneOf("id", ids)}`, (page) => {
+    for (const row of page) {
+      const [entry, journal] = [entryOf(row), journals.get(row.id) ?? []];
+      journal[row.index] = entry;
+      journals.set(row.id, journal);
+      bytes += entry.body.length + ENTRY_OVERHEAD_BYTES;
     }
     if (bytes > HELD_BYTES_MAX && ids.length > 1) throw TOO_MUCH;
   });

@@ -2,11 +2,15 @@
 import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
 import { IMPORT_PATH, type ImportStatus } from "#core/api-types/import";
+import { checkValues } from "./check-values.ts";
+import { Columns } from "./columns.ts";
+import { JOURNALS_LEFT_BEHIND } from "./compared-tables.ts";
 import { BATCH_BYTES_MAX, type Counts } from "./copy-rows.ts";
 import { listDeployments, listSubscriptions } from "./import-file.ts";
-import { counted } from "./progress.ts";
-import { ENDED_JOURNAL, fetchResult } from "./read-retained.ts";
+import { counted, NAMED_MAX } from "./progress.ts";
+import { fetchResult } from "./read-retained.ts";
 import { planRegistry } from "./registry.ts";
+import { describeAttempts, readAttempts } from "./running-attempts.ts";
 import type { Source } from "./source.ts";
 import { STAND_IN_PATH, type StandIn } from "./stand-in.ts";
 import type { StatusRow } from "./status-row.ts";
@@ -22,7 +26,6 @@ export interface Findings {
 
 /** A request to the admin API has at most 32 MiB. */
 const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024;
-const EXAMPLES_MAX = 10;
 
 const STATUS = "SELECT id FROM sys_invocation_status WHERE";
 const OBJECT = "SELECT service_name || '/' || service_key || ' ' || key AS id";
@@ -71,9 +74,7 @@ const CHECKS: readonly (readonly [kind: keyof Findings, text: string, query: str
   [
     "notes",
     "Completed invocations that keep only their result, since the journal is too large or too old",
-    `SELECT id FROM (SELECT id FROM sys_journal GROUP BY id HAVING min(version) < 2
-      OR count(*) > ${ENDED_JOURNAL.entriesMax} OR sum(raw_length) > ${ENDED_JOURNAL.bytesMax})
-    WHERE id IN (${STATUS} status = 'completed')`,
+    JOURNALS_LEFT_BEHIND,
   ],
   [
     "notes",
@@ -91,8 +92,14 @@ const OF_KAFKA =
   "while it stops can be called twice: pause the producers, and let the lag reach 0 first";
 
 export async function planImport(move: Move & { ingress: Source }, standIn: StandIn) {
-  const { source, file } = move;
+  const { run, source, file } = move;
   const findings = await checkRows(source);
+  // A repeat is in a hurry, since attempts may be failing. Its copy stops at the same values.
+  if (run.options.dryRun || !file.hasChangedSource) {
+    const unreadable = await checkValues(move);
+    findings.obstacles.push(...unreadable);
+    if (unreadable.length === 0) findings.notes.push(...(await warnOfAttempts(move)));
+  }
   findings.obstacles.unshift(...(await checkServers(move, standIn)));
   const { steps, counts } = await planRegistry(move, findings);
   findings.notes.push(...ALWAYS, ...(file.subscriptions.length > 0 ? [OF_KAFKA] : []));
@@ -106,10 +113,22 @@ export async function planImport(move: Move & { ingress: Source }, standIn: Stan
     ...(counts.subscriptions > 0
       ? [`Delete ${counted(counts.subscriptions, "subscription")}`]
       : []),
-    "Suspend the started invocations when their attempts have ended, and pause the queues",
+    "Cut off the attempts that only wait, and let the others end",
+    "Suspend the started invocations, and pause the queues",
   ];
   const moves = { ...counts, ...(await countRows(source)) };
   return { steps, plan: { moves, changes, ...findings } };
+}
+
+async function warnOfAttempts({ run, source }: Move): Promise<readonly string[]> {
+  const working = (await readAttempts(source)).filter(({ work }) => work !== undefined);
+  if (working.length === 0) return [];
+  const { drainTimeout, interrupt } = run.options;
+  const then = interrupt ? "cuts them off" : "fails, unless you add --interrupt";
+  return [
+    `Restate refuses calls while the import waits up to ${drainTimeout} (--drain-timeout) for ` +
+      `attempts that work. Then it ${then}. Right now: ${describeAttempts(working)}`,
+  ];
 }
 
 function warnOfKills({ file }: Move): readonly string[] {
@@ -145,12 +164,12 @@ export async function checkRows(source: Source, checks = CHECKS): Promise<Findin
     const examples: string[] = [];
     let count = 0;
     await source.stream<{ id: string }>(query, (page) => {
-      examples.push(...page.slice(0, EXAMPLES_MAX - examples.length).map(({ id }) => id));
+      examples.push(...page.slice(0, NAMED_MAX - examples.length).map(({ id }) => id));
       count += page.length;
     });
-    const more = ` and ${count - EXAMPLES_MAX} more, from: ${query.replace(/\s+/g, " ")}`;
+    const more = ` and ${count - NAMED_MAX} more, from: ${query.replace(/\s+/g, " ")}`;
     if (count === 0) continue;
-    findings[kind].push(`${text}: ${examples.join(", ")}${count > EXAMPLES_MAX ? more : ""}`);
+    findings[kind].push(`${text}: ${examples.join(", ")}${count > NAMED_MAX ? more : ""}`);
   }
   return findings;
 }
@@ -194,7 +213,14 @@ async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) 
   );
   for (const row of withoutJournal) {
     const text = `Only the ingress has results such as that of ${row.id}`;
-    await attempt(fetchResult(ingress, row), `${text}: set --from-ingress, or purge them`);
+    const fetch = async () => {
+      const hasFailed = row.completion_failure !== undefined;
+      const failure = hasFailed
+        ? new Columns(row.id, row).failure("completion_failure")
+        : undefined;
+      await fetchResult(ingress, row.id, failure);
+    };
+    await attempt(fetch(), `${text}: set --from-ingress, or purge them`);
   }
   return obstacles;
 }

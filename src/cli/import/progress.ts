@@ -2,6 +2,8 @@ import { plural } from "#base/plural";
 import type { ImportRun } from "./import-command.ts";
 
 const LINE_EVERY_MS = 5_000;
+/** A message names at most this many rows. */
+export const NAMED_MAX = 10;
 
 /** Shows how far a step is: in place on a terminal, and as a line now and then in a log. */
 export class Progress {
@@ -28,4 +30,10 @@ export class Progress {
 
 export function counted(count: number, word: string): string {
   return `${count} ${plural(count, word)}`;
+}
+
+/** Joins the first few of `count` items. */
+export function listed(items: readonly string[], count = items.length): string {
+  const more = count > NAMED_MAX ? `; and ${count - NAMED_MAX} more` : "";
+  return items.slice(0, NAMED_MAX).join("; ") + more;
 }

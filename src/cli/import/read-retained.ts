@@ -4,19 +4,21 @@ import { urlPath } from "#base/url-path";
 import {
   COMMAND_TYPES,
   decodeOutput,
+  type Failure,
   type InvocationResult,
   instanceOf,
   type JournalEntry,
 } from "#core/model/index";
+import type { CopiedRow } from "#core/state-machine/imported-rows";
 import { literal } from "../admin/sql-text.ts";
+import { Columns, UnreadableValue } from "./columns.ts";
+import { ENDED_JOURNAL } from "./compared-tables.ts";
 import { withJournals } from "./journals.ts";
 import type { Emit } from "./read-unfinished.ts";
-import { persist, type Source } from "./source.ts";
-import { failureIn, invocationOf, SELECT_STATUS, type StatusRow, timeOf } from "./status-row.ts";
+import type { Source } from "./source.ts";
+import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
 import type { Move } from "./stop-source.ts";
-
-/** The journal of a completed invocation moves in one record, or only its result does. */
-export const ENDED_JOURNAL = { entriesMax: 16_384, bytesMax: 15 * 1024 * 1024 };
+import { persist } from "./tables.ts";
 
 const FETCHES_MAX = 8;
 /** A result can be any bytes, so only a header tells it from a proxy's sign-in page. */
@@ -25,16 +27,16 @@ const OF_INGRESS = { expectedHeader: "x-restate-id" };
 export async function readCompleted(move: Move & { ingress: Source }, emit: Emit): Promise<void> {
   const { run, source, ingress, file } = move;
   const take = async (row: StatusRow, journal: readonly JournalEntry[]): Promise<void> => {
+    const { atMs, failure } = endOf(row);
     const result =
-      resultIn(row, journal) ??
-      (await persist(run, () => fetchResult(ingress, row)).catch(async (error) => {
+      resultIn(journal, failure) ??
+      (await persist(run, () => fetchResult(ingress, row.id, failure)).catch(async (error) => {
         // Its retention may have ended just now.
         if (await source.count(`sys_invocation_status WHERE id = ${literal(row.id)}`)) throw error;
       }));
     if (result === undefined) return;
     const bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
     const fits = journal.length <= ENDED_JOURNAL.entriesMax && bytes <= ENDED_JOURNAL.bytesMax;
-    const atMs = timeOf(row.completed_at ?? row.created_at);
     const stage = { kind: "completed", atMs, result } as const;
     await emit({ ...invocationOf(row, file), entries: fits ? journal : [], stage });
   };
@@ -44,64 +46,85 @@ export async function readCompleted(move: Move & { ingress: Source }, emit: Emit
 }
 
 /** Undefined if only the ingress knows the whole result. */
-function resultIn(row: StatusRow, journal: readonly JournalEntry[]): InvocationResult | undefined {
+function resultIn(
+  journal: readonly JournalEntry[],
+  failure: Failure | undefined,
+): InvocationResult | undefined {
   const output = journal.findLast(({ type }) => type === COMMAND_TYPES.output);
   const result = output && decodeOutput(output.body);
-  if (row.completion_failure === undefined || journal.length === 0) return result;
+  if (failure === undefined || journal.length === 0) return result;
   // One that was killed has no output, or another one.
-  const failure = failureIn(row.completion_failure);
   const isOwn = result?.kind === "failure" && result.failure.message === failure.message;
   return isOwn ? result : { kind: "failure", failure };
 }
 
+/** @param failure as SQL shows it, which is without its metadata */
 export async function fetchResult(
   ingress: Source,
-  { id, completion_failure: text }: Pick<StatusRow, "id" | "completion_failure">,
+  id: string,
+  failure?: Failure,
 ): Promise<InvocationResult> {
-  if (text === undefined)
+  if (failure === undefined)
     return {
       kind: "success",
       value: await ingress.fetch(urlPath`/restate/output/${id}`, OF_INGRESS),
     };
-  type Status = { error?: { metadata?: Record<string, string> } };
-  const metadata = (await ingress.call<Status>(urlPath`/restate/status/${id}`)).error?.metadata;
-  const failure = { ...failureIn(text), metadata: metadata && Object.entries(metadata).sort() };
-  return { kind: "failure", failure };
+  type Status = { error?: { metadata?: Record<string, string> } } | undefined;
+  const error = (await ingress.call<Status>(urlPath`/restate/status/${id}`))?.error;
+  if (error === undefined) throw new UnreadableValue(`${id} at its ingress`, "error");
+  const metadata = error.metadata && Object.entries(error.metadata).sort();
+  return { kind: "failure", failure: { ...failure, metadata } };
 }
 
 interface ValueRow {
   readonly scope: string | undefined;
-  readonly service: string;
-  readonly key: string;
-  readonly name: string;
+  readonly service_name?: string;
+  readonly service_key?: string;
+  readonly key?: string;
   readonly value?: string;
-  readonly failure?: string;
+  readonly completion_success_value?: string;
+  readonly completion_failure?: string;
 }
 
-const NAMES = "scope, service_name AS service, service_key AS key, key AS name";
+const NAMES = "scope, service_name, service_key, key";
+
+export const SELECT_STATE = `SELECT ${NAMES}, value FROM state`;
+/** A promise without a result exists only for its waiters, which their journals name. */
+export const SELECT_PROMISES = `SELECT ${NAMES}, completion_success_value, completion_failure
+  FROM sys_promise WHERE completed`;
 
 export async function readState({ source }: Move, emit: Emit): Promise<void> {
-  await source.stream<ValueRow>(`SELECT ${NAMES}, value FROM state`, async (page) => {
-    for (const row of page)
-      await emit({ kind: "state", instance: instanceOf(row), name: row.name, value: bytesOf(row) });
+  await source.stream<ValueRow>(SELECT_STATE, async (page) => {
+    for (const row of page) await emit(stateOf(row));
   });
 }
 
-/** A promise without a result exists only for its waiters, which their journals name. */
 export async function readPromises({ source }: Move, emit: Emit): Promise<void> {
-  const query = `SELECT ${NAMES}, completion_success_value AS value, completion_failure AS failure
-    FROM sys_promise WHERE completed`;
-  await source.stream<ValueRow>(query, async (page) => {
-    for (const row of page) {
-      const result: InvocationResult =
-        row.failure === undefined
-          ? { kind: "success", value: bytesOf(row) }
-          : { kind: "failure", failure: failureIn(row.failure) };
-      await emit({ kind: "promise", instance: instanceOf(row), name: row.name, result });
-    }
+  await source.stream<ValueRow>(SELECT_PROMISES, async (page) => {
+    for (const row of page) await emit(promiseOf(row));
   });
 }
 
-function bytesOf({ value = "" }: ValueRow): Uint8Array {
-  return Buffer.from(value, "hex");
+/** @throws UnreadableValue */
+export function stateOf(row: ValueRow): CopiedRow {
+  const { columns, ...names } = namesOf("state", row);
+  return { kind: "state", ...names, value: columns.bytes("value") };
+}
+
+/** @throws UnreadableValue */
+export function promiseOf(row: ValueRow): CopiedRow {
+  const { columns, ...names } = namesOf("promise", row);
+  const result: InvocationResult =
+    row.completion_failure === undefined
+      ? { kind: "success", value: columns.bytes("completion_success_value") }
+      : { kind: "failure", failure: columns.failure("completion_failure") };
+  return { kind: "promise", ...names, result };
+}
+
+function namesOf(kind: string, row: ValueRow) {
+  const subject = `the ${kind} ${row.key} of ${row.service_name}/${row.service_key}`;
+  const columns = new Columns(subject, row);
+  const [service, key] = [columns.get("service_name"), columns.get("service_key")];
+  const instance = instanceOf({ scope: row.scope, service, key });
+  return { columns, instance, name: columns.get("key") };
 }

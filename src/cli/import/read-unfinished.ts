@@ -1,4 +1,5 @@
 /** Reads the unfinished invocations of a stopped Restate, in the order of their queues. */
+import { assertPresent } from "#base/assert";
 import {
   CANCEL_SIGNAL,
   type Future,
@@ -10,6 +11,7 @@ import {
 import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
 import { isOneOf, literal } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
+import { Columns, UnreadableValue } from "./columns.ts";
 import { type Hold, holdIn } from "./hold.ts";
 import { openCommands, unreadable, withJournals } from "./journals.ts";
 import { invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
@@ -36,16 +38,18 @@ interface QueuedRow extends StatusRow {
   readonly needsLock: boolean;
 }
 
-export async function readStarted(move: Move, emit: Emit, isComparing: boolean): Promise<void> {
+export async function readStarted(move: Move, emit: Emit): Promise<void> {
   const paused = new Set(move.file.pausedInvocations);
   await eachUnfinished(move, STARTED, async (row, whole) => {
-    const { seed: randomSeed, awaiting = ONLY_CANCEL } = requireHold(row);
+    const { seed, awaiting = ONLY_CANCEL } = requireHold(row);
+    if (seed === undefined) throw new UnreadableValue(`the attempt of ${row.id}`, "random seed");
+    const randomSeed = seed ?? undefined;
     const { metadata, ...invocation } = invocationOf(row, move.file, row.needsLock);
     const { id, scope } = row;
     const stage = paused.has(id)
       ? ({ kind: "paused" } as const)
       : ({ kind: "suspended", awaiting } as const);
-    for (const { from, entries } of runsOf(isComparing ? settled(whole) : whole)) {
+    for (const { from, entries } of runsOf(settled(whole))) {
       if (from > 0) await emit({ kind: "entries", id, scope, from, entries });
       else await emit({ ...invocation, metadata: { ...metadata, randomSeed }, entries, stage });
     }
@@ -85,12 +89,7 @@ export async function readDelayed(move: Move, emit: Emit): Promise<void> {
     const invocation = unstarted(move, row);
     // Restate starts an object's calls of one second in order of arrival, and Stet by their times.
     const earliestMs = row.needsLock && row.queue === before.queue ? before.timeMs + 1 : 0;
-    const wantedMs = invocation.metadata.executionTimeMs;
-    if (wantedMs === undefined) {
-      const text = `Restate shows no scheduled_start_at for the delayed call ${row.id}`;
-      const advice = "Cancel it on Restate, repeat the command, and send the call again on Stet";
-      throw new OperatorError("IMPORT_REFUSED", text, { advice });
-    }
+    const wantedMs = new Columns(row.id, row).timeMs("scheduled_start_at");
     before = { queue: row.queue, timeMs: Math.min(Math.max(wantedMs, earliestMs), TIME_MS_MAX) };
     const metadata = { ...invocation.metadata, executionTimeMs: before.timeMs };
     await emit({ ...invocation, metadata, entries, stage: { kind: "delayed" } });
@@ -98,7 +97,8 @@ export async function readDelayed(move: Move, emit: Emit): Promise<void> {
 }
 
 function isDelayed({ file }: Move): string {
-  return `status = 'scheduled' AND run_at > ${literal(file.stoppedAt ?? "")}`;
+  const stoppedAt = assertPresent(file.stoppedAt, "Restate stands still");
+  return `status = 'scheduled' AND run_at > ${literal(stoppedAt)}`;
 }
 
 function unstarted({ file }: Move, row: QueuedRow) {
@@ -116,19 +116,19 @@ async function eachUnfinished(
     WHERE entry_kind = 'invocation' AND ${choice}, sequence_number, created_at, entry_id`;
   await source.eachPage<{ entry_id: string; id: string }>(query, async (page) => {
     const [ids, queues] = [page.map((row) => row.entry_id), new Set(page.map((row) => row.id))];
-    const [statuses, locking] = await Promise.all([
+    const [statuses, metas] = await Promise.all([
       source.rows<StatusRow>(`${SELECT_STATUS} WHERE ${isOneOf("id", ids)}`),
-      source.rows<{ id: string }>(
-        `SELECT id FROM sys_vqueue_meta
-        WHERE lock_name IS NOT NULL AND ${isOneOf("id", [...queues])}`,
+      source.rows<{ id: string; lock_name?: string }>(
+        `SELECT id, lock_name FROM sys_vqueue_meta WHERE ${isOneOf("id", [...queues])}`,
       ),
     ]);
     const byId = new Map<string, StatusRow>(statuses.map((row) => [row.id, row]));
-    const withLock = new Set(locking.map(({ id }) => id));
+    const hasLock = new Map(metas.map(({ id, lock_name }) => [id, lock_name !== undefined]));
     const rows = page.map(({ entry_id: id, id: queue }) => {
-      const status = byId.get(id);
+      const [status, needsLock] = [byId.get(id), hasLock.get(queue)];
       if (status === undefined) throw hasMoved(id);
-      return { ...status, queue, needsLock: withLock.has(queue) };
+      if (needsLock === undefined) throw new UnreadableValue(id, "row in sys_vqueue_meta");
+      return { ...status, queue, needsLock };
     });
     await withJournals(source, rows, async (some) => {
       for (const [row, journal] of some) {
@@ -152,7 +152,7 @@ function* runsOf(journal: readonly JournalEntry[]) {
   yield { from, entries: journal.slice(from) };
 }
 
-function requireHold({ id, future }: StatusRow): Hold {
+function requireHold({ id, suspended_waiting_future_json: future }: StatusRow): Hold {
   const hold = holdIn(future);
   if (hold === undefined) throw hasMoved(id);
   return hold;

@@ -9,6 +9,7 @@ import type { RegisteredDeployment, ServiceReply } from "#core/api-types/registr
 import { type InvocationId, queueIdOf, SERVICE_SETTINGS } from "#core/model/index";
 import type { AdminRequest } from "../admin/admin-client.ts";
 import { EXIT_FORBIDDEN, EXIT_NETWORK, type OperatorError } from "../operator/operator-error.ts";
+import { Columns } from "./columns.ts";
 import {
   addressOf,
   listDeployments,
@@ -35,8 +36,13 @@ export async function planRegistry(move: Move, findings: Findings) {
   const listed = new Map((await listDeployments(source)).map((each) => [each.id, each]));
   const planned: Step[][] = [];
   await forEachLimited(file.deployments, DISCOVERIES_MAX, async (deployment, at) => {
-    const { additional_headers } = listed.get(deployment.id) ?? {};
-    planned[at] = await planDeployment(move, { ...deployment, additional_headers }, findings);
+    const { id, isNeeded } = deployment;
+    const present = listed.get(id);
+    // Only Restate has the headers of a deployment.
+    if (present === undefined && isNeeded)
+      findings.obstacles.push(`${id} was removed from Restate during the import. Use --undo`);
+    const whole = { ...deployment, additional_headers: present?.additional_headers };
+    planned[at] = present === undefined ? [] : await planDeployment(move, whole, findings);
   });
   const rules = await source.rows<{ concurrency?: number }>(
     "SELECT pattern, concurrency, description, disabled FROM sys_rules",
@@ -66,7 +72,7 @@ export async function planRegistry(move: Move, findings: Findings) {
 
 /** Its registration, and then the settings of its services. */
 async function planDeployment(move: Move, deployment: SourceDeployment, findings: Findings) {
-  const { id, additional_headers, metadata, created_at, isNeeded } = deployment;
+  const { id, additional_headers, metadata, isNeeded } = deployment;
   const address = { ...addressOf(deployment), additional_headers };
   const found = await discover(move, deployment, address);
   if (typeof found === "string") {
@@ -75,7 +81,8 @@ async function planDeployment(move: Move, deployment: SourceDeployment, findings
     return [];
   }
   const services = deployment.services.map(({ name, revision }) => ({ name, revision }));
-  const body = { ...address, metadata, services, created_at_ms: Date.parse(created_at) };
+  const created_at_ms = new Columns(id, deployment).timeMs("created_at");
+  const body = { ...address, metadata, services, created_at_ms };
   const path = `${IMPORT_PATH}/${move.file.id}/deployments/${id}`;
   const steps: Step[] = [{ method: "PUT", path, body }];
   for (const service of isNeeded ? deployment.services : []) {

@@ -5,12 +5,13 @@ import { IMPORT_PATH, type ImportProgress } from "#core/api-types/import";
 import type { VersionReply } from "#core/api-types/server";
 import { type ExitCode, OperatorError, usageError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
-import { type Comparison, compareRows, copyRows, wakeInvocations } from "./copy-rows.ts";
+import { compareTables } from "./compare-tables.ts";
+import { copyRows, wakeInvocations } from "./copy-rows.ts";
 import type { ImportRun } from "./import-command.ts";
 import { describeSource, listDeployments, readImportFile, writeImportFile } from "./import-file.ts";
 import { checkRows, countRows, type Findings, KILLED, planImport } from "./plan.ts";
 import type { Step } from "./registry.ts";
-import { persist, Source } from "./source.ts";
+import { Source } from "./source.ts";
 import { STAND_IN_PATH, StandIn } from "./stand-in.ts";
 import {
   listPublicHandlers,
@@ -19,6 +20,7 @@ import {
   restartSource,
   stopSource,
 } from "./stop-source.ts";
+import { persist } from "./tables.ts";
 
 export async function runImport(run: ImportRun): Promise<ExitCode> {
   const { options } = run;
@@ -42,14 +44,14 @@ export async function runImport(run: ImportRun): Promise<ExitCode> {
     const question = "Stop all work on Restate, and move it to this cluster?";
     if (!(await run.agreeTo(plan, text, question))) return plan.obstacles.length > 0 ? 1 : 0;
     await prepare({ run, source, file: writeImportFile(options.file, file) }, steps);
-    const compared = await transfer({ run, source, ingress, file }, standIn).catch((error) => {
+    const moved = await transfer({ run, source, ingress, file }, standIn).catch((error) => {
       run.terminal.status("");
       run.note("Restate runs no handlers now. Repeat the command to go on, or add --undo");
       throw error;
     });
     const stillPublic = await listPublicHandlers(source);
     run.terminal.status("");
-    run.report({ ...plan, compared, stillPublic }, () => printResult(run, compared, stillPublic));
+    run.report({ ...plan, ...moved, stillPublic }, () => printResult(run, moved, stillPublic));
     return 0;
   } finally {
     standIn.close();
@@ -97,15 +99,16 @@ async function prepare(move: Move, steps: readonly Step[]): Promise<void> {
   for (const { path, ...request } of steps) await move.run.client.call(path, request);
 }
 
-async function transfer(given: Move & { ingress: Source }, standIn: StandIn): Promise<Comparison> {
+async function transfer(given: Move & { ingress: Source }, standIn: StandIn) {
   const { run, source } = given;
-  const move = { ...given, file: await stop(given, standIn) };
+  const { file, interrupted } = await stop(given, standIn);
+  const move = { ...given, file };
   // Restate has worked on since the plan was made.
   requireMovable(run, await checkRows(source));
   await advance(move, { stage: "copying", standstill: (await requireStandstill(move)).text });
   const totals = await countRows(source);
   await copyRows(move, totals);
-  const compared = await compareRows(move, totals);
+  const { compared, sampled } = await compareTables(move, totals["delayed calls"]);
   await wakeInvocations(move, totals);
   const { unfinished, text: standstill } = await requireStandstill(move);
   const parts = ["started invocations", "queued calls", "delayed calls"] as const;
@@ -115,7 +118,7 @@ async function transfer(given: Move & { ingress: Source }, standIn: StandIn): Pr
     throw new OperatorError("IMPORT_SOURCE_CHANGED", text);
   }
   await advance(move, { stage: "complete", standstill });
-  return compared;
+  return { compared, sampled, interrupted };
 }
 
 async function stop({ run, source, file: planned }: Move, standIn: StandIn) {
@@ -127,9 +130,10 @@ async function stop({ run, source, file: planned }: Move, standIn: StandIn) {
   void interruption.happened.then(() =>
     run.terminal.note("\nAttempts on Restate fail if this step ends early. Ctrl-C again ends it"),
   );
-  await stopSource({ run, source, file }, standIn).finally(interruption.forget);
-  const [row] = await source.rows<{ now: string }>("SELECT now() AS now");
-  return writeImportFile(path, { stoppedAt: `${row?.now.slice(0, 19)}Z`, ...file });
+  const interrupted = await stopSource({ run, source, file }, standIn).finally(interruption.forget);
+  const nowMs = (await source.one<{ now: string }>("SELECT now() AS now")).timeMs("now");
+  const stoppedAt = `${new Date(nowMs).toISOString().slice(0, 19)}Z`;
+  return { file: writeImportFile(path, { stoppedAt, ...file }), interrupted };
 }
 
 async function undo(move: Move): Promise<ExitCode> {
@@ -168,13 +172,19 @@ function printPlan(run: ImportRun, plan: Awaited<ReturnType<typeof planImport>>[
   ].join("\n\n");
 }
 
-function printResult(run: ImportRun, compared: Comparison, stillPublic: readonly string[]): string {
+function printResult(
+  run: ImportRun,
+  { compared, sampled, interrupted }: Awaited<ReturnType<typeof transfer>>,
+  stillPublic: readonly string[],
+): string {
   const rows = Object.entries(compared).map(([part, { restate, stet }]) => {
     return [part, restate.count, restate.digest, stet.count, stet.digest];
   });
   return [
     run.table(["MOVED", "RESTATE", "DIGEST", "STET", "DIGEST"], rows),
     "",
+    ...section("Copied and read back whole, but too large for SQL, which compared only:", sampled),
+    ...section("These attempts were cut off, and the step of each may run again:", interrupted),
     ...section(
       "Restate still accepts calls to these handlers, and they would be lost:",
       stillPublic,

@@ -92,10 +92,12 @@ export class StandIn {
     }
     if (verb !== "invoke") throw new Error("This port belongs to stet import");
     const { id, seed } = await this.#readers.run(() => readStart(request));
-    const name = signalNameOf({ seed, awaiting: this.expected.get(id) });
+    const type = request.headers["content-type"] ?? "";
+    // Before version 6, an SDK derives the seed from the id.
+    const absent = /\.v[45]$/.test(type) ? null : undefined;
+    const name = signalNameOf({ seed: seed ?? absent, awaiting: this.expected.get(id) });
     this.expected.delete(id);
     this.heldCount++;
-    const type = request.headers["content-type"] ?? "";
     // Since version 7, the list of signals is inside a future.
     const signals = encode(signalCodec, { name });
     const body = /\.v[456]$/.test(type)
@@ -105,8 +107,13 @@ export class StandIn {
   }
 }
 
+interface Start {
+  readonly id: string;
+  readonly seed: Uint64Halves | undefined;
+}
+
 /** Reads the first message, and discards the journal that follows it. */
-async function readStart(request: IncomingMessage): Promise<{ id: string; seed: Uint64Halves }> {
+async function readStart(request: IncomingMessage): Promise<Start> {
   const decoder = new FrameDecoder(START_BYTES_MAX);
   let frame: ReturnType<FrameDecoder["next"]>;
   for await (const chunk of request) {
@@ -116,7 +123,7 @@ async function readStart(request: IncomingMessage): Promise<{ id: string; seed: 
   }
   if (frame?.kind !== "frame") throw new Error("The request has no Start message");
   const reader = new ByteReader(frame.body);
-  let [id, seed] = ["", 0n];
+  let [id, seed] = ["", undefined as bigint | undefined];
   while (reader.hasMore) {
     const tag = reader.readTag();
     const { position } = reader;
@@ -127,6 +134,7 @@ async function readStart(request: IncomingMessage): Promise<{ id: string; seed: 
       .readSince(position)
       .reduceRight((sum, byte) => sum * 128n + BigInt(byte % 128), 0n);
   }
+  if (seed === undefined) return { id, seed };
   return { id, seed: { high: Number(seed >> 32n), low: Number(BigInt.asUintN(32, seed)) } };
 }
 

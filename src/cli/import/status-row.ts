@@ -1,95 +1,121 @@
 /** Turns a row of Restate's `sys_invocation_status` into what Stet stores. */
-import { parseDurationMs } from "#base/duration";
 import type { ServiceReply } from "#core/api-types/registry";
-import {
-  type DeploymentId,
-  type Failure,
-  failureOf,
-  type InvocationId,
-  type InvocationTarget,
-  type InvokedBy,
-  TIME_MS_MAX,
+import type {
+  DeploymentId,
+  Failure,
+  InvocationId,
+  InvocationTarget,
+  InvokedBy,
 } from "#core/model/index";
 import type { ImportedInvocation } from "#core/state-machine/imported-rows";
 import { invocationIdOf } from "#runtime/calls/call-subject";
+import { Columns } from "./columns.ts";
 import type { ImportFile } from "./import-file.ts";
 
+const STATUSES = ["scheduled", "inboxed", "invoked", "suspended", "paused", "completed"] as const;
+const CALLERS = ["ingress", "service", "subscription", "restart_as_new"] as const;
+const SERVICE_TYPES = ["service", "virtual_object", "workflow"] as const;
+
+/** Restate leaves out the columns that are null. */
 export interface StatusRow {
   readonly id: InvocationId;
-  readonly status: string;
-  readonly service: string;
-  readonly key?: string;
-  readonly handler: string;
-  readonly ty: "service" | "virtual_object" | "workflow";
+  readonly status: (typeof STATUSES)[number];
+  readonly target_service_name?: string;
+  readonly target_service_key?: string;
+  readonly target_handler_name?: string;
+  readonly target_service_ty: (typeof SERVICE_TYPES)[number];
   readonly scope?: string;
   readonly limit_key?: string;
   readonly idempotency_key?: string;
+  readonly invoked_by: (typeof CALLERS)[number];
   readonly invoked_by_id?: InvocationId;
   readonly invoked_by_target?: string;
-  readonly subscription?: string;
+  readonly invoked_by_subscription_id?: string;
   readonly restarted_from?: InvocationId;
-  readonly deployment?: DeploymentId;
-  readonly protocol?: number;
+  readonly pinned_deployment_id?: DeploymentId;
+  readonly pinned_service_protocol_version?: number;
   readonly journal_size?: number;
-  readonly created_at: string;
+  readonly created_at?: string;
+  readonly scheduled_at?: string;
   readonly scheduled_start_at?: string;
   readonly running_at?: string;
   readonly completed_at?: string;
   readonly completion_retention?: string;
   readonly journal_retention?: string;
+  readonly completion_result?: "success" | "failure";
   readonly completion_failure?: string;
-  readonly future?: string;
+  readonly suspended_waiting_future_json?: string;
 }
 
-/** Restate 1.8.1 fills `scheduled_start_at` only if the query also selects `scheduled_at`. */
-export const SELECT_STATUS = `SELECT id, status, target_service_name AS service,
-  target_service_key AS key, target_handler_name AS handler, target_service_ty AS ty, scope,
-  limit_key, idempotency_key, invoked_by_id, invoked_by_target, restarted_from, journal_size,
-  invoked_by_subscription_id AS subscription, pinned_deployment_id AS deployment,
-  pinned_service_protocol_version AS protocol, created_at, scheduled_at, scheduled_start_at,
-  running_at, completed_at, completion_retention, journal_retention, completion_failure,
-  suspended_waiting_future_json AS future FROM sys_invocation_status`;
+/**
+ * Selects all columns, because Restate fills some only together with others: 1.8.1 leaves
+ * `scheduled_start_at` null unless the query also selects `scheduled_at`.
+ */
+export const SELECT_STATUS = "SELECT * FROM sys_invocation_status";
 
-type Named = Pick<StatusRow, "service" | "handler"> & {
-  readonly key?: string | undefined;
-  readonly scope?: string | undefined;
-};
+type Named = Pick<InvocationTarget, "service" | "handler" | "key">;
 
-/** @param needsLock known for unfinished invocations; for others, the registry decides */
+/**
+ * @param needsLock known for unfinished invocations; for others, the registry decides
+ * @throws UnreadableValue
+ */
 export function invocationOf(
   row: StatusRow,
   file: ImportFile,
   needsLock?: boolean,
 ): Omit<ImportedInvocation, "entries" | "stage"> {
-  const { id, deployment: deploymentId, protocol: protocolVersion = 0 } = row;
-  const isRun = row.ty === "workflow" && id === runIdOf(row);
-  const isExclusive = row.ty === "virtual_object" && (needsLock ?? !isShared(row, file));
-  const { service, handler, key, scope } = row;
-  const target: InvocationTarget = {
-    ...{ service, handler, key, scope },
-    serviceType: row.ty === "virtual_object" ? "virtual-object" : row.ty,
-    handlerType: isRun ? "workflow" : isExclusive ? "exclusive" : "shared",
-  };
+  const columns = new Columns(row.id, row);
+  const status = columns.oneOf("status", STATUSES);
+  const hasTime = status === "scheduled" || (row.scheduled_at ?? row.scheduled_start_at);
   const metadata = {
-    target,
+    target: targetOf(row, file, needsLock),
     idempotencyKey: row.idempotency_key,
     limitKey: row.limit_key || undefined,
     retention: {
-      completionMs: durationOf(row.completion_retention),
-      journalMs: durationOf(row.journal_retention),
+      completionMs: columns.durationMs("completion_retention"),
+      journalMs: columns.durationMs("journal_retention"),
     },
     invokedBy: callerOf(row, file),
-    createdAtMs: timeOf(row.created_at),
-    executionTimeMs: row.scheduled_start_at ? timeOf(row.scheduled_start_at) : undefined,
+    createdAtMs: columns.timeMs("created_at"),
+    executionTimeMs: hasTime ? columns.timeMs("scheduled_start_at") : undefined,
     randomSeed: undefined,
   };
-  const pin = deploymentId && { deploymentId, protocolVersion };
-  const runningAtMs = timeOf(row.running_at ?? row.created_at);
-  return { kind: "invocation", id, metadata, pin, runningAtMs };
+  const isPinned = row.pinned_deployment_id ?? row.pinned_service_protocol_version;
+  const pin = isPinned
+    ? {
+        deploymentId: columns.get("pinned_deployment_id"),
+        protocolVersion: columns.get("pinned_service_protocol_version"),
+      }
+    : undefined;
+  const hasRun = status === "invoked" || status === "suspended" || row.running_at !== undefined;
+  // Stet stores 0 for an invocation that has never run.
+  const runningAtMs = hasRun ? columns.timeMs("running_at") : 0;
+  return { kind: "invocation", id: columns.get("id"), metadata, pin, runningAtMs };
 }
 
-function runIdOf({ service: workflow, key = "", scope }: Named): InvocationId {
-  return invocationIdOf({ kind: "workflow", workflow, key, scope });
+/** When and how a completed invocation has ended. @throws UnreadableValue */
+export function endOf(row: StatusRow): { atMs: number; failure: Failure | undefined } {
+  const columns = new Columns(row.id, row);
+  const hasFailed = columns.oneOf("completion_result", ["success", "failure"]) === "failure";
+  const failure = hasFailed ? columns.failure("completion_failure") : undefined;
+  return { atMs: columns.timeMs("completed_at"), failure };
+}
+
+function targetOf(row: StatusRow, file: ImportFile, needsLock?: boolean): InvocationTarget {
+  const columns = new Columns(row.id, row);
+  const type = columns.oneOf("target_service_ty", SERVICE_TYPES);
+  const [service, scope] = [columns.get("target_service_name"), row.scope];
+  const key = type === "service" ? undefined : columns.get("target_service_key");
+  const named = { service, handler: columns.get("target_handler_name"), key };
+  const isRun =
+    type === "workflow" &&
+    row.id === invocationIdOf({ kind: "workflow", workflow: service, key: key as string, scope });
+  const isExclusive = type === "virtual_object" && (needsLock ?? !isShared(named, file));
+  return {
+    ...{ ...named, scope },
+    serviceType: type === "virtual_object" ? "virtual-object" : type,
+    handlerType: isRun ? "workflow" : isExclusive ? "exclusive" : "shared",
+  };
 }
 
 function serviceOf({ service }: Named, file: ImportFile): ServiceReply | undefined {
@@ -102,14 +128,18 @@ function isShared(named: Named, file: ImportFile): boolean {
 }
 
 function callerOf(row: StatusRow, file: ImportFile): InvokedBy {
-  const { invoked_by_id: invocationId, subscription, restarted_from: restarted } = row;
-  if (restarted !== undefined) return { kind: "restart-as-new", invocationId: restarted };
-  if (subscription !== undefined) return { kind: "subscription", subscriptionId: subscription };
-  if (invocationId === undefined) return { kind: "ingress" };
+  const columns = new Columns(row.id, row);
+  const kind = columns.oneOf("invoked_by", CALLERS);
+  if (kind === "ingress") return { kind };
+  if (kind === "subscription")
+    return { kind, subscriptionId: columns.get("invoked_by_subscription_id") };
+  if (kind === "restart_as_new")
+    return { kind: "restart-as-new", invocationId: columns.get("restarted_from") };
   // Restate shows only the caller's name, and Stet keeps it only to show it.
-  const [service = "", ...rest] = (row.invoked_by_target ?? "").split("/");
-  const handler = rest.pop() ?? "";
-  const named = { service, handler, key: rest.length > 0 ? rest.join("/") : undefined };
+  const named = columns.parse("invoked_by_target", (text) => {
+    const [, service, key, handler] = /^([^/]+)(?:\/(.*))?\/([^/]+)$/s.exec(text) ?? [];
+    return service && handler ? { service, key, handler } : undefined;
+  });
   const isWorkflow = serviceOf(named, file)?.ty === "Workflow";
   const isPlain = named.key === undefined;
   const target: InvocationTarget = {
@@ -119,20 +149,5 @@ function callerOf(row: StatusRow, file: ImportFile): InvokedBy {
     handlerType:
       isPlain || isShared(named, file) ? "shared" : isWorkflow ? "workflow" : "exclusive",
   };
-  return { kind: "service", invocationId, target };
-}
-
-/** Reads `[409] killed` or `[500 Internal] message`. */
-export function failureIn(text: string): Failure {
-  const [head = "", code = 500] = /^\[(\d+)[^\]]*\] ?/.exec(text) ?? [];
-  return failureOf(Number(code), text.slice(head.length));
-}
-
-/** Restate prints years after 9999 with a plus sign. */
-export function timeOf(text: string): number {
-  return text.startsWith("+") ? TIME_MS_MAX : Date.parse(text);
-}
-
-function durationOf(text = "P0D"): number {
-  return Math.min(Math.round(parseDurationMs(text)), TIME_MS_MAX);
+  return { kind, invocationId: columns.get("invoked_by_id"), target };
 }

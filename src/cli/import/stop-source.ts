@@ -2,15 +2,16 @@
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import type { ServiceList } from "#core/api-types/registry";
-import { futureFromJson } from "#core/model/future-json";
 import { OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
-import { IS_HELD } from "./hold.ts";
+import { futureIn, IS_HELD } from "./hold.ts";
 import type { ImportRun } from "./import-command.ts";
 import { addressOf, type ImportFile, listDeployments, listSubscriptions } from "./import-file.ts";
 import { counted, Progress } from "./progress.ts";
-import { persist, type Source } from "./source.ts";
+import { Drain, describeAttempts } from "./running-attempts.ts";
+import type { Source } from "./source.ts";
 import { STAND_IN_PATH, type StandIn } from "./stand-in.ts";
+import { persist } from "./tables.ts";
 
 export interface Move {
   readonly run: ImportRun;
@@ -38,8 +39,11 @@ interface LooseRow {
   readonly future?: string;
 }
 
-/** Keeps new work out, lets running attempts end, and holds every invocation that has started. */
-export async function stopSource(move: Move, standIn: StandIn): Promise<void> {
+/**
+ * Keeps new work out, ends the running attempts, and holds every invocation that has started.
+ * Resolves with descriptions of the attempts whose step may run again.
+ */
+export async function stopSource(move: Move, standIn: StandIn): Promise<readonly string[]> {
   const { run, source, file } = move;
   const { pause, monotonicMs } = run.environment;
   const progress = new Progress(run, "Bringing Restate to a standstill");
@@ -53,21 +57,25 @@ export async function stopSource(move: Move, standIn: StandIn): Promise<void> {
   await pause(SETTLE_MS);
   const timeoutMs = parseTimeoutMs(run.options.drainTimeout);
   let [giveUpAtMs, mayInterrupt] = [monotonicMs() + timeoutMs, run.options.interrupt === true];
+  const drain = new Drain(run, source);
   for (let quietRounds = 0; ; await pause(quietRounds > 0 ? SETTLE_MS : ROUND_PAUSE_MS)) {
     const isLate = monotonicMs() > giveUpAtMs;
-    const round = await holdLoose(move, standIn, progress, isLate && mayInterrupt);
+    await drain.round(isLate && mayInterrupt);
+    const round = await holdLoose(move, standIn, progress);
     // Restate lets a new call overtake a paused queue, so queues come last.
     const queueCount = round.count > 0 ? 0 : await changeQueues(move, "pause", OPEN_QUEUES);
-    if (round.count + queueCount === 0 && quietRounds > 0) return;
+    if (round.count + queueCount === 0 && quietRounds > 0) return drain.interrupted;
     quietRounds = round.count > 0 ? 0 : quietRounds + 1;
-    if (!isLate || round.left === undefined) continue;
-    if (!mayInterrupt) throw stillRunning(round.left);
+    if (!isLate) continue;
+    if (!mayInterrupt && drain.left.length > 0) throw stillRunning(describeAttempts(drain.left));
+    if (!mayInterrupt && round.left) throw stillRunning(`${round.left.id} is ${round.left.status}`);
+    if (!mayInterrupt) continue;
     [giveUpAtMs, mayInterrupt] = [monotonicMs() + Math.max(timeoutMs, 10 * SETTLE_MS), false];
   }
 }
 
 /** Sends the invocations that are not held yet to the stand-in. `left` is one that did not come. */
-async function holdLoose(move: Move, standIn: StandIn, progress: Progress, interrupts: boolean) {
+async function holdLoose(move: Move, standIn: StandIn, progress: Progress) {
   const { run, source } = move;
   const { expected } = standIn;
   let [count, runningCount] = [0, 0];
@@ -76,12 +84,11 @@ async function holdLoose(move: Move, standIn: StandIn, progress: Progress, inter
   const query = `SELECT ${columns} FROM sys_invocation WHERE ${LOOSE}`;
   await source.eachPage<LooseRow>(query, async (rows) => {
     const running = rows.filter(({ status }) => status === "running");
-    if (interrupts) await source.operate("pause", idsOf(running));
     expected.clear();
     for (const { id, status, future } of rows) {
       const isKept = future !== undefined && future.length <= FUTURE_JSON_MAX;
       if (status === "running") continue;
-      expected.set(id, isKept ? futureFromJson(JSON.parse(future)) : undefined);
+      expected.set(id, isKept ? futureIn(future) : undefined);
     }
     await source.operate("resume", [...expected.keys()]);
     for (let idleMs = 0; expected.size > 0 && idleMs < SETTLE_MS; ) {
@@ -91,14 +98,15 @@ async function holdLoose(move: Move, standIn: StandIn, progress: Progress, inter
     }
     count += rows.length;
     runningCount += running.length;
-    left ??= running[0] ?? rows.find(({ id }) => expected.has(id));
-    progress.show(`${standIn.heldCount} held, ${runningCount} still running`);
+    left ??= rows.find(({ id }) => expected.has(id));
+    const stuck = left === undefined ? "" : `, and ${left.id} is ${left.status}`;
+    progress.show(`${standIn.heldCount} held, ${runningCount} still running${stuck}`);
   });
   return { count, left };
 }
 
-function stillRunning({ id, status }: LooseRow): OperatorError {
-  const text = `Restate does not stand still: ${id} is ${status}, and maybe others`;
+function stillRunning(attempts: string): OperatorError {
+  const text = `Restate does not stand still: ${attempts}`;
   const advice =
     "Repeat the command, with a longer --drain-timeout or with --interrupt. --undo lets " +
     "Restate work again";
@@ -121,12 +129,12 @@ export async function requireStandstill({ source, file }: Move) {
     throw new OperatorError("IMPORT_REFUSED", `Restate does not stand still: ${what}`, { advice });
   }
   const objects = "SELECT name FROM sys_service WHERE ty = 'virtual_object'";
-  const [values] = await source.rows<{ n: number; names?: number }>(
-    `SELECT count(*) AS n, bit_xor(${NAME_HASH}) AS names FROM state
+  const values = await source.one<{ n: number; names: number }>(
+    `SELECT count(*) AS n, coalesce(bit_xor(${NAME_HASH}), 0) AS names FROM state
     WHERE service_name IN (${objects})`,
   );
   const unfinished = await source.count("sys_invocation_status WHERE status <> 'completed'");
-  const state = `${counted(values?.n ?? 0, "value")} of objects (checksum ${values?.names ?? 0})`;
+  const state = `${counted(values.get("n"), "value")} of objects (checksum ${values.get("names")})`;
   return { unfinished, text: `${counted(unfinished, "unfinished invocation")} and ${state}` };
 }
 

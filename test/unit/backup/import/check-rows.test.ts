@@ -34,6 +34,10 @@ test.each<[string, ImportedRow]>([
   ["a valid scope and limit key", imported(id, SUSPENDED, { limitKey: "a//b" })],
   ["a valid scope and service", { kind: "state", instance: "x", name: "", value: bytes("") }],
   ["the time of the start", imported(id, { kind: "delayed" })],
+  [
+    "a start after the creation",
+    imported(id, { kind: "delayed" }, { createdAtMs: 2 ** 40, executionTimeMs: 0 }),
+  ],
   ["a journal and", { ...started, entries: [] }],
   ["an input as the first entry", { ...started, entries: [entryOf(run(1))] }],
   ["only an input", { ...withEntry(0x411), stage: { kind: "queued" } }],

@@ -16,10 +16,12 @@ const id = local("sleeper");
 function holding(journal: readonly JournalEntry[]): Move {
   const SignalName = signalNameOf({ seed: { high: 1, low: 2 }, awaiting: SUSPENDED.awaiting });
   const entries = journal.map(({ type, body }, index) => {
-    return { id, index, entry_type: entryTypeName(type), raw: Buffer.from(body).toString("hex") };
+    const [raw, appended_at] = [Buffer.from(body).toString("hex"), "2026-01-01T00:00:00Z"];
+    return { id, index, entry_type: entryTypeName(type), raw, appended_at };
   });
+  const future = JSON.stringify({ Unknown: [{ Single: { SignalName } }] });
   const source = {
-    rows: () => [{ id, future: JSON.stringify({ Unknown: [{ Single: { SignalName } }] }) }],
+    rows: () => [{ id, suspended_waiting_future_json: future }, { id: "queue" }],
     eachPage: (_query: string, take: Take) => take([{ entry_id: id, id: "queue" }]),
     stream: (_query: string, take: Take) => take(entries),
   };

@@ -15,7 +15,7 @@ async function start(given: object = {}) {
 test("the page of another server does not pass for a result", async () => {
   const { server, run } = await start();
 
-  const result = fetchResult(new Source(run, server.url), { id: local("done") });
+  const result = fetchResult(new Source(run, server.url), local("done"));
 
   await expect(result).rejects.toThrow("without the header x-restate-id");
 });

@@ -1,0 +1,32 @@
+/** Reads all rows of a running Restate with the readers of the copy, and keeps none. */
+import { REMEDY, UnreadableValue } from "./columns.ts";
+import { entryOf, SELECT_ENTRIES } from "./journals.ts";
+import { listed, NAMED_MAX } from "./progress.ts";
+import { promiseOf, SELECT_PROMISES, SELECT_STATE, stateOf } from "./read-retained.ts";
+import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
+import type { Move } from "./stop-source.ts";
+
+/** Resolves with an obstacle that names the unreadable values, or with none. */
+export async function checkValues({ source, file }: Move): Promise<readonly string[]> {
+  const problems: string[] = [];
+  let count = 0;
+  const check = <Row>(query: string, read: (row: Row) => unknown) =>
+    source.stream<Row>(query, (page) => {
+      for (const row of page) {
+        try {
+          read(row);
+        } catch (error) {
+          if (!(error instanceof UnreadableValue)) throw error;
+          if (++count <= NAMED_MAX) problems.push(error.message);
+        }
+      }
+    });
+  await check<StatusRow>(SELECT_STATUS, (row) => {
+    invocationOf(row, file);
+    if (row.status === "completed") endOf(row);
+  });
+  await check(SELECT_ENTRIES, entryOf);
+  await check(SELECT_STATE, stateOf);
+  await check(SELECT_PROMISES, promiseOf);
+  return count === 0 ? [] : [`${listed(problems, count)}. ${REMEDY}`];
+}

@@ -1,0 +1,220 @@
+/**
+ * Asks Restate and the cluster the same SQL, with all columns, and compares their answers. It uses
+ * none of the readers of the copy, so a value that they misread shows up here as a difference.
+ */
+import { hash } from "node:crypto";
+import { isOneOf, literal } from "../admin/sql-text.ts";
+import { OperatorError } from "../operator/operator-error.ts";
+import {
+  type Context,
+  ENTRIES,
+  INVOCATIONS,
+  JOURNALS_LEFT_BEHIND,
+  PARTS,
+  type Part,
+  PROMISES,
+  type Row,
+  RULES,
+  STATE,
+  type Table,
+} from "./compared-tables.ts";
+import { counted, Progress } from "./progress.ts";
+import type { Move } from "./stop-source.ts";
+import { Tables } from "./tables.ts";
+
+/** One query stays within these, and so within the cluster's limits and the command's memory. */
+const QUERY = { rowsMax: 250_000, bytesMax: 256 * 1024 * 1024 };
+const JOURNAL_BYTES_MAX = 32 * 1024 * 1024;
+const SAMPLED_OBJECTS = 200;
+/** Longer values are kept as their hash. */
+const KEPT_CHARACTERS_MAX = 128;
+
+/** The number of rows, and the sum of their digests, which does not depend on their order. */
+class Tally {
+  count = 0;
+  #sum = 0n;
+
+  add(values: readonly unknown[]): void {
+    const digest = hash("sha256", JSON.stringify(values), "hex").slice(0, 16);
+    this.count++;
+    this.#sum = BigInt.asUintN(64, this.#sum + BigInt(`0x${digest}`));
+  }
+
+  get result() {
+    return { count: this.count, digest: this.#sum.toString(16).padStart(16, "0") };
+  }
+}
+
+type Comparison = Readonly<Record<Part, Record<"restate" | "stet", Tally["result"]>>>;
+
+type Server = Pick<Tables, "rows" | "stream">;
+
+/** Compares rows of two servers, and counts them. */
+export class Comparer {
+  readonly #restate: Server;
+  readonly #stet: Server;
+  readonly #context: Context;
+  readonly #columns = new Map<Table, readonly string[]>();
+  readonly #tallies = new Map(PARTS.map((part) => [part, [new Tally(), new Tally()] as const]));
+  count = 0;
+
+  constructor(restate: Server, stet: Server, context: Context) {
+    this.#restate = restate;
+    this.#stet = stet;
+    this.#context = context;
+  }
+
+  get result(): Comparison {
+    const parts = [...this.#tallies].map(([part, [restate, stet]]) => {
+      return [part, { restate: restate.result, stet: stet.result }];
+    });
+    return Object.fromEntries(parts);
+  }
+
+  /**
+   * The cluster may have more rows than Restate, whose retention keeps removing some.
+   *
+   * @throws OperatorError `IMPORT_SOURCE_CHANGED` at the first row that differs
+   */
+  async compare(table: Table, condition: string): Promise<void> {
+    const columns = await this.#columnsOf(table);
+    const list = columns.map((name) => `"${name}"`);
+    if (table.path !== undefined) list.push(`${table.path} AS path`);
+    const query = `SELECT ${list.join(", ")} FROM ${table.name} WHERE ${condition}`;
+    const keyOf = (row: Row) => JSON.stringify([...table.key, "path"].map((name) => row[name]));
+    const stored = new Map<string, Row>();
+    const keep = (page: Row[]) => {
+      for (const row of page.map((each) => normalize(each, table))) stored.set(keyOf(row), row);
+    };
+    await this.#stet.stream(query, keep, { isRepeatable: true });
+    const exact = columns.filter((name) => table.differences[name] === undefined);
+    await this.#restate.stream<Row>(query, (page) => {
+      for (const row of page.map((each) => normalize(each, table))) {
+        const copy = stored.get(keyOf(row));
+        if (table.comesLater?.(row, copy)) continue;
+        if (copy === undefined) throw differs(`${table.nameOf(row)} is missing in the cluster`);
+        const column = columns.find((name) => {
+          const isSame = JSON.stringify(row[name]) === JSON.stringify(copy[name]);
+          return !isSame && !table.differences[name]?.(row, copy, this.#context);
+        });
+        if (column !== undefined) throw differs(describeDifference(table, column, row, copy));
+        const [restate, stet] = this.#tallies.get(table.partOf(copy, row)) as [Tally, Tally];
+        restate.add(exact.map((name) => row[name]));
+        stet.add(exact.map((name) => copy[name]));
+        this.count++;
+      }
+    });
+  }
+
+  /** All columns that both servers have. */
+  async #columnsOf(table: Table): Promise<readonly string[]> {
+    const known = this.#columns.get(table);
+    if (known !== undefined) return known;
+    const describe = async (server: Server) => {
+      const rows = await server.rows<{ column_name: string }>(`DESCRIBE ${table.name}`);
+      return new Set(rows.map((row) => row.column_name));
+    };
+    const both = (await describe(this.#restate)).intersection(await describe(this.#stet));
+    const lacking = table.key.find((name) => !both.has(name));
+    if (lacking !== undefined) throw differs(`A server has no column ${lacking} in ${table.name}`);
+    const columns = [...both].filter((name) => !table.unselected?.includes(name));
+    this.#columns.set(table, columns);
+    return columns;
+  }
+}
+
+/** Hashes long values. Stet's SQL does not print a byte order mark that begins a text. */
+function normalize(row: Row, { key }: Table): Row {
+  const columns = Object.entries(row).map(([name, value]) => {
+    if (typeof value !== "string") return [name, value];
+    const text = value.replace(/^\ufeff+/, "");
+    const isKept = text.length <= KEPT_CHARACTERS_MAX || key.includes(name);
+    return [name, isKept ? text : { sha256: hash("sha256", text, "base64") }];
+  });
+  return Object.fromEntries(columns);
+}
+
+function describeDifference(table: Table, column: string, row: Row, copy: Row): string {
+  const text = `${table.nameOf(row)} has another ${column}`;
+  if (table.payloads?.includes(column)) return `${text} in the cluster than on Restate`;
+  const [there, here] = [row, copy].map((side) => JSON.stringify(side[column] ?? null));
+  return `${text} in the cluster (${here}) than on Restate (${there})`;
+}
+
+export function differs(text: string): OperatorError {
+  const advice =
+    "Stop all that uses Restate, such as callbacks to awakeables, and repeat the command. If the " +
+    "difference stays, repeat it with an empty cluster, or go back with --undo";
+  return new OperatorError("IMPORT_SOURCE_CHANGED", text, { advice });
+}
+
+/** `sampled` describes the services that are too large to be compared as a whole. */
+export async function compareTables({ run, source, file }: Move, delayedCount: number) {
+  const progress = new Progress(run, "Comparing");
+  const cluster = new Tables(run, (path, request) => run.client.call(path, request));
+  const paused = new Set(file.pausedInvocations);
+  const context = { paused, stoppedAtMs: Date.parse(file.stoppedAt as string), delayedCount };
+  const comparer = new Comparer(source, cluster, context);
+  const compare = async (table: Table, condition: string) => {
+    await comparer.compare(table, condition);
+    progress.show(counted(comparer.count, "row"));
+  };
+  await source.eachPage<{ id: string }>("SELECT id FROM sys_invocation_status", (page) =>
+    compare(INVOCATIONS, isOneOfIds(page)),
+  );
+  const journals = `SELECT id, count(*) AS n, sum(raw_length) AS bytes FROM sys_journal
+    WHERE id NOT IN (${JOURNALS_LEFT_BEHIND}) GROUP BY id`;
+  await source.eachPage<Size & { id: string }>(journals, async (page) => {
+    for (const some of inRuns(page)) await compare(ENTRIES, isOneOfIds(some));
+  });
+  const sampled: string[] = [];
+  for (const [table, condition, bytes] of [
+    [STATE, "true", "value_length"],
+    [PROMISES, "completed", "length(encode(completion_success_value, 'hex')) / 2"],
+  ] as const) {
+    const services = await source.rows<Size & { name: string }>(
+      `SELECT service_name AS name, count(*) AS n, coalesce(sum(${bytes}), 0) AS bytes
+      FROM ${table.name} GROUP BY service_name`,
+    );
+    for (const { name, n, bytes } of services) {
+      const all = `${condition} AND service_name = ${literal(name)}`;
+      if (n <= QUERY.rowsMax && bytes <= QUERY.bytesMax) {
+        await compare(table, all);
+        continue;
+      }
+      const keys = await source.rows<{ key: string }>(
+        `SELECT DISTINCT service_key AS key FROM ${table.name} WHERE ${all}
+        LIMIT ${SAMPLED_OBJECTS}`,
+      );
+      for (const { key } of keys) await compare(table, `${all} AND service_key = ${literal(key)}`);
+      sampled.push(`${table.name} of ${name}: ${counted(keys.length, "key")}`);
+    }
+  }
+  await compare(RULES, "true");
+  return { compared: comparer.result, sampled };
+}
+
+interface Size {
+  readonly n: number;
+  readonly bytes: number;
+}
+
+function isOneOfIds(rows: readonly { readonly id: string }[]): string {
+  const ids = rows.map(({ id }) => id);
+  return isOneOf("id", ids);
+}
+
+/** Groups journals so that one query can read each group. A single one may be larger. */
+function* inRuns<Journal extends Size>(journals: readonly Journal[]): Iterable<Journal[]> {
+  let [run, n, bytes] = [[] as Journal[], 0, 0];
+  for (const journal of journals) {
+    const fits = n + journal.n <= QUERY.rowsMax && bytes + journal.bytes <= JOURNAL_BYTES_MAX;
+    if (!fits && run.length > 0) {
+      yield run;
+      [run, n, bytes] = [[], 0, 0];
+    }
+    run.push(journal);
+    [n, bytes] = [n + journal.n, bytes + journal.bytes];
+  }
+  yield run;
+}

@@ -1,0 +1,222 @@
+/** Finds out what the running attempts of Restate are doing, and cuts off those that only wait. */
+import { ByteReader } from "#base/byte-reader";
+import { formatDuration } from "#base/duration";
+import {
+  COMMAND_TYPES,
+  isNotificationType,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+} from "#core/model/index";
+import { readNotificationHead } from "#core/state-machine/index";
+import { isResolved } from "#core/state-machine/resolve-future";
+import { isOneOf } from "../admin/sql-text.ts";
+import { parseTimeoutMs } from "../operator/operator-values.ts";
+import { Columns } from "./columns.ts";
+import { futureIn } from "./hold.ts";
+import type { ImportRun } from "./import-command.ts";
+import { openCommands, withJournals } from "./journals.ts";
+import { counted, listed } from "./progress.ts";
+import type { Source } from "./source.ts";
+import type { StatusRow } from "./status-row.ts";
+
+/** Working attempts may resolve promises and awakeables of waiting ones, so they get this long. */
+const GRACE_MS = 5_000;
+/** A pause must reach Restate before the next timer of its invocation fires. */
+const MARGIN = { baseMs: 250, roundTrips: 4 };
+const PAUSES_MAX = 32;
+const NAME_EVERY_MS = 30_000;
+/** From this version on, an SDK tells Restate what its attempt waits for. */
+const REPORTS_FUTURE = 7;
+const [RUN_COMPLETION_ID, RUN_NAME] = [0x58, 0x62];
+
+interface RunningRow extends Pick<StatusRow, "id" | "journal_size"> {
+  readonly target: string;
+  readonly protocol?: number;
+  readonly future?: string;
+}
+
+export interface Attempt {
+  readonly id: string;
+  readonly target: string;
+  readonly journalSize: number;
+  /** Says what it does, unless it only waits. */
+  readonly work: string | undefined;
+  /** The time of its next timer, by Restate's clock. */
+  readonly wakesAtMs: number;
+  /** The invocations whose results it lacks. */
+  readonly callees: readonly string[];
+}
+
+export async function readAttempts(source: Source): Promise<readonly Attempt[]> {
+  const attempts: Attempt[] = [];
+  const query = `SELECT id, target, journal_size, pinned_service_protocol_version AS protocol,
+    last_awaiting_on_future_json AS future FROM sys_invocation WHERE status = 'running'`;
+  await source.eachPage<RunningRow>(query, (page) =>
+    withJournals(source, page, async (some) => {
+      for (const [row, journal] of some) attempts.push(attemptOf(row, journal));
+    }),
+  );
+  return attempts;
+}
+
+export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): Attempt {
+  const { id, target, protocol = REPORTS_FUTURE } = row;
+  const heads = journal.flatMap(({ type, body }) =>
+    isNotificationType(type) ? readNotificationHead(body) : [],
+  );
+  const results = new Map(heads.map(({ key, outcome }) => [key, outcome]));
+  const step = journal
+    .flatMap(({ type, body }) => (type === COMMAND_TYPES.run ? readStep(body) : []))
+    .find(({ completionId }) => !results.has(completionId));
+  const open = [...openCommands(id, journal)];
+  // Restate still shows the last future after it has resolved.
+  const future = futureIn(row.future);
+  const waits =
+    protocol >= REPORTS_FUTURE
+      ? future !== undefined && !isResolved(future, results)
+      : endsWithOpenCommand(row, journal);
+  const inStep = step && `is in ${step.name ? `the step ${JSON.stringify(step.name)}` : "a step"}`;
+  return {
+    ...{ id, target, journalSize: journal.length },
+    work: inStep ?? (waits ? undefined : "runs code outside a step"),
+    wakesAtMs: open.reduce(
+      (ms, each) => ("timeMs" in each ? Math.min(ms, each.timeMs) : ms),
+      1 / 0,
+    ),
+    callees: open.flatMap((each) => ("targetId" in each ? each.targetId : [])),
+  };
+}
+
+/** Older SDKs do not say that they wait. The last thing that they did must be to begin a wait. */
+function endsWithOpenCommand({ id }: RunningRow, journal: readonly JournalEntry[]): boolean {
+  const last = journal.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.callInvocationId);
+  return last > 0 && [...openCommands(id, journal.slice(last))].length > 0;
+}
+
+function readStep(body: Uint8Array) {
+  const reader = new ByteReader(body);
+  const step = { completionId: 0, name: "" };
+  while (reader.hasMore) {
+    const tag = reader.readTag();
+    if (tag === RUN_COMPLETION_ID) step.completionId = reader.readUint32();
+    else if (tag === RUN_NAME) step.name = reader.readString();
+    else reader.skip(tag);
+  }
+  return step;
+}
+
+export function describeAttempt({ id, target, work }: Attempt): string {
+  return `${id} (${target}) ${work ?? "waits, but may wake at any moment"}`;
+}
+
+/**
+ * Ends the attempts that still run on their deployments. Restate suspends an attempt only after a
+ * minute without activity, so one that wakes more often would run for ever. A pause ends it at
+ * once, but would also cut off a step that has just begun. So the drain pauses an attempt only if
+ * nothing that it knows of is about to wake it, and checks afterwards that nothing has.
+ */
+export class Drain {
+  /** Describes the attempts whose step may run again on Stet. */
+  readonly interrupted: string[] = [];
+  /** The attempts of the last round that it has not cut off. */
+  left: readonly Attempt[] = [];
+  readonly #run: ImportRun;
+  readonly #source: Source;
+  readonly #startedAtMs: number;
+  #previous: ReadonlySet<string> = new Set();
+  #namedAtMs = -Infinity;
+
+  constructor(run: ImportRun, source: Source) {
+    this.#run = run;
+    this.#source = source;
+    this.#startedAtMs = run.environment.monotonicMs();
+  }
+
+  /** @param interrupts also cuts off the attempts that work */
+  async round(interrupts: boolean): Promise<void> {
+    const all = await readAttempts(this.#source);
+    const [previous, present] = [this.#previous, new Set(all.map(({ id }) => id))];
+    this.#previous = present;
+    // The others may be on their way to the stand-in.
+    const lasting = all.filter(({ id }) => interrupts || previous.has(id));
+    const elapsedMs = this.#run.environment.monotonicMs() - this.#startedAtMs;
+    const mayCut = interrupts || elapsedMs > GRACE_MS || lasting.every(({ work }) => !work);
+    // The result of a callee that has just ended may still be on its way.
+    const isBusy = (id: string) => present.has(id) || previous.has(id);
+    const idle = lasting.filter(({ work, callees }) => mayCut && !work && !callees.some(isBusy));
+    const cut = new Set<Attempt>();
+    for (let from = 0; from < idle.length; from += PAUSES_MAX)
+      for (const each of await this.#cutOff(idle.slice(from, from + PAUSES_MAX))) cut.add(each);
+    this.left = lasting.filter((each) => !cut.has(each));
+    if (interrupts) await this.#interrupt();
+    else if (this.left.some(({ work }) => work) || elapsedMs > GRACE_MS) this.#nameLeft(elapsedMs);
+  }
+
+  async #cutOff(attempts: readonly Attempt[]): Promise<readonly Attempt[]> {
+    const { monotonicMs } = this.#run.environment;
+    const askedAtMs = monotonicMs();
+    const before = await this.#look(attempts);
+    const marginMs = MARGIN.baseMs + MARGIN.roundTrips * (monotonicMs() - askedAtMs);
+    const safe = attempts.filter(({ id, journalSize, wakesAtMs }) => {
+      const row = before.get(id);
+      if (row?.journal_size !== journalSize) return false;
+      return wakesAtMs > new Columns(id, row).timeMs("now") + marginMs;
+    });
+    await this.#pause(safe);
+    return safe;
+  }
+
+  async #interrupt(): Promise<void> {
+    for (const attempt of this.left) if (attempt.work) this.#report(attempt);
+    await this.#pause(this.left);
+  }
+
+  /** Reports the waiting attempts that something has woken before their pause. */
+  async #pause(attempts: readonly Attempt[]): Promise<void> {
+    await this.#source.operate(
+      "pause",
+      attempts.map(({ id }) => id),
+    );
+    const waiting = attempts.filter(({ work }) => !work);
+    const after = await this.#look(waiting);
+    for (const attempt of waiting) {
+      if (after.get(attempt.id)?.journal_size !== attempt.journalSize)
+        this.#report({ ...attempt, work: "woke up just then" });
+    }
+  }
+
+  async #look(attempts: readonly Attempt[]) {
+    type Row = { id: string; journal_size?: number; now: string };
+    const ids = attempts.map(({ id }) => id);
+    const query = `SELECT id, journal_size, now() AS now FROM sys_invocation_status
+      WHERE ${isOneOf("id", ids)}`;
+    const rows = ids.length === 0 ? [] : await this.#source.rows<Row>(query);
+    return new Map(rows.map((row) => [row.id, row]));
+  }
+
+  /** Says it at once, since the command may not reach its end. */
+  #report(attempt: Attempt): void {
+    this.interrupted.push(describeAttempt(attempt));
+    this.#run.terminal.status("");
+    this.#run.note(`Cut off, and its step may run again: ${describeAttempt(attempt)}`);
+  }
+
+  #nameLeft(elapsedMs: number): void {
+    if (this.left.length === 0 || elapsedMs - this.#namedAtMs < NAME_EVERY_MS) return;
+    this.#namedAtMs = elapsedMs;
+    const restMs = Math.max(0, parseTimeoutMs(this.#run.options.drainTimeout) - elapsedMs);
+    const rest = formatDuration(Math.ceil(restMs / 1_000) * 1_000);
+    this.#run.terminal.status("");
+    this.#run.note(
+      `Restate refuses calls while the import waits up to ${rest} for ` +
+        `${counted(this.left.length, "attempt")}: ${describeAttempts(this.left)}`,
+    );
+  }
+}
+
+/** Names those that work first. */
+export function describeAttempts(attempts: readonly Attempt[]): string {
+  return listed(
+    attempts.toSorted((a, b) => Number(!a.work) - Number(!b.work)).map(describeAttempt),
+  );
+}
