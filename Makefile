@@ -176,6 +176,9 @@ stores: setup $(EMULATORS)/.bin/fake-gcs-server ## backups in Azurite and fake-g
 import: setup $(ORACLE) ## a shop moves from the original to Stet, and back: make import OBJECTS=100000 ORDERS=1000; needs Linux
 	@$(call on-loopback,$(VITEST) --project import --bail 1 $(ARGS))
 
+import-short: setup $(ORACLE) ## a cron job, a payment and a workflow move from the original, as CI runs it; needs Linux
+	@$(call on-loopback,$(VITEST) --project import --bail 1 examples.test)
+
 keycloak: setup ## people and programs sign in at a real Keycloak; needs Java with Maven
 	@$(VITEST) --project keycloak
 

@@ -1,4 +1,4 @@
-/** Handlers of the kind that people begin with. They set no options, so all timeouts are defaults. */
+/** Handlers of the kind that people begin with. They set no timeouts or other options. */
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";

@@ -12,6 +12,7 @@ import { exchange } from "#fixtures/webhooks";
 import { TestCluster } from "../../faults/failover/cluster.ts";
 import { createNetwork } from "../../faults/failover/network.ts";
 import { ask, Orders, openAccounts, range, type Server, sql } from "./customers.ts";
+import { expectEnd } from "./servers.ts";
 import { BALANCE, Ledger, serveShop, WAYS } from "./shop.ts";
 
 const OBJECTS = Number(process.env["OBJECTS"] ?? 1_200);
@@ -67,6 +68,7 @@ test("the shop runs on the original", async () => {
     for (const at of CUSTOMERS) await ask("POST", `${ingress}/restate/${till}/serve`, at);
   }
   await ask("POST", `${admin}/services/Till/state`, { object_key: "first", new_state: {} });
+  await exchange("POST", `${ingress}/Till/${encodeURIComponent("\ufeffodd")}/odd`);
   await editTill({ before: [49] });
   receipts = await askForReceipts(source);
   await expect.poll(() => pausedOn(source)).toHaveLength(1);
@@ -92,17 +94,19 @@ function startImport({ admin }: Server, ...flags: string[]): StetProcess {
   return started;
 }
 
-async function expectEnd(command: StetProcess, exitCode: number): Promise<string> {
-  expect(await command.whenEnded(), command.output).toBe(exitCode);
-  return command.output;
-}
-
 async function release({ admin }: Server): Promise<number> {
   return (await exchange("POST", `${admin}/stet/cluster/cluster.release`, {})).status;
 }
 
 function pausedOn(server: Server) {
   return sql(server, "SELECT id FROM sys_invocation WHERE status = 'paused' ORDER BY id");
+}
+
+/** The start times of the delayed calls. */
+async function laterOn(server: Server): Promise<number[]> {
+  const query = "SELECT * FROM sys_invocation WHERE target = 'Till/later/serve' ORDER BY id";
+  const rows: { scheduled_start_at: string }[] = await sql(server, query);
+  return rows.map((row) => Date.parse(row.scheduled_start_at));
 }
 
 /** Each returns a new number unless its result is retained. */
@@ -173,6 +177,9 @@ test("an import waits for a running step, and outlasts a killed command and a ki
   cluster = await TestCluster.start({ target: "stet", ...size, environment });
   closers.push(() => cluster.dispose());
   target = cluster.nodes[0]?.process as Server;
+  // Restate suspends the older orders after a minute. The newer ones will still be running.
+  const running = "SELECT id FROM sys_invocation WHERE status = 'running'";
+  await expect.poll(() => sql(source, running), { timeout: 120_000, interval: 1_000 }).toEqual([]);
   const ways = range(ORDERS / WAYS.length).flatMap(() => WAYS);
   const [approved = "", slow = ""] = await orders.place(source, ["awakeable", "step"]);
   late.push(...(await orders.place(source, ways, SLEEP_MS)));
@@ -181,9 +188,10 @@ test("an import waits for a running step, and outlasts a killed command and a ki
   await expect.poll(() => pausedOn(source)).toHaveLength(ways.length / WAYS.length);
   await expect.poll(() => ledger.awakeables.has(approved) && ledger.served.has(slow)).toBe(true);
   const paused = await pausedOn(source);
+  const delayed = await laterOn(source);
 
   const first = startImport(target);
-  await first.whenSaid(" 1 still running");
+  await first.whenSaid(`(Order/${slow}/run) is in a step`);
   ledger.slowStep.resolve();
   await first.whenSaid("Comparing");
   await first.end("SIGKILL");
@@ -199,6 +207,9 @@ test("an import waits for a running step, and outlasts a killed command and a ki
   expect(ledger.attemptCount).toBe(attemptCount);
   expect(await registryOf(target)).toMatchObject(registry as object);
   expect(await pausedOn(target)).toEqual(paused);
+  // To keep their order, calls to one object may move within their second.
+  const shifts = (await laterOn(target)).map((ms, at) => ms - (delayed[at] ?? Number.NaN));
+  expect(shifts.map((ms) => ms >= 0 && ms < 1_000)).toEqual(CUSTOMERS.map(() => true));
   expect((await exchange("POST", `${target.ingress}/Account/0/add`, 1)).status).toBe(503);
 });
 

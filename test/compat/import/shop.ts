@@ -37,7 +37,6 @@ export class Ledger {
 }
 
 const json = restate.serde.json as restate.Serde<unknown>;
-const options = { inactivityTimeout: 100 };
 
 function add<T>(lists: Map<string, T[]>, key: string, item: T): void {
   lists.set(key, [...(lists.get(key) ?? []), item]);
@@ -45,6 +44,23 @@ function add<T>(lists: Map<string, T[]>, key: string, item: T): void {
 
 function to(service: string, method: string, parameter: unknown, key = "") {
   return { service, method, key, parameter, inputSerde: json, outputSerde: json };
+}
+
+/** The comparison must not stumble over values that the two servers might print differently. */
+async function keepOddValues(context: restate.ObjectContext) {
+  const values = ["", "efbbbf31", "ff00fe", "610062", "eda080", "f09f9880", "31".repeat(70_000)];
+  for (const hex of values)
+    context.set(`'"\0${hex.slice(0, 8)}`, Buffer.from(hex, "hex"), restate.serde.binary);
+  for (const name of ["twin", "\ufefftwin", "gone"]) context.set(name, name);
+  context.clear("gone");
+  await context.stateKeys();
+  const { id, promise } = context.awakeable();
+  context.rejectAwakeable(id, "no");
+  await promise.catch(String);
+  await context.sleep(1, "nap ü");
+  const sent = context.genericSend({ ...to("Supplier", "call", "unwanted"), name: "order" });
+  context.cancel(await sent.invocationId);
+  throw new restate.TerminalError(`\ufeff[1] first\n${"long ".repeat(2_000)}`);
 }
 
 function servicesOf(ledger: Ledger) {
@@ -98,6 +114,7 @@ function servicesOf(ledger: Ledger) {
     },
   };
   const till = {
+    odd: keepOddValues,
     close: (context: restate.ObjectContext) => approval(context, context.key),
     serve: (context: restate.ObjectContext, customer: number) =>
       context.run(() => add(ledger.served, context.key, customer)),
@@ -118,10 +135,10 @@ function servicesOf(ledger: Ledger) {
     hidden: handler({ ingressPrivate: true }, receipt),
   };
   return [
-    restate.workflow({ name: "Order", handlers: order, options }),
-    restate.object({ name: "Account", handlers: account, options }),
-    restate.object({ name: "Till", handlers: till, options }),
-    restate.service({ name: "Supplier", handlers: supplier, options }),
+    restate.workflow({ name: "Order", handlers: order }),
+    restate.object({ name: "Account", handlers: account }),
+    restate.object({ name: "Till", handlers: till }),
+    restate.service({ name: "Supplier", handlers: supplier }),
   ];
 }
 
