@@ -22,10 +22,9 @@ import { counted, Progress } from "./progress.ts";
 import type { Move } from "./stop-source.ts";
 import { Tables } from "./tables.ts";
 
-/** One query stays within these, and so within the cluster's limits and the command's memory. */
-const QUERY = { rowsMax: 250_000, bytesMax: 256 * 1024 * 1024 };
-const JOURNAL_BYTES_MAX = 32 * 1024 * 1024;
-const SAMPLED_OBJECTS = 200;
+/** One query stays within these, and so within the cluster's timeout and the command's memory. */
+const QUERY = { rowsMax: 150_000, bytesMax: 32 * 1024 * 1024 };
+const SAMPLED_KEYS = 50;
 /** Longer values are kept as their hash. */
 const KEPT_CHARACTERS_MAX = 128;
 
@@ -167,36 +166,59 @@ export async function compareTables({ run, source, file }: Move, delayedCount: n
   await source.eachPage<Size & { id: string }>(journals, async (page) => {
     for (const some of inRuns(page)) await compare(ENTRIES, isOneOfIds(some));
   });
-  const sampled: string[] = [];
-  for (const [table, condition, bytes] of [
-    [STATE, "true", "value_length"],
-    [PROMISES, "completed", "length(encode(completion_success_value, 'hex')) / 2"],
-  ] as const) {
-    const services = await source.rows<Size & { name: string }>(
-      `SELECT service_name AS name, count(*) AS n, coalesce(sum(${bytes}), 0) AS bytes
-      FROM ${table.name} GROUP BY service_name`,
-    );
-    for (const { name, n, bytes } of services) {
-      const all = `${condition} AND service_name = ${literal(name)}`;
-      if (n <= QUERY.rowsMax && bytes <= QUERY.bytesMax) {
-        await compare(table, all);
-        continue;
-      }
-      const keys = await source.rows<{ key: string }>(
-        `SELECT DISTINCT service_key AS key FROM ${table.name} WHERE ${all}
-        LIMIT ${SAMPLED_OBJECTS}`,
-      );
-      for (const { key } of keys) await compare(table, `${all} AND service_key = ${literal(key)}`);
-      sampled.push(`${table.name} of ${name}: ${counted(keys.length, "key")}`);
-    }
-  }
+  const promiseBytes = "length(encode(completion_success_value, 'hex')) / 2";
+  const sampled = [
+    ...(await compareValues(source, compare, [STATE, "true", "value_length"])),
+    ...(await compareValues(source, compare, [PROMISES, "completed", promiseBytes])),
+  ];
   await compare(RULES, "true");
   return { compared: comparer.result, sampled };
+}
+
+/**
+ * Compares a table at once if it fits into one query, else service by service. Of a service that
+ * does not fit either, it compares some keys, and resolves with a line that says so.
+ */
+async function compareValues(
+  source: Server,
+  compare: (table: Table, condition: string) => Promise<void>,
+  [table, condition, bytes]: readonly [table: Table, condition: string, bytes: string],
+): Promise<readonly string[]> {
+  const services = await source.rows<Size & { name: string }>(
+    `SELECT service_name AS name, count(*) AS n, coalesce(sum(${bytes}), 0) AS bytes
+    FROM ${table.name} GROUP BY service_name`,
+  );
+  const total = (of: keyof Size) => services.reduce((sum, size) => sum + size[of], 0);
+  if (fits({ n: total("n"), bytes: total("bytes") })) {
+    await compare(table, condition);
+    return [];
+  }
+  const sampled: string[] = [];
+  for (const service of services) {
+    const all = `${condition} AND service_name = ${literal(service.name)}`;
+    if (fits(service)) {
+      await compare(table, all);
+      continue;
+    }
+    // Without the partition key, Restate would read the whole table for each key.
+    const keys = await source.rows<{ key: string; at: string }>(
+      `SELECT DISTINCT service_key AS key, CAST(partition_key AS VARCHAR) AS at
+      FROM ${table.name} WHERE ${all} LIMIT ${SAMPLED_KEYS}`,
+    );
+    for (const { key, at } of keys)
+      await compare(table, `${all} AND service_key = ${literal(key)} AND partition_key = ${at}`);
+    sampled.push(`${table.name} of ${service.name}: ${counted(keys.length, "key")}`);
+  }
+  return sampled;
 }
 
 interface Size {
   readonly n: number;
   readonly bytes: number;
+}
+
+function fits({ n, bytes }: Size): boolean {
+  return n <= QUERY.rowsMax && bytes <= QUERY.bytesMax;
 }
 
 function isOneOfIds(rows: readonly { readonly id: string }[]): string {
@@ -208,8 +230,7 @@ function isOneOfIds(rows: readonly { readonly id: string }[]): string {
 function* inRuns<Journal extends Size>(journals: readonly Journal[]): Iterable<Journal[]> {
   let [run, n, bytes] = [[] as Journal[], 0, 0];
   for (const journal of journals) {
-    const fits = n + journal.n <= QUERY.rowsMax && bytes + journal.bytes <= JOURNAL_BYTES_MAX;
-    if (!fits && run.length > 0) {
+    if (!fits({ n: n + journal.n, bytes: bytes + journal.bytes }) && run.length > 0) {
       yield run;
       [run, n, bytes] = [[], 0, 0];
     }
