@@ -13,7 +13,8 @@ export function findMisspelledMember(schema: z.ZodType, json: unknown): string |
   if (inner instanceof z.ZodArray && Array.isArray(json)) {
     return firstOf(json, (item) => findMisspelledMember(inner.element as z.ZodType, item));
   }
-  if (!(inner instanceof z.ZodObject) || typeof json !== "object" || json === null) return undefined;
+  if (!(inner instanceof z.ZodObject) || typeof json !== "object" || json === null)
+    return undefined;
   const absent = Object.keys(inner.shape).filter((name) => !Object.hasOwn(json, name));
   return firstOf(Object.entries(json), ([name, value]) => {
     if (Object.hasOwn(inner.shape, name)) return findMisspelledMember(inner.shape[name], value);

@@ -192,7 +192,9 @@ function readAmount(text: string): number | TemplateField | undefined {
   const template = compileTemplate(text);
   if (!template.ok || template.value.length !== 1) return undefined;
   const [part] = template.value;
-  return typeof part === "string" ? wholeNumberOf(part) : part;
+  if (typeof part === "string") return wholeNumberOf(part);
+  // A scope is no amount, so here the word names a member, as any other bare word does.
+  return part?.kind === "scope" ? { ...part, kind: "path", path: ["scope"] } : part;
 }
 
 function parseUsedTemplate(text: string): Parsed<UnitsTemplate> {

@@ -86,7 +86,7 @@ function describeObjects(service: StoredService): readonly string[] {
 function describeScope(rule: ScopeRule | undefined): readonly string[] {
   return present(
     rule?.isRequired && "calls without a scope are refused",
-    rule?.inherits && "calls that its handlers make inherit their scope",
+    rule?.inherits && "a call from a handler inherits the scope of that handler",
     rule?.isConfined && "its handlers use only the streams, lists and links of their scope",
   );
 }

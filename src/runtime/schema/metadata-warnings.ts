@@ -113,7 +113,7 @@ export function findUnclearFields(service: StoredService): readonly string[] {
       const source = field === "used" ? "result" : "input";
       return (template.ok ? template.value : []).flatMap((part) => {
         if (typeof part === "string") return [];
-        if (part.kind === "scope") {
+        if (part.kind === "scope" && (field === "limit" || field === "group")) {
           if (hasScopeRule) return [];
           return (
             `{scope} ${place} is the scope of the call, but the service neither requires nor ` +
@@ -121,7 +121,7 @@ export function findUnclearFields(service: StoredService): readonly string[] {
             "member of the input"
           );
         }
-        if (part.kind !== "path" || part.text.startsWith("$")) return [];
+        if (part.kind === "key" || part.kind === "header" || part.text.startsWith("$")) return [];
         const path = /^[.[]/.test(part.text) ? `$${part.text}` : `$.${part.text}`;
         return `{${part.text}} ${place} reads the ${source}. Write {${path}} to say so`;
       });

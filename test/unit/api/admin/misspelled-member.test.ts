@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { encodeJson } from "#base/json-bytes";
 import { parseBody } from "#api/admin/request-body";
 import type { Route } from "#api/admin/route";
 import { accessRoutes } from "#api/admin/routes/access";
 import { operationRoutes } from "#api/admin/routes/operations";
 import { ruleRoutes } from "#api/admin/routes/rules";
+import { encodeJson } from "#base/json-bytes";
 
 const TOKEN = { name: "acme", roles: ["caller"] };
 

@@ -176,6 +176,16 @@ describe("a call", () => {
     expect(reported).toEqual(reports.map((text) => expect.stringContaining(text)));
   });
 
+  test("takes {scope} from its address for a limit, and from its input for an amount", async () => {
+    const { register, resolve } = await start();
+    const amount = "tokens={scope}";
+    await register({ "stet.limit": "model/{scope}", "stet.cost": amount, "stet.used": amount });
+
+    expect(resolve({ scope: "acme", parameter: json({ scope: 7 }) })).toMatchObject({
+      call: { flow: { limit: "model/acme", cost: [["tokens", 7]] } },
+    });
+  });
+
   test("has the group that the released build gives it, so both can share one", async () => {
     const { register, flowOf } = await start();
     await register({ "stet.singleton": "join", "stet.group": "u-{$.a}{$.b}{key}" });

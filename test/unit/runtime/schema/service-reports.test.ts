@@ -194,7 +194,7 @@ describe("what is in force", () => {
         "Chat: the handler save runs before the state expires",
         "Chat: objects can be listed by status, town",
         "Chat: calls without a scope are refused",
-        "Chat: calls that its handlers make inherit their scope",
+        "Chat: a call from a handler inherits the scope of that handler",
         "Chat: its handlers use only the streams, lists and links of their scope",
         "Chat: calls count against the limit model/{$.tenant}, under the rules model, model/* (disabled)",
         "Chat/say: each start costs {$.max} tokens and 1 images",
