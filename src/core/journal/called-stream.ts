@@ -15,3 +15,13 @@ export function calledStream(target: Target | null | undefined): string | undefi
   const { scope, key } = target;
   return !scope || key.startsWith("@") ? key : `@${scope}/${key}`;
 }
+
+/** The full name of a stream that a handler in a scope has named, under its `stet.scope`. */
+export function streamInScope(
+  name: string,
+  scope: string | null,
+  rule: string | undefined,
+): string {
+  if (scope === null || rule === undefined || name.startsWith(`@${scope}/`)) return name;
+  return name.startsWith("@") && !rule.includes("confined") ? name : `@${scope}/${name}`;
+}

@@ -9,6 +9,7 @@ import { CompleteWait } from "./complete-wait.tsx";
 import type { Line } from "./lines.ts";
 import { StepDeeds } from "./step-deeds.tsx";
 import { StepPayload } from "./step-payload.tsx";
+import { StreamLink } from "./stream-link.tsx";
 
 interface StepPanelProps {
   readonly run: InvocationView;
@@ -43,11 +44,7 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
           <a href={to(["invocations", step.calledId])}>Open the run that it called</a>
         </p>
       )}
-      {stream !== undefined && (
-        <p>
-          <a href={to(["streams", stream])}>Open the stream</a>
-        </p>
-      )}
+      {stream !== undefined && <StreamLink stream={stream} caller={own && run} />}
       {step?.failure !== undefined && (
         <section data-state="failed">
           <h3 class="caption">Failed for good</h3>

@@ -1,0 +1,26 @@
+import type { TargetView } from "#core/api-types/views";
+import { streamInScope } from "#core/journal/called-stream";
+import { getService } from "../../api/services.ts";
+import { to } from "../../frame/place.ts";
+import { useResource } from "../../frame/resource.ts";
+
+interface StreamLinkProps {
+  /** As the handler has named it. */
+  readonly stream: string;
+  readonly caller: TargetView | undefined;
+}
+
+/** The journal does not say that a stream has inherited a scope, so this reads `stet.scope`. */
+export function StreamLink({ stream, caller }: StreamLinkProps) {
+  const { service = "", scope = null } = caller ?? {};
+  const { state } = useResource(`${service} ${scope}`, async (signal) => {
+    if (scope === null) return undefined;
+    const { metadata } = await getService(service, signal);
+    return (metadata as Readonly<Record<string, string>> | undefined)?.["stet.scope"];
+  });
+  return (
+    <p>
+      <a href={to(["streams", streamInScope(stream, scope, state.value.value)])}>Open the stream</a>
+    </p>
+  );
+}

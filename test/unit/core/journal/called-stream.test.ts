@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { streamInScope } from "#core/journal/called-stream";
+
+test.each([
+  ["chat/7", undefined, "chat/7"],
+  ["chat/7", "required", "@acme/chat/7"],
+  ["@beta/ada", "required", "@beta/ada"],
+  ["@beta/ada", "confined", "@acme/@beta/ada"],
+  ["@acme/ada", "confined", "@acme/ada"],
+])("%s of a handler of acme with the rule %s is %s", (name, rule, expected) => {
+  expect(streamInScope(name, "acme", rule)).toBe(expected);
+});
