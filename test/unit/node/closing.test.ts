@@ -45,7 +45,11 @@ test("events close although their service has failed to load", async () => {
     cluster: { metadata: { watch }, membership: { watch } },
     conditions: { replace: () => undefined },
     registry: {
-      view: () => ({ latestRevisions: () => [], callableServices: () => [] }),
+      view: () => ({
+        document: { deployments: [] },
+        latestRevisions: () => [],
+        callableServices: () => [],
+      }),
       onChange: watch,
     },
     host: { rules: {}, updateRules: () => undefined },

@@ -8,9 +8,9 @@ import { encodeJson } from "#base/json-bytes";
 
 const TOKEN = { name: "acme", roles: ["caller"] };
 
-function parse(operationId: string, json: unknown) {
+function parse(name: string, json: unknown) {
   const routes = [...accessRoutes, ...operationRoutes, ...ruleRoutes];
-  const route = routes.find((each) => each.operationId === operationId) as Route;
+  const route = routes.find((each) => each.operation.name === name) as Route;
   return parseBody(route, { contentType: "application/json", bytes: encodeJson(json) }, () => {});
 }
 
@@ -20,13 +20,13 @@ test.each([
   ["create_token", { ...TOKEN, expiresIn: "1h" }, "expires_in"],
   ["start_operation", { verb: "kill", show: "paused", atMost: 5 }, "at_most"],
   ["put_rules", [{ pattern: "a", limits: { rate: ["5/1m"] } }], "rates"],
-])("%s refuses %j, and names %s", async (operationId, json, meant) => {
-  await expect(parse(operationId, json)).rejects.toThrow(`did you mean \`${meant}\`?`);
+])("%s refuses %j, and names %s", async (name, json, meant) => {
+  await expect(parse(name, json)).rejects.toThrow(`did you mean \`${meant}\`?`);
 });
 
 test.each([
   ["create_token", { ...TOKEN, description: "for the shop" }],
   ["upsert_rules", [{ pattern: "a", limits: { concurrancy: 1 } }]],
-])("%s goes on ignoring the unknown member of %j", async (operationId, json) => {
-  await expect(parse(operationId, json)).resolves.toBeDefined();
+])("%s goes on ignoring the unknown member of %j", async (name, json) => {
+  await expect(parse(name, json)).resolves.toBeDefined();
 });
