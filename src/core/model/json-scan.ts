@@ -19,8 +19,7 @@ const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x
 const [QUOTE, BACKSLASH, COMMA, COLON, SPACE] = [0x22, 0x5c, 0x2c, 0x3a, 0x20];
 /** Takes the place of a position once the bytes have turned out not to be JSON. */
 const FAILED = -1;
-/** The longest way to write one UTF-16 unit of a name is `\uXXXX`. */
-const ESCAPE_BYTES = 6;
+const ESCAPED: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const ABSENT = /^(?:null|NaN|-?Infinity)$/;
 const WORD = /^(?:true|false|null|NaN|-?Infinity|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
 const decoder = new TextDecoder();
@@ -107,17 +106,44 @@ function walk(bytes: Uint8Array, start: number, visit: Visit): number {
   }
 }
 
-/** Compares byte by byte, and decodes the name only if it has an escape or is not ASCII. */
+/** Compares without decoding, since an object may have millions of members. */
 function isName(bytes: Uint8Array, start: number, wanted: string): boolean {
-  for (let i = 0; ; i++) {
-    const byte = bytes[start + 1 + i] as number;
-    if (byte === QUOTE) return i === wanted.length;
-    if (byte === BACKSLASH || byte >= 0x80) break;
-    if (byte !== wanted.charCodeAt(i)) return false;
+  let at = start + 1;
+  for (let i = 0; i < wanted.length; ) {
+    if (bytes[at] === QUOTE) return false;
+    if (bytes[at] === BACKSLASH) {
+      const letter = String.fromCharCode(bytes[at + 1] as number);
+      const unit =
+        letter === "u" ? hexAt(bytes, at + 2) : (ESCAPED[letter] ?? letter).charCodeAt(0);
+      if (unit !== wanted.charCodeAt(i++)) return false;
+      at += letter === "u" ? 6 : 2;
+    } else {
+      const point = wanted.codePointAt(i) as number;
+      at = skipCharacter(bytes, at, point);
+      if (at === FAILED) return false;
+      i += point > 0xffff ? 2 : 1;
+    }
   }
-  const end = skipString(bytes, start);
-  if (end - start - 2 > wanted.length * ESCAPE_BYTES) return false;
-  return parseScalar(decoder.decode(bytes.subarray(start, end))) === wanted;
+  return bytes[at] === QUOTE;
+}
+
+function hexAt(bytes: Uint8Array, start: number): number {
+  let unit = 0;
+  for (let at = start; at < start + 4; at++) {
+    unit = unit * 16 + Number.parseInt(String.fromCharCode(bytes[at] ?? 0), 16);
+  }
+  return unit;
+}
+
+/** Returns the end of a character if its shortest form in UTF-8 stands at `start`. */
+function skipCharacter(bytes: Uint8Array, start: number, point: number): number {
+  if (point < 0x80) return bytes[start] === point ? start + 1 : FAILED;
+  const size = point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
+  for (let i = 0; i < size; i++) {
+    const mark = i === 0 ? (0xf00 >> size) & 0xff : 0x80;
+    if (bytes[start + i] !== (mark | ((point >> (6 * (size - 1 - i))) & 0x3f))) return FAILED;
+  }
+  return start + size;
 }
 
 function skipValue(bytes: Uint8Array, start: number): number {

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { countJsonItems, findJsonValue, NOT_JSON } from "#core/model/json-scan";
 
 const find = (text: string, ...path: (string | number)[]) => findJsonValue(Buffer.from(text), path);
@@ -52,6 +52,19 @@ test.each(['{"a": 1', '{"a": 1} {"a": 2}', "{'a': 1}", '{"a": 1,}', '{"b": "x', 
     expect(find(text, "a")).toBe(NOT_JSON);
   },
 );
+
+test("names are compared as a parser reads them, and none of them is parsed", () => {
+  const parse = vi.spyOn(JSON, "parse");
+  const overlong = Buffer.from('{"a": 1, "\xc1\xa1": 2}', "latin1");
+
+  const found = [
+    find('{"\\x": 1, "\\ud83d\\uDE00\\n": 2, "é": 3}', "😀\n"),
+    findJsonValue(overlong, ["a"]),
+  ];
+
+  expect([found, parse.mock.calls.length]).toEqual([["2", "1"], 0]);
+  parse.mockRestore();
+});
 
 test("a value behind a million open brackets is found without recursion", () => {
   const deep = "[".repeat(1_000_000) + "]".repeat(1_000_000);
