@@ -67,14 +67,27 @@ function parseField(text: string): TemplateField | undefined {
   return path && { kind: "path", path, text };
 }
 
-/** A string as it is, and any other value as JSON. `null` counts as missing. */
+/** A string as it is, and any other value as JSON. `null` and an empty text count as missing. */
 export function readField(field: TemplateField, call: CallFacts): string | UnreadableField {
-  const unreadable = (why: string) => ({ problem: `{${field.text}} ${why}` });
+  const value = readValue(field, call);
+  // Go, Java and protobuf write an empty text for a field that nobody has set.
+  const isUnset = value === "" && field.kind !== "key";
+  if (typeof value === "string" && !isUnset) return value;
+  return { problem: `{${field.text}} ${typeof value === "string" ? "is empty" : value.problem}` };
+}
+
+function readValue(field: TemplateField, call: CallFacts): string | UnreadableField {
+  const unreadable = (problem: string) => ({ problem });
   if (field.kind === "header") {
     const value = findHeaderValue(call.headers, field.name);
     return value ?? unreadable("is missing, or is a header that handlers do not get");
   }
-  if (field.kind !== "path") return call[field.kind] ?? unreadable("is missing");
+  if (field.kind === "scope") {
+    return (
+      call.scope ?? unreadable("is missing: the call has no scope ({$.scope} reads the input)")
+    );
+  }
+  if (field.kind !== "path") return call.key ?? unreadable("is missing");
   const text = findJsonValue(call.payload, field.path);
   if (text === undefined) return unreadable("is missing");
   const value = text === NOT_JSON ? text : parseScalar(text);

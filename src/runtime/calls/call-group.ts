@@ -61,12 +61,7 @@ function readName(
   report: ReportUnreadable,
 ): readonly string[] | undefined {
   const parts = name.map((part) => (typeof part === "string" ? part : readField(part, call)));
-  // Go, Java and protobuf write an empty text for a field that nobody has set.
-  const fields = name.flatMap((part, i) => (typeof part === "string" ? [] : { ...part, i }));
-  const isUnset = fields.every(({ kind, i }) => kind !== "key" && parts[i] === "");
-  const problem =
-    parts.find((part) => typeof part !== "string")?.problem ??
-    (isUnset && fields[0] ? `{${fields[0].text}} is empty` : undefined);
+  const problem = parts.find((part) => typeof part !== "string")?.problem;
   if (problem === undefined) return parts as string[];
   report("group", `${problem}, so such calls run alone`);
   return undefined;

@@ -100,10 +100,10 @@ describe("a call", () => {
     await register({ "stet.limit": "openai/{$.tenant}" });
     const limitOf = (text: string) => flowOf(Buffer.from(text))?.limit;
 
-    for (const text of ["{}", '{"tenant":null}', "[]", "no JSON", ""]) {
+    for (const text of ["{}", '{"tenant":null}', '{"tenant":""}', "[]", "no JSON", ""]) {
       expect(limitOf(text)).toBe("openai/_");
     }
-    const hashed = ["a/b", "*", "", "é", "x".repeat(37)].map((tenant) =>
+    const hashed = ["a/b", "*", "é", "x".repeat(37)].map((tenant) =>
       limitOf(JSON.stringify({ tenant })),
     );
     for (const limit of hashed) expect(limit).toMatch(/^openai\/[0-9a-f]{32}$/);
