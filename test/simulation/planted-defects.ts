@@ -176,8 +176,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a locked key is entered",
     file: "src/core/state-machine/flow-control/admission.ts",
-    from: "    if (turn.state.objects.lock(instance) !== undefined) {",
-    to: "    if (turn.state.objects.lock(instance) === id) {",
+    from: "    if (ownerId !== undefined) {",
+    to: "    if (ownerId === id) {",
   },
   {
     name: "the lock of a key is kept after the end",

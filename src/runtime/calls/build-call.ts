@@ -36,12 +36,7 @@ export function resolveTarget(
 }
 
 /** A call with its contents in the clear. Its limit key has passed `checkLimitKey`. */
-export interface CallContents extends GroupedCall {
-  /** The call must not share the run of another, even if its handler combines calls. */
-  readonly runsAlone?: boolean;
-}
-
-export interface NewCall extends CallContents, IdDetails {
+export interface NewCall extends GroupedCall, IdDetails {
   /** Chooses the partition where nothing else does, instead of its group or chance. */
   readonly bucket?: number;
 }
@@ -69,7 +64,7 @@ export function buildCall(entry: HandlerEntry, call: NewCall, sources: IdSources
 /** Builds all but the id, for schedules and restarts, whose ids follow from their origin. */
 export function buildTerms(
   entry: HandlerEntry,
-  call: CallContents,
+  call: GroupedCall,
   { hasIdempotencyKey }: { readonly hasIdempotencyKey: boolean },
 ): CallTerms {
   const found = readFlow(entry, call);
@@ -77,8 +72,8 @@ export function buildTerms(
   return { retention, flow: found?.flow, problem: found?.problem };
 }
 
-function readFlow(entry: HandlerEntry, call: CallContents) {
+function readFlow(entry: HandlerEntry, call: GroupedCall) {
   const { target, headers, payload } = call;
   const found = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
-  return found === undefined || call.runsAlone === true ? found : withGroup(found, entry, call);
+  return found && withGroup(found, entry, call);
 }

@@ -11,6 +11,7 @@ import {
   type StartedFacts,
 } from "#core/model/index";
 import { sendLater } from "../messages.ts";
+import { giveWay } from "../objects/expiry.ts";
 import type { LimitWaiter, QueuedItem } from "../partition-state.ts";
 import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
@@ -59,8 +60,10 @@ export function admit(turn: Turn, candidate: Candidate): void {
   const { id, metadata } = candidate;
   if (isExclusive(metadata.target)) {
     const instance = instanceOf(metadata.target);
-    if (turn.state.objects.lock(instance) !== undefined) {
+    const ownerId = turn.state.objects.lock(instance);
+    if (ownerId !== undefined) {
       joinInbox(turn, instance, candidate);
+      giveWay(turn, metadata.target.service, ownerId);
       return;
     }
     turn.state.objects.setLock(instance, id);

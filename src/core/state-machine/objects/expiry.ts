@@ -1,6 +1,7 @@
 /** Removes the state of objects that have been idle for as long as their service says. */
 import {
   CANCEL_SIGNAL,
+  CANCELED,
   type InvocationId,
   type InvocationMetadata,
   type InvocationRequest,
@@ -9,6 +10,8 @@ import {
   splitInstance,
 } from "#core/model/index";
 import { acceptRequest } from "../accept-request.ts";
+import { completeUnstarted } from "../completion.ts";
+import { hasRun } from "../flow-control/admission.ts";
 import { noteChange } from "../note-change.ts";
 import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
@@ -93,6 +96,18 @@ function callHandler(
   } as const;
   turn.state.invocations.markFresh(id);
   acceptRequest(turn, request, { sink: undefined, submission: undefined, isExpiry: true });
+}
+
+/**
+ * Ends the call of a handler of expiry that has the key and still waits for its limit, since
+ * another call has come. That would otherwise wait as long, for an object that stays anyway.
+ */
+export function giveWay(turn: Turn, service: string, ownerId: InvocationId): void {
+  if (turn.state.catalogue.services().get(service)?.running.includes(ownerId) !== true) return;
+  const status = turn.state.invocations.get(ownerId);
+  // Calls of format 5 have no flow, and their logs must give the same rows.
+  if (status?.kind !== "inboxed" || hasRun(status) || status.metadata.flow === undefined) return;
+  completeUnstarted(turn, ownerId, status, { kind: "failure", failure: CANCELED });
 }
 
 /** A handler that was cancelled may catch that and return, without having done its work. */

@@ -1,12 +1,13 @@
 import { sleep } from "#async/sleep";
 import type { ScheduledCall } from "#base/clock";
-import { splitInstance, UNREADABLE_COST } from "#core/model/index";
+import { splitInstance } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { Effect } from "#core/state-machine/index";
 import type { CataloguedService, DueObject, TendStep } from "#core/state-machine/objects/catalogue";
 import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
 import { findUnfollowed } from "#core/state-machine/objects/follow-rules";
 import { buildCall } from "#runtime/calls/build-call";
+import { withoutInput } from "#runtime/calls/call-flow";
 import { findHandler, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { readTended } from "../../read-ahead.ts";
 import { ExpiryWindow } from "../expiry-window.ts";
@@ -25,14 +26,12 @@ const DELAY_MAX_MS = 60_000;
 /** Expiry is stuck when objects have waited this long without the end of any handler. */
 const STUCK_MS = 5 * 60_000;
 const NEVER = Number.POSITIVE_INFINITY;
-/** Each object's handler has to run itself, since its state goes afterwards. */
 const EXPIRY_CALL = {
   headers: [],
   payload: new Uint8Array(0),
   limitKey: undefined,
   idempotencyKey: undefined,
   mayMissOutcome: false,
-  runsAlone: true,
 };
 
 /** What the leader knows of one service beside its row. */
@@ -234,11 +233,9 @@ export class ObjectTask implements LeaderTask {
     }
     const { clock, random } = services;
     const call = { ...EXPIRY_CALL, target: { ...entry.plainTarget, key, scope } };
-    const { id, flow } = buildCall(entry, call, { clock, random });
-    if (flow === undefined || !allows(services.format(), "limited-expiry")) return { callId: id };
-    // The call has no input to take a cost from. If its limit refused it, no object would expire.
-    const cost = flow.cost.filter(([, count]) => count !== UNREADABLE_COST);
-    return { callId: id, flow: { ...flow, cost } };
+    const inputless = { ...entry, flow: entry.flow && withoutInput(entry.flow) };
+    const { id, flow } = buildCall(inputless, call, { clock, random });
+    return { callId: id, flow: allows(services.format(), "limited-expiry") ? flow : undefined };
   }
 
   /** Resolves with false, after a pause, if the log does not take the step. */
