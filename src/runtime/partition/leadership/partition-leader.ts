@@ -283,13 +283,13 @@ export class PartitionLeader implements InvokerHost {
       return Promise.resolve(this.#options.confirm()?.then(read) ?? read());
     }
     const encryption = services.encryption?.();
-    if (encryption?.isActive !== true) return this.#submit(request, deduplicationId, caller);
-    const submit = (encrypted: LoggedRequest) => {
-      const send = () => this.#submit(encrypted, deduplicationId, caller);
-      if (encrypted.kind !== "append-signal") return send();
-      return submitSignal(encrypted, encryption, store, send);
-    };
     try {
+      if (encryption?.isActive !== true) return this.#submit(request, deduplicationId, caller);
+      const submit = (encrypted: LoggedRequest) => {
+        const send = () => this.#submit(encrypted, deduplicationId, caller);
+        if (encrypted.kind !== "append-signal") return send();
+        return submitSignal(encrypted, encryption, store, send);
+      };
       const encrypted = encryptRequest(request, encryption, store);
       return encrypted instanceof Promise ? encrypted.then(submit) : submit(encrypted);
     } catch (error) {

@@ -1,4 +1,5 @@
 /** The limit, cost and group of a rerun with a new input, or by a token for some keys. */
+import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { withInput } from "#core/state-machine/given-results";
@@ -15,7 +16,11 @@ interface RerunSources {
   readonly format: number;
 }
 
-/** Undefined if the rerun keeps those of the ended invocation. */
+/**
+ * Undefined if the rerun keeps those of the ended invocation.
+ *
+ * @throws ServerError `INVALID_ARGUMENT` if a call with the new input would be refused
+ */
 export function findRerunFlow(
   state: PartitionState,
   request: Extract<PartitionRequest, { readonly kind: "restart-invocation" }>,
@@ -33,8 +38,9 @@ export function findRerunFlow(
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
   const call = { target, limitKey, tokenLimits, ...contents };
-  const { flow } = buildTerms(entry, call, { hasIdempotencyKey: false });
+  const { flow, problem } = buildTerms(entry, call, { hasIdempotencyKey: false });
   if (request.input === undefined) return before && { ...before, group: flow?.group };
+  if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);
   if (flow === undefined && before === undefined) return undefined;
   // The priority may be that of the handler which made the first call.
   return { cost: [], ...flow, priority: flow?.priority ?? before?.priority };
