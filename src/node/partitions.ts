@@ -11,6 +11,7 @@ import { builtInCalls } from "#runtime/streams/built-in-calls";
 import type { ClusterKeys } from "#security/encryption/index";
 import { SigningKeys } from "#security/signing/signing-keys";
 import { readKeys } from "./features/keys.ts";
+import { CallNotices } from "./health/call-notices.ts";
 import { recordRefusals } from "./metrics/limit-metrics.ts";
 import { measuredMetadata, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
 import type { CachingOptions } from "./options.ts";
@@ -34,6 +35,7 @@ export class NodePartitions {
   readonly #node: CachingOptions;
   readonly #options: NodePartitionsOptions;
   readonly #admission: Admission;
+  readonly #notices: CallNotices;
   #host: PartitionHost | undefined;
   #opening: Promise<SchemaRegistry> | undefined;
   #registry: SchemaRegistry | undefined;
@@ -56,13 +58,14 @@ export class NodePartitions {
     this.#node = node;
     this.#options = options;
     const { world, metrics, conditions } = node;
+    this.#notices = new CallNotices(conditions, node.logger, () => this.schema());
     const handlers = new HandlerCache(() => this.schema());
     this.builtIn = builtInCalls({
       isWorkflow: (name) => handlers.service(name)?.type === "workflow",
       scopeRuleOf: (name) => scopeRuleOf(this.schema(), name),
       ...node.configuration.streams,
       clock: world.clock,
-      conditions,
+      onOutsideScope: (service) => this.#notices.report("STREAM_OUTSIDE_SCOPE", { service }),
       format: () => assertPresent(this.#started, "no handler runs before the host is made").format,
       signingKeys: () => this.#signingKeys,
     });
@@ -170,7 +173,7 @@ export class NodePartitions {
   }
 
   async #readRegistry(cluster: Pick<StartedParts, "metadata" | "format">): Promise<SchemaRegistry> {
-    const { world, logger, configuration, metrics, conditions } = this.#node;
+    const { world, logger, configuration, metrics } = this.#node;
     const registry = await SchemaRegistry.open({
       documents: measuredMetadata(cluster.metadata, metrics),
       format: () => cluster.format,
@@ -183,9 +186,10 @@ export class NodePartitions {
       onUnreadable: ({ service, handler, metadata, detail }) => {
         metrics.limits.unreadable.with(service, handler, metadata).add();
         const subject = { service: `${service}/${handler}`, setting: metadata };
-        conditions.report("VALUE_UNREADABLE", { ...subject, detail });
+        this.#notices.report("VALUE_UNREADABLE", { ...subject, detail });
       },
     });
+    registry.onChange(() => this.#notices.review());
     this.#registry = registry;
     return registry;
   }

@@ -54,7 +54,8 @@ const DEFAULTS = {
   // `stet connect` needs no secret here.
   "ingress.dial-in-from-loopback": true,
   // What becomes of calls is told below, in fewer words.
-  "log-filter": "warn,stet::ingress=debug,stet::invoker=error,stet::health=error",
+  "log-filter":
+    "warn,stet::ingress=debug,stet::metadata=debug,stet::invoker=error,stet::health=error",
   "log-format": "json",
 };
 /** What the official SDK says of each call then, which waits for an answer until it is cut off. */

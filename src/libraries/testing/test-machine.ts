@@ -21,7 +21,7 @@ const SETTINGS: TestSettings = {
   // Where `TestPorts` listens; the node would otherwise warn of ports that are open to all.
   STET_BIND_IP: "127.0.0.1",
   STET_INGRESS__SHUTDOWN_DELAY: "0s",
-  STET_LOG_FILTER: "error",
+  STET_LOG_FILTER: "error,stet::metadata=debug",
 };
 
 export interface TestNodeParts {

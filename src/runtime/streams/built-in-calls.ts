@@ -1,6 +1,5 @@
 /** Turns calls of `stet.streams` and `stet.links` into what the state machine applies. */
 import type { Clock } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import { encodeJson } from "#base/json-bytes";
 import { type BuiltInRequest, LINKS_SERVICE, type StreamBounds } from "#core/model/index";
 import { allows } from "#core/records/formats";
@@ -16,7 +15,8 @@ export interface BuiltInCallsOptions {
   readonly bounds: StreamBounds;
   readonly appendBytesMax: number;
   readonly clock: Clock;
-  readonly conditions: Pick<Conditions, "report">;
+  /** A handler of this service runs in a scope, and uses a stream outside it. */
+  onOutsideScope(service: string): void;
   format(): number;
   /** Without it, a link may name any workflow. */
   readonly isWorkflow?: (name: string) => boolean;
@@ -63,7 +63,7 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
     const problem = findEarlyNameProblem(read.address, options.format());
     if (problem !== undefined) return { problem };
     if (caller?.target.scope !== undefined && caller.target.scope !== read.address.scope) {
-      options.conditions.report("STREAM_OUTSIDE_SCOPE", { service: caller.target.service });
+      options.onOutsideScope(caller.target.service);
     }
     return read;
   };

@@ -34,7 +34,7 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs a subscription": [/^stet_subscription_/, /^restate_kafka_ingress_/],
   "needs a destination of events": [/^stet_event_/],
   "needs a token with a rate": [/^stet_identity_rate_limited_total$/],
-  "needs a rule of flow control": [/^stet_limit_/],
+  "needs a rule of flow control": [/^stet_limit_/, /^stet_template_/],
   "needs a running release": [/^stet_release_share_ratio$/],
   "needs a stream": [/^stet_stream_/],
   "needs an object that expires": [/^stet_objects_expired_total$/],

@@ -4,13 +4,15 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import process from "node:process";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 const DAY_MS = 86_400_000;
 const ran: unknown[] = [];
+const logged: string[] = [];
 
 const having = <I>(metadata: Record<string, string>, sleepMs = 0) =>
   restate.handlers.handler({ metadata }, async (context: restate.Context, input: I) => {
@@ -25,6 +27,8 @@ const jobs = restate.service({
     sync: having({ "stet.debounce": "quiet=1s", "stet.group": "{$.id}" }),
     report: having({ "stet.singleton": "join", "stet.group": "{$.userId}" }, 2_000),
     once: having({ "stet.singleton": "join", "stet.group": "{header.idempotency-key}" }, 2_000),
+    both: having({ "stet.singleton": "join", "stet.group": "{$.kind}/{$.userId}" }, 2_000),
+    pay: having({ "stet.cost": "tokens={$.max}" }),
     ask: having({ "stet.limit": "model/{scope}" }),
     mail: having({ "stet.limit": "model/{$.tenant}" }),
     spend: restate.handlers.handler(
@@ -45,7 +49,7 @@ const chat = restate.object({
     archive: restate.handlers.object.exclusive(
       {
         metadata: {
-          "stet.limit": "archive",
+          "stet.limit": "archive/{$.tenant}",
           "stet.cost": "tokens={$.max}",
           "stet.batch": "max-wait=1s",
         },
@@ -58,6 +62,7 @@ const chat = restate.object({
 const folder = mkdtempSync(join(tmpdir(), "stet-values-"));
 let server: TestServer;
 beforeAll(async () => {
+  vi.spyOn(process.stderr, "write").mockImplementation((line) => logged.push(String(line)) > 0);
   const key = join(folder, "master.key");
   writeFileSync(key, randomBytes(32).toString("base64"), { mode: 0o600 });
   server = await TestServer.start({
@@ -68,6 +73,7 @@ beforeAll(async () => {
       "model/*": { budgets: ["1/1d"], when_spent: "refuse" },
       "tokens/*": { budgets: ["100tokens/1d"], when_spent: "refuse" },
       archive: { rates: ["1/1h", "100tokens/1h"] },
+      "archive/*": { budgets: ["1/1d"], when_spent: "refuse" },
     },
   });
   server.time.stop();
@@ -78,6 +84,7 @@ beforeEach(async () => {
 });
 afterAll(async () => {
   await server.stop();
+  vi.restoreAllMocks();
   rmSync(folder, { recursive: true });
 });
 
@@ -112,7 +119,7 @@ async function notices(): Promise<string> {
 test.each([
   ["sync", [{ cardId: 7 }, { cardId: 8 }, { noteId: 9 }], "{$.id} is missing"],
   ["report", [{ user_id: "ada" }, { user_id: "bob" }], "{$.userId} is missing"],
-  ["report", [{ userId: "", of: "ada" }, { userId: "" }], "{$.userId} is empty"],
+  ["both", ["ada", "bob"].map((of) => ({ kind: "a", userId: "", of })), "{$.userId} is empty"],
   ["once", [{ of: "ada" }, { of: "bob" }], "{header.idempotency-key} is missing, or"],
 ])("calls of %s without the name of their group run alone: %j", async (handler, inputs, why) => {
   expect(await resultsOf(handler, inputs)).toEqual(inputs);
@@ -156,6 +163,31 @@ test("a call without a value of its limit is counted and reported", async () => 
   expect(await notices()).toContain("{$.tenant} is missing, so such calls count under");
 });
 
+test("a notice is printed once, and ends when the template is corrected", async () => {
+  for (const user of ["ada", "bob"]) await post("Jobs/mail", { user });
+  const patch = (body: object) =>
+    fetch(`${server.adminAPIBaseUrl()}/services/Jobs`, {
+      method: "PATCH",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body),
+    });
+
+  expect(logged.filter((line) => line.includes("In the service Jobs/mail"))).toHaveLength(1);
+  expect(await notices()).toContain("Jobs/mail, setting stet.limit");
+  await patch({ priority: "3" });
+  expect(await notices()).not.toContain("Jobs/mail, setting stet.limit");
+});
+
+test("a rerun with an input whose cost cannot be read is refused", async () => {
+  const id = (await post("Jobs/pay", { max: 1 })).headers.get("x-restate-id");
+
+  const rerun = await post(`${server.adminAPIBaseUrl()}/stet/invocations/${id}/rerun`, {
+    input: {},
+  });
+
+  expect([rerun.status, await rerun.text()]).toEqual([400, expect.stringContaining("{$.max}")]);
+});
+
 test("a rerun with another input counts against the limit of that input", async () => {
   const first = await post("Jobs/mail", { tenant: "ada" });
   const id = first.headers.get("x-restate-id");
@@ -178,5 +210,18 @@ test("handlers of expiry keep to their limit, each with a run of its own", async
   await server.time.advance("2h");
 
   expect(ran.toSorted()).toEqual(keys);
+  for (const key of keys) expect(await server.stateOf(chat, key).get("text")).toBeNull();
+  expect(await notices()).not.toContain("Chat/archive, setting");
+});
+
+test("a call does not wait behind a handler of expiry that waits for its limit", async () => {
+  const keys = ["x", "y", "z"];
+  for (const key of keys) await server.client(chat, key).say();
+  await server.time.advance("5m");
+
+  await Promise.all(keys.map((key) => server.client(chat, key).say()));
+
+  expect(ran).toHaveLength(1);
+  await server.time.advance("4h");
   for (const key of keys) expect(await server.stateOf(chat, key).get("text")).toBeNull();
 });

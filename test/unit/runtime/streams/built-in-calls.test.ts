@@ -14,7 +14,7 @@ function read(handler: string, parameter: string, change: Change = {}) {
     bounds: { ...BOUNDS, bytesMax: 100 },
     appendBytesMax: 32,
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
-    conditions: { report: () => {} },
+    onOutsideScope: () => {},
     format: () => 6,
     signingKeys: () => ({ sign: ({ kind }) => kind }),
     ...change,
@@ -116,16 +116,21 @@ test.each<[keyof typeof RULES, string | undefined, string, string | undefined, s
   ["none", undefined, "@beta/ada", "beta", "ada"],
 ])("with the rule %s in %s, %s is in %s and named %s", (rule, own, key, scope, name) => {
   const reports: unknown[] = [];
-  const conditions = { report: (...report: unknown[]) => void reports.push(report) };
+  const onOutsideScope = (service: string) => void reports.push(service);
   const signingKeys = () => ({ sign: (grant: object) => JSON.stringify(grant) });
 
-  const shared = read("share", "", { key, caller: callerIn(own, rule), conditions, signingKeys });
+  const shared = read("share", "", {
+    key,
+    caller: callerIn(own, rule),
+    onOutsideScope,
+    signingKeys,
+  });
 
   const { address, answer } = shared as { address: object; answer: Uint8Array };
   const grant = JSON.parse(JSON.parse(Buffer.from(answer).toString()).token);
   const isOutside = own !== undefined && own !== scope;
   expect([address, grant.scope, grant.name]).toEqual([{ scope, name }, scope, name]);
-  expect(reports).toEqual(isOutside ? [["STREAM_OUTSIDE_SCOPE", { service: "Writer" }]] : []);
+  expect(reports).toEqual(isOutside ? ["Writer"] : []);
 });
 
 test.each<[string, Change]>([

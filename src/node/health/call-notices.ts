@@ -1,0 +1,59 @@
+import { CONDITION_KINDS } from "#base/condition-table";
+import { type ConditionFinding, type Conditions, describeSubject } from "#base/conditions";
+import type { Logger } from "#base/logger";
+import type { SchemaSnapshot } from "#runtime/schema/index";
+
+type Code = "VALUE_UNREADABLE" | "STREAM_OUTSIDE_SCOPE";
+
+interface Reported {
+  readonly code: Code;
+  readonly finding: ConditionFinding;
+  readonly service: string;
+  /** The metadata that the service had then. */
+  readonly metadata: string;
+}
+
+/**
+ * Reports the notices that calls reveal about the metadata of a service. Each ends as soon as that
+ * metadata changes, so users see whether their correction has worked. The registry bounds the map.
+ */
+export class CallNotices {
+  readonly #conditions: Conditions;
+  readonly #logger: Logger;
+  readonly #schema: () => SchemaSnapshot;
+  readonly #reported = new Map<string, Reported>();
+
+  constructor(conditions: Conditions, logger: Logger, schema: () => SchemaSnapshot) {
+    this.#conditions = conditions;
+    this.#logger = logger.child({ component: "metadata" });
+    this.#schema = schema;
+  }
+
+  /** @param finding names `Service` or `Service/handler` */
+  report(code: Code, finding: ConditionFinding & { readonly service: string }): void {
+    this.#conditions.report(code, finding);
+    const key = `${code} ${finding.service} ${finding.setting}`;
+    if (this.#reported.has(key)) return;
+    const [service = ""] = finding.service.split("/");
+    this.#reported.set(key, { code, finding, service, metadata: this.#metadataOf(service) });
+    // `stet dev` and the test server hide the lines about health, and show this one.
+    const { meaning, action } = CONDITION_KINDS[code];
+    this.#logger.debug(
+      `In the ${describeSubject(finding)}: ${finding.detail ?? meaning}. ${action}`,
+    );
+  }
+
+  /** The node calls this after each change of the registry. */
+  review(): void {
+    for (const [key, { code, finding, service, metadata }] of this.#reported) {
+      if (this.#metadataOf(service) === metadata) continue;
+      this.#conditions.clear(code, finding);
+      this.#reported.delete(key);
+    }
+  }
+
+  #metadataOf(name: string): string {
+    const { metadata, options, handlers = [] } = this.#schema().latestRevision(name)?.service ?? {};
+    return JSON.stringify([metadata, options, handlers.map((each) => [each.name, each.metadata])]);
+  }
+}
