@@ -33,7 +33,7 @@ export function limitSources(
 
 function limitRules(book: RuleBook, limits: TokenRestrictions, isShared: IsShared): RuleBook {
   const rules = book.rules.filter(({ pattern }) => seesRule(limits, pattern, isShared));
-  return { ...book, rules };
+  return { ...book, rules: rules.map((rule) => ({ ...rule, written: undefined })) };
 }
 
 /** Reads the ranges of these scopes alone. */

@@ -81,6 +81,11 @@ export class AdminClient {
     return this.url.replace(/^(\w+:\/\/)?[^/]*@/, "$1");
   }
 
+  /** A token may have limits, so an empty answer does not show that there is nothing. */
+  get hasToken(): boolean {
+    return this.#options.token !== undefined;
+  }
+
   /** How long a request may take. */
   get timeoutMs(): number {
     return this.#options.timeoutMs;

@@ -22,7 +22,7 @@ export function seesLimit(
   );
 }
 
-/** A token for some keys sees no names but those of its scopes: the others may name users. */
+/** The later parts of a pattern may name users, so tokens for some keys or services see none. */
 export function seesRule(
   limits: TokenRestrictions | undefined,
   pattern: string,
@@ -30,9 +30,11 @@ export function seesRule(
 ): boolean {
   const [root = "", ...below] = pattern.split("/");
   return alternativesOf(limits).some((each) => {
-    if (fitsAll(each.keys)) return root === "*" || ownsRoot(each, root, isShared);
+    if (fitsAll(each.keys) && fitsAll(each.services))
+      return root === "*" || ownsRoot(each, root, isShared);
     if (below.some((part) => part !== "*")) return false;
-    return root === "*" || (!fitsAll(each.scopes) && ownsRoot(each, root, isShared));
+    const namesUsers = fitsAll(each.scopes) && !fitsAll(each.keys);
+    return root === "*" || (!namesUsers && ownsRoot(each, root, isShared));
   });
 }
 

@@ -53,7 +53,9 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
       uses.add(page.filter(({ rule, path }) => isAsked(rule) && isSeen(path)));
     }
     const history = await limitUsage.history();
-    const texts = new Map(rules.view().rules.map(({ pattern, written }) => [pattern, written]));
+    // The texts name users, who may belong to another tenant than a token with limits does.
+    const named = limits === undefined ? rules.view().rules : [];
+    const texts = new Map(named.map(({ pattern, written }) => [pattern, written]));
     const usage: LimitUsage = {
       as_of: formatTime(Math.floor(clock.nowMs())),
       rules: uses.all.map((use) => ({ ...use, written: texts.get(use.pattern) })),

@@ -38,7 +38,8 @@ export function usageCommand(): Command {
     if (hidden > 0)
       run.note(`Levels not shown: ${hidden}. Raise --limit, or query sys_limit_levels`);
     if (rules.length > 0) return;
-    run.note(rule ? `No call uses a rule with the pattern ${rule}` : "No call uses a rule");
+    const named = rule ? ` with the pattern ${rule}` : "";
+    run.note(`No call uses a rule${named}${run.client.hasToken ? " that this token may see" : ""}`);
   });
 }
 

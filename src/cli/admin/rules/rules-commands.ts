@@ -56,7 +56,12 @@ function listCommand(): Command {
         rules.map((rule) => shown.map(([, , cellOf]) => cellOf(rule))),
       ),
     );
-    if (rules.length === 0) run.note("There are none: any number of calls may run at a time");
+    if (rules.length === 0)
+      run.note(
+        run.client.hasToken
+          ? "There are none that this token may see"
+          : "There are none: any number of calls may run at a time",
+      );
   });
 }
 

@@ -62,3 +62,11 @@ test("a role for some keys adds no rules and no counters to a role for one scope
   expect(names.filter((name) => seesRule(MIXED, name, () => false))).toEqual(["*", "acme/bob"]);
   expect(names.filter((name) => seesLimit(MIXED, name, () => false))).toEqual(["acme/bob"]);
 });
+
+test("a token for one service sees no rule that names a tenant below a limit", () => {
+  const names = ["*", "mail", "mail/*", "mail/ada"];
+
+  const seen = names.filter((name) => seesRule({ services: ["Model"] }, name, () => true));
+
+  expect(seen).toEqual(["*", "mail", "mail/*"]);
+});
