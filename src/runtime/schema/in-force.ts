@@ -162,6 +162,10 @@ function describePolicy({ policy }: HandlerGroup): string {
 }
 
 function describeGroupName({ type }: StoredService, { name }: HandlerGroup): string {
-  if (name !== undefined) return `; each ${printTemplate(name)} is a group`;
-  return type === "service" ? "; all calls of a handler are one group" : "; each key is a group";
+  if (name?.some((part) => typeof part !== "string")) {
+    return `; each ${printTemplate(name)} is a group`;
+  }
+  return type === "service" || name !== undefined
+    ? "; all calls of a handler are one group"
+    : "; each key is a group";
 }

@@ -112,7 +112,9 @@ export function findUnclearFields(service: StoredService): readonly string[] {
       const place = `in stet.${field} of the ${where}`;
       const source = field === "used" ? "result" : "input";
       return (template.ok ? template.value : []).flatMap((part) => {
-        if (typeof part === "string") return [];
+        if (typeof part === "string") {
+          return field === "group" ? checkGroupText(part, texts.group, service, where) : [];
+        }
         if (part.kind === "scope" && (field === "limit" || field === "group")) {
           if (hasScopeRule) return [];
           return (
@@ -128,4 +130,19 @@ export function findUnclearFields(service: StoredService): readonly string[] {
     });
   });
   return [...new Set(found)];
+}
+
+/** A fixed name joins the keys of an object. In a plain service, it can only be a mistake. */
+function checkGroupText(
+  text: string,
+  whole: string | undefined,
+  { type }: StoredService,
+  where: string,
+): readonly string[] {
+  const path = /\$(?:[.[][^\s/,]*|$)/.exec(text)?.[0];
+  if (path === undefined && (type !== "service" || text !== whole)) return [];
+  return [
+    `${quote(text)} in stet.group of the ${where} is a fixed text, the same for all calls. ` +
+      `To read the input, write ${shortenText(`{${path ?? `$.${text}`}}`, NAME_LENGTH_MAX)}`,
+  ];
 }

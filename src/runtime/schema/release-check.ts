@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { ServerError } from "#core/errors/index";
 import type { ServiceRevision } from "./latest-services.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
+import { declaredScopeRule } from "./scope-rule.ts";
 
 /** Of differences, and of notes: a message names no more. */
 const NAMED_MAX = 20;
@@ -66,7 +67,19 @@ function compare(service: StoredService, old: StoredService | undefined): readon
     const before = old.handlers.find((each) => each.name === handler.name);
     return compareHandlers(service, handler, before);
   });
-  return [...gone, ...changed, ...compareSettings(name, service, old)];
+  return [
+    ...gone,
+    ...changed,
+    ...compareConfinement(service, old),
+    ...compareSettings(name, service, old),
+  ];
+}
+
+/** Unlike the other settings, confinement follows the deployment that a call runs on. */
+function compareConfinement(own: StoredService, old: StoredService): readonly Difference[] {
+  if (!declaredScopeRule(old)?.isConfined || declaredScopeRule(own)?.isConfined) return [];
+  const effect = "from now on, its new side can use the streams, lists and links of other scopes";
+  return [{ text: `${own.name} is no longer confined`, effect, severity: "breaking" }];
 }
 
 function compareHandlers(

@@ -224,7 +224,9 @@ function checkCost(use: Use, reported: ReadonlySet<KnownRule>): readonly Unmatch
   const counted = use.levels.flatMap(({ counting }) => [...counting.keys()]);
   const lacking = counted.filter((unit) => !use.cost.includes(unit));
   return use.cost.flatMap((unit) => {
-    const meant = counted.includes(unit) ? undefined : findSimilar(unit, lacking);
+    // A handler that pays in none of the units of its rules passes them all.
+    const [any] = counted.some((each) => unitsOf(use).includes(each)) ? [] : lacking;
+    const meant = counted.includes(unit) ? undefined : (findSimilar(unit, lacking) ?? any);
     const rules = rulesCounting(use, meant).filter((rule) => !reported.has(rule));
     if (rules.length === 0) return [];
     const text =

@@ -164,6 +164,13 @@ test.for([
   expect(requireRelease(document, running.id).notes).toEqual([expect.stringContaining(text)]);
 });
 
+test("a release that drops the confinement of a service needs breaking", () => {
+  const confined = cart({ metadata: { "stet.scope": "confined" } });
+  const { document } = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: [confined] });
+
+  expect(() => start({}, document)).toThrow(refusal("RELEASE_INCOMPATIBLE", "no longer confined"));
+});
+
 test("a service cannot change its type in a release", () => {
   const services = [cart({ type: "service" })];
 
@@ -214,7 +221,8 @@ test.each([
     cart({ handlers, metadata: rule ? { "stet.scope": rule } : {} }),
   ];
   const first = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: cartWith(before, ["get"]) });
-  const { document, id } = start({ services: cartWith(after, ["get", "getAll"]) }, first.document);
+  const services = cartWith(after, ["get", "getAll"]);
+  const { document, id } = start({ services, isBreakingAllowed: true }, first.document);
   const ruleOf = (handler: string, pinnedDeploymentId?: DeploymentId) => {
     const input = { target: { service: "Cart", handler }, pinnedDeploymentId } as AttemptInput;
     const planned = planAttempt(input, view(document), 7);

@@ -150,6 +150,19 @@ describe("a field of a template", () => {
     ]);
   });
 
+  test.each([
+    ["$.user.id", "{$.user.id}"],
+    ["userId", "{$.userId}"],
+    ["{header.x-team}/$.u", "{$.u}"],
+  ])("without its braces is named: %s", (group, meant) => {
+    const grouped = jobs({ "stet.singleton": "join", "stet.group": group });
+    const { warnings } = reportOf({ ...grouped, type: "service" });
+
+    expect(warnings).toEqual([
+      expect.stringContaining(`all calls. To read the input, write ${meant}`),
+    ]);
+  });
+
   test("that says what it reads is not", () => {
     const limit = { "stet.limit": "{$.scope}/{key}/{header.x-user}" };
 
@@ -287,14 +300,17 @@ describe("a unit that only one side names", () => {
     ]);
   });
 
-  test("is found in one handler, although another one costs the unit of the rule", () => {
-    const right = service("Right", { "stet.limit": "api", "stet.cost": "tokens=5" });
+  test.each(["token", "credits"])(
+    "%s is found in one handler, although another one costs tokens",
+    (unit) => {
+      const right = service("Right", { "stet.limit": "api", "stet.cost": "tokens=5" });
 
-    expect(unmatched([right, api({ "stet.cost": "token=5" })], rule("api", tokens))).toEqual([
-      'No rule counts the cost in "token" of Jobs/fetch. The rule api counts "tokens": write ' +
-        "that in stet.cost",
-    ]);
-  });
+      expect(unmatched([right, api({ "stet.cost": `${unit}=5` })], rule("api", tokens))).toEqual([
+        `No rule counts the cost in "${unit}" of Jobs/fetch. The rule api counts "tokens": write ` +
+          "that in stet.cost",
+      ]);
+    },
+  );
 
   test.each([
     ["tokens=5", "token={$.n}", 'The cost in "tokens" is never corrected'],
