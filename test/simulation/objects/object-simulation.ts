@@ -52,6 +52,8 @@ export class ObjectSimulation {
       "stet.index": INDEXES[0],
       "stet.expires-after": "1s",
       ...(name === "Draft" && { "stet.on-expiry": "expiring" }),
+      // Handlers of expiry then wait for a slot, and give way to the writers of their objects.
+      ...(name === "Draft" && seed % 2 === 1 && { "stet.concurrency": "1" }),
     }));
     const partitionCount = this.#random.pick([1, 2, 3]);
     const settings = { threads, partitionCount, concurrentAttemptsMax: 1_000 };
