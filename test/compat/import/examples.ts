@@ -1,8 +1,6 @@
 /** Handlers of the kind that people begin with. They set no timeouts or other options. */
-import { once } from "node:events";
-import { createServer } from "node:http2";
-import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
+import { serveServices } from "./serve-services.ts";
 
 export const DAY_MS = 86_400_000;
 export const REMINDER_MS = 15_000;
@@ -84,17 +82,6 @@ function servicesOf(effects: Effects) {
   ];
 }
 
-export async function serveExamples(effects: Effects) {
-  const services = servicesOf(effects);
-  const server = createServer(restate.createEndpointHandler({ services, logger: () => undefined }));
-  const sessions = new Set<{ destroy(): void }>();
-  server.on("session", (session) => sessions.add(session));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return {
-    uri: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    close() {
-      server.close();
-      for (const session of sessions) session.destroy();
-    },
-  };
+export function serveExamples(effects: Effects) {
+  return serveServices(servicesOf(effects));
 }

@@ -1,8 +1,6 @@
 /** A shop for the official SDK. Each order moves one coin, and waits halfway. */
-import { once } from "node:events";
-import { createServer } from "node:http2";
-import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
+import { serveServices } from "./serve-services.ts";
 
 export const BALANCE = 100;
 export const WAYS = [
@@ -142,18 +140,6 @@ function servicesOf(ledger: Ledger) {
   ];
 }
 
-export async function serveShop(ledger: Ledger) {
-  const services = servicesOf(ledger);
-  const server = createServer(restate.createEndpointHandler({ services, logger: () => undefined }));
-  server.on("request", ({ url }) => void (url.includes("/invoke/") && ledger.attemptCount++));
-  const sessions = new Set<{ destroy(): void }>();
-  server.on("session", (session) => sessions.add(session));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return {
-    uri: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    close() {
-      server.close();
-      for (const session of sessions) session.destroy();
-    },
-  };
+export function serveShop(ledger: Ledger) {
+  return serveServices(servicesOf(ledger), () => ledger.attemptCount++);
 }
