@@ -1,7 +1,7 @@
 /** What objects say in their metadata about expiry and lists, such as `stet.expires-after`. */
 import { type AboutPath, parseAboutFields } from "./about-fields.ts";
 import type { Parsed } from "./call-template.ts";
-import { findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
+import { countJsonItems, findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
 import { daysOfMonths, parseWholeMs } from "./rate-text.ts";
 import { xxh3 } from "./xxh3.ts";
 
@@ -80,7 +80,9 @@ const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
 /**
- * Reads fields from the state of one object. It parses each of its values once.
+ * Reads fields from the state of one object. It scans instead of parsing, which is faster, and is
+ * the same on every replica: `JSON.parse` of Node 24 can take an escaped name for another one that
+ * the process has parsed before.
  *
  * @param marksUnreadable false for an index of format 5, which has `null` for all but strict JSON
  */
@@ -92,9 +94,9 @@ export function fieldReader(
   return (source) => {
     const [name, ...path] = pathOf(source);
     if (typeof name !== "string") return null;
+    if (marksUnreadable) return scanValue(stateValue(name), path);
     if (!parsed.has(name)) parsed.set(name, parseValue(stateValue(name)));
     let value = parsed.get(name);
-    if (value === undefined && marksUnreadable) return scanValue(stateValue(name), path);
     for (const step of path) {
       const isThere = typeof value === "object" && value !== null && Object.hasOwn(value, step);
       value = isThere ? (value as Record<string | number, unknown>)[step] : undefined;
@@ -127,6 +129,10 @@ function parseValue(bytes: Uint8Array | undefined): unknown {
 
 function scanValue(bytes: Uint8Array | undefined, path: AboutPath["path"]): IndexValue {
   const text = bytes && findJsonValue(bytes, path);
+  if (bytes !== undefined && text === undefined && path.at(-1) === "length") {
+    const list = findJsonValue(bytes, path.slice(0, -1));
+    return typeof list === "string" ? (countJsonItems(encoder.encode(list)) ?? null) : null;
+  }
   const value = typeof text === "string" ? parseScalar(text) : text;
   return value === NOT_JSON ? UNREADABLE : asIndexValue(value);
 }

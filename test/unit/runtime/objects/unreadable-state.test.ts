@@ -1,5 +1,6 @@
 // Lists of objects whose state is Python's JSON, or no JSON at all.
 import { expect, test } from "vitest";
+import { fieldReader } from "#core/model/object-settings";
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import { listsOf, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { TestPartition } from "#fixtures/partition";
@@ -53,4 +54,14 @@ test("an index of format 5 reads its objects again after the upgrade", async () 
   expect(notes.service?.fields.every(({ isComplete }) => isComplete)).toBe(true);
   expect(await list("acme", OPEN)).toEqual(["python", false, RAW]);
   await assertPartitionInvariants(notes.partition);
+});
+
+test("a field is read alike whatever the process has parsed before", () => {
+  const read = (text: string, ...path: string[]) =>
+    fieldReader(() => Buffer.from(text))(JSON.stringify(["s", ...path]));
+  // Node 24 would now take the escaped name below for this one.
+  JSON.parse('{"zq":1,"gr\\\\u0":1}');
+
+  expect(read('{"zq":1,"gr\\u00f6\\u00dfe":7}', "größe")).toBe(7);
+  expect(read('{"items":[1,[2,3]]}', "items", "length")).toBe(2);
 });
