@@ -97,6 +97,12 @@ function post(path: string, body: unknown, headers: Record<string, string> = {})
   });
 }
 
+function patch(service: string, body: object) {
+  const headers = { "content-type": "application/json" };
+  const url = `${server.adminAPIBaseUrl()}/services/${service}`;
+  return fetch(url, { method: "PATCH", headers, body: JSON.stringify(body) });
+}
+
 /** Sends all inputs before any run ends; resolves with the result that each caller gets. */
 async function resultsOf(handler: string, inputs: readonly object[]): Promise<unknown[]> {
   const ids: string[] = [];
@@ -165,16 +171,10 @@ test("a call without a value of its limit is counted and reported", async () => 
 
 test("a notice is printed once, and ends when the template is corrected", async () => {
   for (const user of ["ada", "bob"]) await post("Jobs/mail", { user });
-  const patch = (body: object) =>
-    fetch(`${server.adminAPIBaseUrl()}/services/Jobs`, {
-      method: "PATCH",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify(body),
-    });
 
   expect(logged.filter((line) => line.includes("In the service Jobs/mail"))).toHaveLength(1);
   expect(await notices()).toContain("Jobs/mail, setting stet.limit");
-  await patch({ priority: "3" });
+  await patch("Jobs", { priority: "3" });
   expect(await notices()).not.toContain("Jobs/mail, setting stet.limit");
 });
 
@@ -224,4 +224,20 @@ test("a call does not wait behind a handler of expiry that waits for its limit",
   expect(ran).toHaveLength(1);
   await server.time.advance("4h");
   for (const key of keys) expect(await server.stateOf(chat, key).get("text")).toBeNull();
+});
+
+test("a handler of expiry that waits does not run after a patch, or once expiry is off", async () => {
+  for (const key of ["p", "q", "r"]) await server.client(chat, key).say();
+  await server.time.advance("5m");
+  const [patched = "", kept = ""] = ["p", "q", "r"].filter((key) => !ran.includes(key));
+
+  await post(`${server.adminAPIBaseUrl()}/services/Chat/state`, {
+    object_key: patched,
+    new_state: {},
+  });
+  expect(await server.stateOf(chat, patched).get("text")).toBeNull();
+  await patch("Chat", { expires_after: "never" });
+  await server.time.advance("4h");
+
+  expect([ran.length, await server.stateOf(chat, kept).get("text")]).toEqual([1, "hello"]);
 });

@@ -1,8 +1,10 @@
+import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { clearPromises } from "../completion.ts";
 import { hasRun } from "../flow-control/admission.ts";
 import { findPause } from "../flow-control/paused-queues.ts";
 import { reply } from "../messages.ts";
+import { dropWaitingExpiry } from "../objects/expiry.ts";
 import { mutatedInstance, replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
 
@@ -18,6 +20,7 @@ export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): 
   if (mutation.serviceType === "virtual-object" && isBusy(turn, instance)) {
     const sequence = turn.state.nextSequence();
     turn.state.objects.addInboxItem(instance, sequence, { kind: "mutation", mutation });
+    dropWaitingExpiry(turn, mutation.service, turn.state.objects.lock(instance) as InvocationId);
   } else {
     replaceState(turn, mutation);
   }

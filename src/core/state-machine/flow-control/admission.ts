@@ -11,7 +11,7 @@ import {
   type StartedFacts,
 } from "#core/model/index";
 import { sendLater } from "../messages.ts";
-import { giveWay } from "../objects/expiry.ts";
+import { dropWaitingExpiry } from "../objects/expiry.ts";
 import type { LimitWaiter, QueuedItem } from "../partition-state.ts";
 import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
@@ -63,7 +63,7 @@ export function admit(turn: Turn, candidate: Candidate): void {
     const ownerId = turn.state.objects.lock(instance);
     if (ownerId !== undefined) {
       joinInbox(turn, instance, candidate);
-      giveWay(turn, metadata.target.service, ownerId);
+      dropWaitingExpiry(turn, metadata.target.service, ownerId);
       return;
     }
     turn.state.objects.setLock(instance, id);

@@ -99,10 +99,10 @@ function callHandler(
 }
 
 /**
- * Ends the call of a handler of expiry that has the key and still waits for its limit, since
- * another call has come. That would otherwise wait as long, for an object that stays anyway.
+ * Ends an invocation if it is the call of a handler of expiry that still waits for its limit. It
+ * has the key, so a new call or a patch would wait as long, for an object that stays anyway.
  */
-export function giveWay(turn: Turn, service: string, ownerId: InvocationId): void {
+export function dropWaitingExpiry(turn: Turn, service: string, ownerId: InvocationId): void {
   if (turn.state.catalogue.services().get(service)?.running.includes(ownerId) !== true) return;
   const status = turn.state.invocations.get(ownerId);
   // Calls of format 5 have no flow, and their logs must give the same rows.

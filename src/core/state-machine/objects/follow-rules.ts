@@ -2,6 +2,7 @@
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, ObjectRule, TendStep } from "./catalogue.ts";
+import { dropWaitingExpiry } from "./expiry.ts";
 import { enqueue, index } from "./state-changes.ts";
 
 type Followed = Pick<PartitionState, "rules" | "catalogue">;
@@ -32,6 +33,10 @@ function follows(service: CataloguedService | undefined, rule: ObjectRule): bool
 
 export function followRules(turn: Turn): void {
   for (const rule of findUnfollowed(turn.state)) {
+    const before = turn.state.catalogue.services().get(rule.service);
+    if (before?.expiresAfterMs !== rule.expiresAfterMs || before?.handler !== rule.handler) {
+      for (const id of before?.running ?? []) dropWaitingExpiry(turn, rule.service, id);
+    }
     turn.state.catalogue.putService(rule.service, follow(turn, rule));
     turn.effects.push({ kind: "objects-due", service: rule.service, timeMs: 0 });
   }
