@@ -32,7 +32,8 @@ export const SERVICE_NOTICES = {
     severity: "notice",
     meaning: "A handler that runs in a scope has used a stream outside it in the last hour",
     action:
-      'If tenants must not share streams, give the service the metadata stet.scope = "confined"',
+      'If tenants must not share streams, give the service the metadata stet.scope = "confined". ' +
+      "Invocations on its earlier deployments stay unconfined until they end",
     holdsMs: HOUR_MS,
   },
 } as const;

@@ -46,6 +46,11 @@ export function printReports(services: readonly ServiceReport[]) {
   };
 }
 
+/** The text of a service's `stet.scope`. */
+export function scopeMetadataOf(service: ServiceReply | undefined): string | undefined {
+  return (service?.["metadata"] as Readonly<Record<string, string>> | undefined)?.["stet.scope"];
+}
+
 /** `GET /services/{name}`. Its other members are the settings of the service. */
 export interface ServiceReply extends ServiceName, ServiceReport {
   readonly ty: "Service" | "VirtualObject" | "Workflow";

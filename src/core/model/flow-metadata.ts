@@ -99,6 +99,19 @@ export function compileFlow(
   return isEmpty ? undefined : flow;
 }
 
+/**
+ * The flow control of a call that has no input and no headers, as that of `stet.on-expiry`. It pays
+ * the fixed costs, under the levels of the limit that need neither, and joins no group.
+ */
+export function withoutInput(flow: HandlerFlow): HandlerFlow {
+  const readsInput = (part: Template[number]) =>
+    typeof part !== "string" && (part.kind === "path" || part.kind === "header");
+  const end = flow.limit?.findIndex((level) => level.some(readsInput)) ?? -1;
+  const limit = end < 0 ? flow.limit : end > 0 ? flow.limit?.slice(0, end) : undefined;
+  const cost = flow.cost.filter(([, amount]) => typeof amount === "number");
+  return { ...flow, limit, cost, group: undefined };
+}
+
 function readGroup(
   service: FlowPlace,
   handler: FlowPlace,

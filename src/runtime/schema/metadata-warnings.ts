@@ -1,12 +1,13 @@
 /** Metadata that registration accepts, although it does not do what its author probably wants. */
 import { compileTemplate } from "#core/model/call-template";
-import { FLOW_METADATA } from "#core/model/flow-metadata";
+import { FLOW_METADATA, withoutInput } from "#core/model/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/object-settings";
 import { shortenText } from "#core/model/shorten-text";
 import { suggestKey } from "#platform/config/suggestion";
 import type { ServiceRevision } from "./latest-services.ts";
-import { objectSettingText } from "./object-settings.ts";
+import { printLimit } from "./limit-rules.ts";
+import { objectSettingsOf, objectSettingText } from "./object-settings.ts";
 import type { StoredService } from "./schema-document.ts";
 import { declaredScopeRule, SCOPE_METADATA } from "./scope-rule.ts";
 import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
@@ -29,6 +30,8 @@ const OTHER_WORDS: readonly (readonly [RegExp, string])[] = [
   [/^usage/, "stet.used"],
   [/^prio/, "stet.priority"],
 ];
+/** The usual name of a group that is meant to have all calls. */
+const ALL_KEYS = "all";
 const NAME_LENGTH_MAX = 80;
 const TEMPLATE_FIELDS = ["limit", "cost", "used", "group"] as const;
 
@@ -112,9 +115,7 @@ export function findUnclearFields(service: StoredService): readonly string[] {
       const place = `in stet.${field} of the ${where}`;
       const source = field === "used" ? "result" : "input";
       return (template.ok ? template.value : []).flatMap((part) => {
-        if (typeof part === "string") {
-          return field === "group" ? checkGroupText(part, texts.group, service, where) : [];
-        }
+        if (typeof part === "string") return [];
         if (part.kind === "scope" && (field === "limit" || field === "group")) {
           if (hasScopeRule) return [];
           return (
@@ -129,20 +130,32 @@ export function findUnclearFields(service: StoredService): readonly string[] {
       });
     });
   });
-  return [...new Set(found)];
+  return [...new Set(found), ...findFixedGroups(service), ...checkExpiryLimit(service)];
 }
 
-/** A fixed name joins the keys of an object. In a plain service, it can only be a mistake. */
-function checkGroupText(
-  text: string,
-  whole: string | undefined,
-  { type }: StoredService,
-  where: string,
-): readonly string[] {
-  const path = /\$(?:[.[][^\s/,]*|$)/.exec(text)?.[0];
-  if (path === undefined && (type !== "service" || text !== whole)) return [];
+/** A field without its braces is a fixed text, so the calls of strangers would share a result. */
+function findFixedGroups(service: StoredService): readonly string[] {
+  return flowPlacesOf(service).flatMap(({ name, texts: { group = ALL_KEYS } }, at) => {
+    const where = at === 0 ? `service ${name}` : `handler ${service.name}/${name}`;
+    const path = /\$[.[][^\s/,]*/.exec(group.replaceAll(/\{[^{}]*\}/g, " "))?.[0];
+    if (path === undefined && (group.includes("{") || group === ALL_KEYS)) return [];
+    const meant = path ?? (/^(key$|scope$|header\.)/.test(group) ? group : `$.${group}`);
+    return (
+      `${quote(path ?? group)} in stet.group of the ${where} is a fixed text, the same for all ` +
+      `calls. Write {${shortenText(meant, NAME_LENGTH_MAX)}} to read a value, or "${ALL_KEYS}" ` +
+      "for one group"
+    );
+  });
+}
+
+function checkExpiryLimit(service: StoredService): readonly string[] {
+  const handler = service.handlers.find(({ name }) => name === objectSettingsOf(service).handler);
+  const flow = handler && handlerFlowOf(service, handler);
+  const left = flow && withoutInput(flow).limit;
+  if (flow?.limit === undefined || left?.length === flow.limit.length) return [];
   return [
-    `${quote(text)} in stet.group of the ${where} is a fixed text, the same for all calls. ` +
-      `To read the input, write ${shortenText(`{${path ?? `$.${text}`}}`, NAME_LENGTH_MAX)}`,
+    `An expiry calls ${service.name}/${handler?.name} without input, so it counts against ` +
+      `${left ? `only ${printLimit(left)}` : "no limit"} instead of ${printLimit(flow.limit)}. ` +
+      "Give that handler a stet.limit with {scope} or {key}",
   ];
 }

@@ -102,6 +102,13 @@ test("a misspelled name is registered with a warning, and a notice until it is c
   expect([corrected.noted, await noticesOf("METADATA_UNKNOWN")]).toEqual(["", []]);
 });
 
+test("a registration that ends the confinement of a service says so", async () => {
+  await registerChat({ "stet.scope": "confined" });
+
+  expect((await registerChat({})).noted).toContain("Chat is no longer confined");
+  expect((await registerChat({})).noted).toBe("");
+});
+
 test("months are refused with the days to write, which an operator can set", async () => {
   expect((await registerChat({ "stet.expires-after": "6mo" })).noted).toContain("so write 180d");
 

@@ -4,6 +4,7 @@ import {
   printReports,
   type RegisteredDeployment,
   type ServiceReply,
+  scopeMetadataOf,
 } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { countedAs } from "#core/api-types/replay-check";
@@ -100,6 +101,7 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   await tellOfNeeds(run, changes);
   for (const service of plan.services) noteLasting(run, service);
   for (const warning of printReports(plan.services).warnings) run.note(warning);
+  if (!isGradual) noteUnconfined(run, plan.services, services);
   for (const note of plan.release?.notes ?? []) run.note(note);
   const superseded = isGradual ? [] : known.filter((each) => isSupersededBy(plan, each));
   for (const { id } of superseded)
@@ -118,6 +120,20 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   run.report({ ...done, expiry, changes }, `${done.id} is registered: ${state}`);
   if (done.release?.state === "running") run.note(`To follow it: stet releases wait ${done.id}`);
   return 0;
+}
+
+/** The notes of a release say the same. */
+function noteUnconfined(
+  run: Run,
+  planned: readonly ServiceReply[],
+  known: readonly ServiceReply[],
+) {
+  const isConfined = (service: ServiceReply | undefined) =>
+    scopeMetadataOf(service)?.includes("confined") === true;
+  for (const { name } of planned.filter((each) => !isConfined(each))) {
+    if (!isConfined(known.find((each) => each.name === name))) continue;
+    run.note(`Warning: ${name} is no longer confined, so it can use the streams of other scopes`);
+  }
 }
 
 function describeStart(release: ReleaseReply): string {

@@ -1,3 +1,4 @@
+import { scopeMetadataOf } from "#core/api-types/registry";
 import type { TargetView } from "#core/api-types/views";
 import { streamInScope } from "#core/journal/called-stream";
 import { getService } from "../../api/services.ts";
@@ -13,11 +14,9 @@ interface StreamLinkProps {
 /** The journal does not say that a stream has inherited a scope, so this reads `stet.scope`. */
 export function StreamLink({ stream, caller }: StreamLinkProps) {
   const { service = "", scope = null } = caller ?? {};
-  const { state } = useResource(`${service} ${scope}`, async (signal) => {
-    if (scope === null) return undefined;
-    const { metadata } = await getService(service, signal);
-    return (metadata as Readonly<Record<string, string>> | undefined)?.["stet.scope"];
-  });
+  const { state } = useResource(`${service} ${scope}`, async (signal) =>
+    scope === null ? undefined : scopeMetadataOf(await getService(service, signal)),
+  );
   return (
     <p>
       <a href={to(["streams", streamInScope(stream, scope, state.value.value)])}>Open the stream</a>

@@ -153,14 +153,23 @@ describe("a field of a template", () => {
   test.each([
     ["$.user.id", "{$.user.id}"],
     ["userId", "{$.userId}"],
+    ["key", "{key}"],
+    ["header.x-user", "{header.x-user}"],
     ["{header.x-team}/$.u", "{$.u}"],
   ])("without its braces is named: %s", (group, meant) => {
-    const grouped = jobs({ "stet.singleton": "join", "stet.group": group });
-    const { warnings } = reportOf({ ...grouped, type: "service" });
+    const { warnings } = reportOf(jobs({ "stet.singleton": "join", "stet.group": group }));
 
-    expect(warnings).toEqual([
-      expect.stringContaining(`all calls. To read the input, write ${meant}`),
-    ]);
+    expect(warnings).toEqual([expect.stringContaining(`all calls. Write ${meant} to read`)]);
+  });
+
+  test.each([
+    ["model/{$.tenant}", [expect.stringContaining("against only model instead of model/{$.")]],
+    ["{header.x-tenant}", [expect.stringContaining("against no limit")]],
+    ["model/{key}", []],
+  ])("of a handler of expiry is named if it needs an input: %s", (limit, warnings) => {
+    const expiry = { "stet.expires-after": "1d", "stet.on-expiry": "run", "stet.limit": limit };
+
+    expect(reportOf(service("Chat", expiry)).warnings).toEqual(warnings);
   });
 
   test("that says what it reads is not", () => {
@@ -216,7 +225,7 @@ describe("what is in force", () => {
         "Chat/save: only the last call runs, after 5 seconds without a new call, or 1 minute " +
           "30 seconds after the first; each key is a group",
       ],
-      warnings: [],
+      warnings: [expect.stringContaining("An expiry calls Chat/save without input")],
     });
   });
 

@@ -1,5 +1,6 @@
 import { sleep } from "#async/sleep";
 import type { ScheduledCall } from "#base/clock";
+import { withoutInput } from "#core/model/flow-metadata";
 import { splitInstance } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { Effect } from "#core/state-machine/index";
@@ -7,7 +8,6 @@ import type { CataloguedService, DueObject, TendStep } from "#core/state-machine
 import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
 import { findUnfollowed } from "#core/state-machine/objects/follow-rules";
 import { buildCall } from "#runtime/calls/build-call";
-import { withoutInput } from "#runtime/calls/call-flow";
 import { findHandler, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { readTended } from "../../read-ahead.ts";
 import { ExpiryWindow } from "../expiry-window.ts";
