@@ -45,9 +45,9 @@ beforeAll(async () => {
   const batch = new WriteBatch();
   const put = (scope: string | undefined, key: string, isBusy = true) =>
     putTenantObject(batch, { scope, key, partitionCount: 4, isBusy });
-  for (const scope of ["acme", "beta", ...OTHERS]) for (const key of ["1", "2"]) put(scope, key);
+  for (const scope of ["alpha", "beta", ...OTHERS]) for (const key of ["1", "2"]) put(scope, key);
   // It has the partition key of the scope.
-  put(undefined, "acme");
+  put(undefined, "alpha");
   for (let key = 0; key < LARGE_OBJECTS; key++) put("large", `${key}`, false);
   await engine.write(batch);
   [leading, asking] = [life.open(1, true), life.open(3, true)];
@@ -83,27 +83,27 @@ const TABLES = Object.entries({
 });
 
 test.each(TABLES)("%s is read for the scopes of a condition or a token alone", async (table, n) => {
-  const [acme, beta] = ["acme", "beta"].map((scope) => ({ scope, n }));
+  const [alpha, beta] = ["alpha", "beta"].map((scope) => ({ scope, n }));
   for (const node of [leading, asking]) {
     expect([
-      await ask(node, countIn(table, "scope = 'acme'")),
-      await ask(node, countIn(table, "scope IN ('beta', 'acme', 'beta', 'no/such', '')")),
-      await ask(node, countIn(table), ["acme", "beta"]),
-      await ask(node, countIn(table, "scope IN ('acme', 'other-1')"), ["acme"]),
-    ]).toEqual([[acme], [acme, beta], [acme, beta], [acme]]);
+      await ask(node, countIn(table, "scope = 'alpha'")),
+      await ask(node, countIn(table, "scope IN ('beta', 'alpha', 'beta', 'no/such', '')")),
+      await ask(node, countIn(table), ["alpha", "beta"]),
+      await ask(node, countIn(table, "scope IN ('alpha', 'other-1')"), ["alpha"]),
+    ]).toEqual([[alpha], [alpha, beta], [alpha, beta], [alpha]]);
   }
   expect(rowsOfOthers).toBe(0);
 });
 
 test("a key in a scope is that object alone", async () => {
   const sql = "SELECT scope FROM state WHERE service_name = 'Chat' AND service_key = '1' AND scope";
-  expect(await ask(leading, `${sql} = 'acme'`)).toEqual([{ scope: "acme" }]);
+  expect(await ask(leading, `${sql} = 'alpha'`)).toEqual([{ scope: "alpha" }]);
   expect([await ask(leading, `${sql} = ''`), rowsOfOthers]).toEqual([[], 0]);
 });
 
 test("the list of a scope's objects reads no other", async () => {
   const { host } = life.cluster.node(1);
-  const partitionId = host.partitionOfKey(scopePartitionKey("acme"));
+  const partitionId = host.partitionOfKey(scopePartitionKey("alpha"));
   const partition: InspectedPartition = {
     partitionId,
     read: async (question) => question({ objects: { lock: () => undefined } } as never),
@@ -123,31 +123,31 @@ test("the list of a scope's objects reads no other", async () => {
     return keys;
   };
 
-  expect(await keysOf({ scope: "acme" })).toEqual(["1", "2"]);
-  expect(await keysOf({ limits: { scopes: ["acme"] } })).toEqual(["1", "2"]);
+  expect(await keysOf({ scope: "alpha" })).toEqual(["1", "2"]);
+  expect(await keysOf({ limits: { scopes: ["alpha"] } })).toEqual(["1", "2"]);
   expect(rowsOfOthers).toBe(0);
 });
 
 test.each(TABLES)("%s has the same rows when all of it is read", async (table, n) => {
-  const rows = await ask(leading, countIn(table, "scope LIKE 'acm_'"));
-  expect(rows).toEqual([{ scope: "acme", n }]);
+  const rows = await ask(leading, countIn(table, "scope LIKE 'alph_'"));
+  expect(rows).toEqual([{ scope: "alpha", n }]);
 });
 
 test("a pattern in the limits of a token reads all scopes", async () => {
-  expect(await ask(leading, countIn("state"), ["ac*"])).toEqual([{ scope: "acme", n: 2 }]);
+  expect(await ask(leading, countIn("state"), ["al*"])).toEqual([{ scope: "alpha", n: 2 }]);
   expect(rowsOfOthers).toBeGreaterThan(0);
 });
 
 test("the index and the stores show a scope alike, and a large one whole", async () => {
   const all = (where: string) =>
     ask(leading, `SELECT * FROM sys_invocation WHERE ${where} ORDER BY id`);
-  const indexed = await all("scope LIKE 'acm_'");
-  expect(await all("scope = 'acme'")).toEqual(indexed);
+  const indexed = await all("scope LIKE 'alph_'");
+  expect(await all("scope = 'alpha'")).toEqual(indexed);
   const large = await ask(leading, countIn("sys_invocation", "scope = 'large'"));
   expect(large).toEqual([{ scope: "large", n: LARGE_OBJECTS }]);
 });
 
 test("in a join with invocations, a bare scope is still theirs", async () => {
   const join = "sys_invocation LEFT JOIN sys_journal_events USING (id)";
-  expect(await ask(leading, countIn(join, "scope = 'acme'"))).toEqual([{ scope: "acme", n: 4 }]);
+  expect(await ask(leading, countIn(join, "scope = 'alpha'"))).toEqual([{ scope: "alpha", n: 4 }]);
 });

@@ -53,6 +53,7 @@ describe("the copy of invocations", () => {
       "completed",
       "paused",
       "pending",
+      "ready",
       "scheduled",
       "suspended",
     ]);
