@@ -95,9 +95,10 @@ export async function getLimits(signal: AbortSignal): Promise<Limits> {
 function usagesOf({ pattern, written, running, held, levels }: RuleUse): readonly Usage[] {
   const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
   const named = limited.map((level) => ({
-    ...level,
     pattern,
     name: unhashPath(level.path, written),
+    running: level.running,
+    waiting: level.waiting,
   }));
   return [{ pattern, running, waiting: held }, ...named];
 }

@@ -9,7 +9,12 @@ export const NIGHT_VIEWS: readonly View[] = [
   {
     name: "limits-reached",
     path: "limits",
-    says: ["28 calls wait for the limit of tenants/*", "6 of 20", "the holder of the key"],
+    says: [
+      "28 calls wait for the limit of tenants/*",
+      "6 of 20",
+      "1 of 3",
+      "the holder of the key",
+    ],
   },
   {
     name: "events-failing",
