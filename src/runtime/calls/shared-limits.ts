@@ -1,5 +1,5 @@
 import { fitsPattern } from "#base/fits-pattern";
-import type { SchemaView } from "#runtime/schema/index";
+import { globOf, type SchemaView } from "#runtime/schema/index";
 import type { IsShared } from "#security/permissions/rule-limits";
 
 /**
@@ -13,7 +13,7 @@ export function findSharedLimits(schema: SchemaView): IsShared {
       const first = schema.resolveHandler(service, handler)?.flow?.limit?.[0] ?? [];
       const [only] = first;
       if (first.length === 1 && typeof only === "object" && only.kind === "scope") continue;
-      patterns.add(first.map((part) => (typeof part === "string" ? part : "*")).join(""));
+      patterns.add(globOf(first));
     }
   }
   const all = [...patterns];

@@ -18,6 +18,7 @@ export type {
 export { findDeployment, lambdaSettingsOf, requireRepeatable } from "./deployment-changes.ts";
 export { guardUri, revealUri } from "./deployment-secrets.ts";
 export type { ServiceRevision } from "./latest-services.ts";
+export { globOf } from "./limit-rules.ts";
 export { limitSnapshot } from "./limit-snapshot.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";
