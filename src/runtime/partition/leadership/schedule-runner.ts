@@ -113,7 +113,6 @@ export class ScheduleRunner {
       if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
       const { call } = status.definition;
       const schema = this.#options.schema();
-      // Many schedules call the same handler.
       const callee = resolveCallee({ schema, encryption: this.#options.encryption?.() }, call);
       const { incarnation } = status;
       const plan = planWake(status, nowMs, isStrict);
