@@ -9,6 +9,7 @@ import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import {
   currentReports,
   findFlowProblems,
+  fixedLimits,
   impliedRules,
   type Rule,
   type RuleBook,
@@ -35,6 +36,12 @@ export function declaredRules(book: RuleBook, schema: SchemaSnapshot): readonly 
   if (schema.allowsFlow?.() === false) return [];
   const taken = new Set(book.rules.map(({ pattern }) => pattern));
   return impliedRules(schema.callableServices()).filter(({ pattern }) => !taken.has(pattern));
+}
+
+/** @param released the services that run although the cluster is paused */
+export function waitRule(schema: SchemaSnapshot, released: Iterable<string> = []): PartitionRule {
+  const handlerLimits = fixedLimits(schema.callableServices());
+  return { kind: "waits", handlerLimits, released: [...released] };
 }
 
 /** What `stet.expires-after` and `stet.index` ask for. A cluster that encrypts stores no index. */

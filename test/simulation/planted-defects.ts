@@ -415,7 +415,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "a retry does not pay for its permits again",
-    file: "src/core/state-machine/flow-control/claims.ts",
+    file: "src/core/state-machine/flow-control/ticket-plan.ts",
     from: "if (!claims.owesStart) return [];",
     to: "if (claims.permits.length >= 0) return [];",
   },
@@ -427,15 +427,15 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "an invocation that has ended leaves its claims behind",
-    file: "src/core/state-machine/flow-control/returns.ts",
+    file: "src/core/state-machine/flow-control/claims.ts",
     from: "turn.state.limits.claims.set(id, undefined);",
     to: "",
   },
   {
     name: "calls hold a shared limit while they wait for their scope",
-    file: "src/core/state-machine/flow-control/claims.ts",
-    from: "metadata.flow?.isScopeFirst === true",
-    to: "false",
+    file: "src/core/state-machine/flow-control/ticket-plan.ts",
+    from: "const ordered = paths.flatMap(",
+    to: "const ordered = paths.toReversed().flatMap(",
   },
   {
     name: "a stream keeps nothing of a journaled draft that a late run has discarded",

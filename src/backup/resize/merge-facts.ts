@@ -42,7 +42,7 @@ function mergeRules(books: readonly (readonly PartitionRule[])[]): readonly Part
 }
 
 function nameOf(rule: PartitionRule): string {
-  if (rule.kind === "lineage") return rule.kind;
+  if (rule.kind === "lineage" || rule.kind === "waits") return rule.kind;
   if (rule.kind === "event") return `event ${rule.name}`;
   if (rule.kind === "objects") return `objects ${rule.service}`;
   return rule.kind === "limit" ? `limit ${rule.pattern}` : `pause ${rule.path}`;

@@ -10,7 +10,7 @@ import { suggestKey } from "#platform/config/index";
 import type { SchemaRegistry, SchemaView } from "#runtime/schema/index";
 
 /** Document that is there as long as the cluster is paused. */
-const PAUSE_DOCUMENT = "operation/pause";
+export const PAUSE_DOCUMENT = "operation/pause";
 const PAUSE_SERVICE = "cluster.held";
 const RELEASE_SERVICE = "cluster.release";
 const RELEASE_SOME_SERVICE = "cluster.releaseServices";

@@ -148,6 +148,7 @@ export type PermitRequest =
       readonly limit: string;
       readonly cost: Units;
       readonly priority: number | undefined;
+      readonly maxWaitMs?: number | undefined;
     }
   | { readonly kind: "release"; readonly permit: string; readonly used: Units }
   /** The call fails with 400. The problem is stored in the clear, so it quotes no value. */

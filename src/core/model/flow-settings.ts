@@ -17,7 +17,7 @@ import { shortenText } from "./shorten-text.ts";
 const FLOW_LIST_MAX = 8;
 const WEIGHT_MAX = 1_000;
 const WAITING_MAX = 4_294_967_295;
-const WAIT_MS_MAX = 365 * 24 * 60 * 60 * 1_000;
+export const WAIT_MS_MAX = 365 * 24 * 60 * 60 * 1_000;
 const BACK_OFF_WORD = /^[^\p{C}\s,](?:[^\p{C},]{0,62}[^\p{C}\s,])?$/u;
 const QUOTED_LENGTH_MAX = 80;
 

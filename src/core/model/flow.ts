@@ -69,7 +69,7 @@ export interface CallFlow {
   /** Undefined: that of the calling invocation, or the usual one. */
   readonly priority?: number | undefined;
   readonly group?: CallGroup | undefined;
-  /** No handler has a limit with the name of its scope, so it may ask its scope first. */
+  /** Only format 5 reads this. Without it, a call asks its scope and limit by their names. */
   readonly isScopeFirst?: boolean | undefined;
 }
 

@@ -119,6 +119,7 @@ const timerCodec: Codec<Timer> = union<Timer>({
   schedule: variant(3, { timeMs: field(1, uint), scheduleId: field(2, invocationIdCodec) }),
   group: variant(4, { timeMs: field(1, uint), groupId: field(2, invocationIdCodec) }),
   stream: variant(5, { timeMs: field(1, uint), streamId: field(2, invocationIdCodec) }),
+  claims: variant(6, { timeMs: field(1, uint), invocationId: field(2, invocationIdCodec) }),
 });
 
 const deliveredCodec: Codec<DeliveredMessage> = message<DeliveredMessage>({
@@ -230,6 +231,11 @@ const commandCodec: Codec<Command> = union<Command>({
     granted: optionalList(3, string),
   }),
   "tend-objects": variant(32, { step: field(1, tendStepCodec) }),
+  "review-claims": variant(34, {
+    reviewed: repeated(1, invocationIdCodec),
+    held: repeated(2, invocationIdCodec),
+    neverStarted: repeated(3, invocationIdCodec),
+  }),
   "check-digest": variant(18, {}),
   "fire-schedules": variant(19, { turns: repeated(1, scheduleTurnCodec) }),
   "put-schedule": variant(20, {

@@ -97,6 +97,7 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   "update-rules": ABOUT_PARTITION,
   "tend-objects": ABOUT_PARTITION,
   "wake-limits": ABOUT_PARTITION,
+  "review-claims": ABOUT_PARTITION,
   "fire-schedules": ABOUT_PARTITION,
   "change-schedule": ABOUT_PARTITION,
   "configure-changes": ABOUT_PARTITION,

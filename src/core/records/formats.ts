@@ -102,6 +102,8 @@ const FIRST_FORMATS = {
   "unreadable-state": 6,
   /** A rule keeps the text of a pattern whose parts are stored as hashes. */
   "written-patterns": 6,
+  /** Waiting calls lease slots, budgets defer large calls, and cancellations reach all waits. */
+  waits: 6,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -43,6 +43,7 @@ const permitRequestCodec = union<PermitRequest>({
     limit: field(1, string),
     cost: repeated(2, unitCodec),
     priority: optional(3, uint),
+    maxWaitMs: optional(4, uint),
   }),
   release: variant(2, { permit: field(1, string), used: repeated(2, unitCodec) }),
   invalid: variant(3, { problem: field(1, string) }),

@@ -25,6 +25,7 @@ import type {
   StartedFacts,
   Uint64Halves,
 } from "#core/model/index";
+import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
 import {
   type EventRule,
   type InboxItem,
@@ -65,7 +66,7 @@ import {
   targetCodec,
 } from "./model-codec.ts";
 import { STREAM_MESSAGES, streamTieCodec } from "./stream-codec.ts";
-import { ticketMessageVariants } from "./ticket-codec.ts";
+import { ticketMessageVariants, waitRuleCodec } from "./ticket-codec.ts";
 
 export const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
   high: field(1, uint),
@@ -301,6 +302,7 @@ type StoredRule = Omit<LimitRule, "kind"> & {
   readonly event?: Omit<EventRule, "kind"> | undefined;
   readonly keepsLineages?: boolean | undefined;
   readonly objects?: Omit<ObjectRule, "kind"> | undefined;
+  readonly waits?: Omit<WaitRule, "kind"> | undefined;
 };
 
 const eventRuleCodec = message<Omit<EventRule, "kind">>({
@@ -322,6 +324,7 @@ const storedRuleCodec = message<StoredRule>({
   keepsLineages: optional(10, bool),
   flow: optional(11, flowLimitsCodec),
   objects: optional(12, objectRuleCodec),
+  waits: optional(13, waitRuleCodec),
 });
 
 /** Every build reads a limit: a pause is stored as one of zero, for what no scope can be. */
@@ -335,6 +338,8 @@ function storedRule(rule: PartitionRule): StoredRule {
       return { pattern: "", concurrency: 0, event: rule };
     case "objects":
       return { pattern: "", concurrency: 0, objects: rule };
+    case "waits":
+      return { pattern: "", concurrency: 0, waits: rule };
     case "lineage":
       return { pattern: "", concurrency: 0, keepsLineages: true };
   }
@@ -344,10 +349,11 @@ export const ruleCodec: Codec<PartitionRule> = {
   wireType: 2,
   write: (writer, rule) => storedRuleCodec.write(writer, storedRule(rule)),
   read: (reader) => {
-    const { event, keepsLineages, flow, objects, ...stored } = storedRuleCodec.read(reader);
+    const { event, keepsLineages, flow, objects, waits, ...stored } = storedRuleCodec.read(reader);
     if (keepsLineages === true) return { kind: "lineage" };
     if (event !== undefined) return { kind: "event", ...event };
     if (objects !== undefined) return { kind: "objects", ...objects };
+    if (waits !== undefined) return { kind: "waits", ...waits };
     const { pattern } = stored;
     return pattern.startsWith(QUEUE_MARK)
       ? { kind: "pause", path: pattern }

@@ -37,6 +37,7 @@ import type {
   TicketOutcome,
   WantedTicket,
 } from "#core/state-machine/flow-control/tickets";
+import type { HandlerLimit, WaitRule } from "#core/state-machine/flow-control/wait-rule";
 import { calendarPeriodCodec, unitCodec } from "./flow-codec.ts";
 import { invocationIdCodec, optionalList } from "./model-codec.ts";
 
@@ -71,6 +72,10 @@ const ticketCodec = message<Ticket>({
   slotLevels: field(5, uint),
   charge: repeated(6, unitCodec),
   kind: field(7, word("new", "patient", "again")),
+  nextLimit: optional(8, string),
+  isPlaceholder: optional(9, bool),
+  isYielded: optional(10, bool),
+  mayOverspend: optional(11, bool),
 });
 
 const outcomeCodec = union<TicketOutcome>({
@@ -110,7 +115,10 @@ export const ticketMessageVariants = {
     path: field(3, string),
     grantedMs: field(4, uint),
   }),
-  "queue-ticket": variant<TicketMessageOf<"queue-ticket">>(13, addressed),
+  "queue-ticket": variant<TicketMessageOf<"queue-ticket">>(13, {
+    ...addressed,
+    delay: optional(3, word("behind", "deferred")),
+  }),
   "refuse-ticket": variant<TicketMessageOf<"refuse-ticket">>(14, {
     ...addressed,
     cause: field(3, word("max-waiting", "dropped", "max-wait", "budget", "cost")),
@@ -121,7 +129,7 @@ export const ticketMessageVariants = {
 
 const wanted = {
   ticket: field(1, ticketCodec),
-  purpose: field(2, word("run", "kept", "permit", "charge")),
+  purpose: field(2, word("run", "kept", "permit", "charge", "placeholder")),
   permit: optional(3, string),
 };
 
@@ -129,6 +137,8 @@ const heldCodec = message<HeldTicket>({
   ...wanted,
   state: field(4, word("asked", "granted", "started")),
   grantedIndex: field(5, uint),
+  askedMs: optional(6, uint),
+  queuesWithStarts: optional(7, bool),
 });
 
 const reservationCodec = message<Reservation>({
@@ -145,6 +155,8 @@ export const permitCodec = message<Permit>({
   cost: repeated(3, unitCodec),
   priority: field(4, uint),
   completionId: optional(5, uint),
+  askedMs: optional(6, uint),
+  dueMs: optional(7, uint),
 });
 
 const senderCodec = message<Sender>({
@@ -165,6 +177,20 @@ export const claimsCodec = message<Claims>({
   askNumber: optional(9, uint),
   senders: optionalList(10, senderCodec),
   used: repeated(11, unitCodec),
+  leaseUntilMs: optional(12, uint),
+  lostLeases: optional(13, uint),
+  isInterrupted: optional(14, bool),
+});
+
+const handlerLimitCodec = message<HandlerLimit>({
+  service: field(1, string),
+  handler: field(2, string),
+  path: field(3, string),
+});
+
+export const waitRuleCodec = message<Omit<WaitRule, "kind">>({
+  handlerLimits: repeated(1, handlerLimitCodec),
+  released: repeated(2, string),
 });
 
 export const homeTicketCodec = message<HomeTicket>({
@@ -202,6 +228,8 @@ export const blockCodec = message<Block>({
   cause: field(2, word("concurrency", "rate", "budget", "back-off", "work")),
   unit: optional(3, string),
   untilMs: optional(4, uint),
+  tag: optional(5, string),
+  needs: optional(6, uint),
 });
 
 const rateUseCodec = message<RateUse>({

@@ -26,6 +26,7 @@ import { applyTendObjects } from "./commands/tend-objects.ts";
 import { applyUpdateRules } from "./commands/update-rules.ts";
 import type { Effect } from "./effect.ts";
 import { eventIdsIn } from "./event-rules.ts";
+import { applyReviewClaims } from "./flow-control/claim-review.ts";
 import { applyWakeLimits } from "./flow-control/home/limit-home.ts";
 import { applyRepeatTickets } from "./flow-control/repair.ts";
 import { keepsLineages } from "./lineage.ts";
@@ -159,6 +160,7 @@ type OwnTablesKind =
   | "append-audit"
   | "tend-objects"
   | "wake-limits"
+  | "review-claims"
   | "write-streams";
 
 /** Commands of the features that have tables of their own beside those of invocations. */
@@ -182,6 +184,9 @@ function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): v
     case "wake-limits":
       applyWakeLimits(turn, command);
       applyRepeatTickets(turn, command);
+      return;
+    case "review-claims":
+      applyReviewClaims(turn, command);
       return;
     case "write-streams":
       applyWriteStreams(turn, command);

@@ -23,6 +23,7 @@ import type { AppendAudit } from "./audit.ts";
 import type { ChangeLogCommand } from "./change-log.ts";
 import type { EventRule } from "./event-rules.ts";
 import type { Permit } from "./flow-control/tickets.ts";
+import type { WaitRule } from "./flow-control/wait-rule.ts";
 import type { ImportBatch } from "./imported-rows.ts";
 import type { LineageRule } from "./lineage.ts";
 import type { ObjectRule, TendStep } from "./objects/catalogue.ts";
@@ -58,6 +59,8 @@ export type Timer =
       readonly incarnation: number;
     }
   | { readonly kind: "start"; readonly timeMs: number; readonly invocationId: InvocationId }
+  /** The lease of an invocation ends, or its wait for a permit. */
+  | { readonly kind: "claims"; readonly timeMs: number; readonly invocationId: InvocationId }
   /** The calls that wait in a group may be due. */
   | { readonly kind: "group"; readonly timeMs: number; readonly groupId: InvocationId }
   /** A stream may have expired. */
@@ -76,7 +79,7 @@ export interface Expiry {
  * The kinds of rules that partitions follow. Each kind has a stored form that all nodes of the
  * cluster can read (`ruleCodec`).
  */
-export type PartitionRule = LimitRule | PauseRule | EventRule | ObjectRule | LineageRule;
+export type PartitionRule = LimitRule | PauseRule | EventRule | ObjectRule | WaitRule | LineageRule;
 
 /** How many invocations of a scope or limit key may run at a time. */
 export interface LimitRule extends RuleLimits {
@@ -240,6 +243,15 @@ export type Command =
       readonly claimants?: readonly InvocationId[] | undefined;
       /** Tickets that are granted again, in case their invocations have lost them. */
       readonly granted?: readonly string[] | undefined;
+    }
+  | {
+      readonly kind: "review-claims";
+      /** Invocations whose claims are older than the present rules. */
+      readonly reviewed: readonly InvocationId[];
+      /** Invocations of services that a paused cluster holds back, while others run. */
+      readonly held: readonly InvocationId[];
+      /** Those of the held ones whose last grant no attempt has used. */
+      readonly neverStarted: readonly InvocationId[];
     }
   | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleTurn[] }
   | (ScheduleOperation<"put-schedule"> & {

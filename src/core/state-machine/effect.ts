@@ -36,6 +36,8 @@ export type Effect =
     }
   /** The time at which something is due at a limit has changed. */
   | { readonly kind: "limits-due" }
+  /** The rules of limits have changed, which may concern invocations that wait. */
+  | { readonly kind: "limits-changed" }
   /** A limit has refused a call or a permit; for metrics and the log. */
   | {
       readonly kind: "limit-refused";

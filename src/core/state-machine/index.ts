@@ -52,7 +52,7 @@ export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
 export { LimitQueue } from "./flow-control/limit-queue.ts";
-export { isScopeLimited, limitPaths, matchingRule } from "./flow-control/limits.ts";
+export { isTargetLimited, limitPaths, matchingRule } from "./flow-control/limits.ts";
 export { findPause, pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
 export { headersForNewInput } from "./given-results.ts";
 export type { Group, GroupTable, Member, Window } from "./groups/group-row.ts";

@@ -39,6 +39,13 @@ export function isResolved(
   return present.tree.isResolved;
 }
 
+/** Tells whether one more success would give a suspended invocation something to do. */
+export function wouldResolve(future: Future, notifications: Notifications, key: NotificationKey) {
+  const tree = new FutureTree(future, notifications);
+  tree.note(key, "success");
+  return tree.isResolved;
+}
+
 function look(future: Future, notifications: Notifications): boolean {
   const tree = new FutureTree(future, notifications);
   if (tree.size > SMALL_MAX) known.set(future, { tree, notifications, count: notifications.size });

@@ -1,6 +1,7 @@
 /** Outgoing events. Their code loads when the cluster has a destination, or a route needs it. */
 import { isDeepStrictEqual } from "node:util";
 import { sleep } from "#async/sleep";
+import { PAUSE_DOCUMENT } from "#backup/restore/pause";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { EventService } from "#connectors/events/index";
 import { ServerError } from "#core/errors/index";
@@ -14,6 +15,7 @@ import {
   partitionRules,
   unknownMetadata,
   unmatchedLimits,
+  waitRule,
 } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
@@ -78,7 +80,8 @@ class NodeEvents {
       if (document !== told) this.#tellPartitions();
       told = document;
     });
-    this.#unwatchers.push(unwatchFormat, unwatchSchema);
+    const unwatchPause = cluster.metadata.watch(PAUSE_DOCUMENT, () => this.#tellPartitions());
+    this.#unwatchers.push(unwatchFormat, unwatchSchema, unwatchPause);
   }
 
   service(): Promise<EventService> {
@@ -164,7 +167,10 @@ class NodeEvents {
     const objects = allows(format, "object-catalogue")
       ? objectRules(registry.view(), storesIndex, format)
       : [];
-    host.updateRules([...limits, ...declared, ...objects, ...this.#rules, ...last]);
+    const waits = allows(format, "waits")
+      ? [waitRule(registry.view(), this.#parts.released())]
+      : [];
+    host.updateRules([...limits, ...declared, ...waits, ...objects, ...this.#rules, ...last]);
   }
 
   #needsLineages(): boolean {

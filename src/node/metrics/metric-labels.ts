@@ -27,6 +27,7 @@ const ACTIONS: Record<Effect["kind"], string> = {
   "retry-now": "RetryNow",
   "limits-granted": "LimitsGranted",
   "limits-due": "LimitsDue",
+  "limits-changed": "LimitsChanged",
   "limit-refused": "LimitRefused",
   "stream-send-refused": "StreamSendRefused",
   "objects-due": "ObjectsDue",

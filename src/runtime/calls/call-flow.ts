@@ -22,8 +22,8 @@ export interface FlowSource {
   readonly flow: HandlerFlow | undefined;
   /** Whether all nodes can read what flow control stores. */
   allowsFlow(): boolean;
-  /** Whether the limit of some handler may have a name; a scope with another is asked first. */
-  mayNameLimit(name: string): boolean;
+  /** Whether all nodes know leases, with which every call asks its scope first. */
+  allowsWaits(): boolean;
   readonly reportUnreadable: ReportUnreadable;
 }
 
@@ -46,10 +46,9 @@ export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undef
   const asked: Parsed<number | undefined> =
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
   const { units, problem } = readCost(source, call);
-  const { scope } = call;
-  const hasBoth = scope !== undefined && declared?.limit !== undefined;
+  const hasBoth = call.scope !== undefined && declared?.limit !== undefined;
   const flow: CallFlow = {
-    ...(hasBoth && !source.mayNameLimit(scope) && { isScopeFirst: true }),
+    ...(hasBoth && !source.allowsWaits() && { isScopeFirst: true }),
     limit: declared?.limit && readLimit(declared.limit, call, source.reportUnreadable),
     cost: units,
     priority: declared?.priority ?? (asked.ok ? asked.value : undefined),

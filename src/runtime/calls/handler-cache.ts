@@ -1,7 +1,6 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
 import type { FlowSource, ReportUnreadable } from "./call-flow.ts";
-import { mayNameLimit } from "./limit-names.ts";
 import { retentionOf } from "./retention.ts";
 
 /** Oldest protocol version that the invoker still speaks; deployments below it are deprecated. */
@@ -114,7 +113,7 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     resolved,
     flow: resolved.flow,
     allowsFlow: view.allowsFlow ?? (() => true),
-    mayNameLimit: (name) => mayNameLimit(view, name),
+    allowsWaits: view.allowsWaits ?? (() => true),
     reportUnreadable: unreadableReporter(view, resolved),
     plainTarget: {
       serviceType: resolved.serviceType,

@@ -145,7 +145,12 @@ export class CallResolver {
       return refused(precondition("RT0018", reason));
     }
     const mode = command.kind === "call" ? "call" : isLater ? "delayed" : "send";
-    return this.#permit(command, readPermitRequest(command.request, mode));
+    const request = readPermitRequest(command.request, mode);
+    if (request.kind === "acquire" && request.maxWaitMs && schema().allowsWaits?.() === false) {
+      const reason = `${LIMITS_SERVICE} takes max_wait after "stet cluster finish-upgrade"`;
+      return refused(precondition("RT0018", reason));
+    }
+    return this.#permit(command, request);
   }
 
   #permit(command: CallCommand, request: PermitRequest): ResolvedCommand {

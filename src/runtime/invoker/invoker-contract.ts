@@ -86,8 +86,8 @@ export interface InvokerHost {
     events: readonly AttemptEvent[],
     owner?: ContentOwner,
   ): void;
-  /** Whether a rule may limit the calls of a scope, so that their retries have to ask first. */
-  isLimited(scope: string): boolean;
+  /** Whether a rule may limit the calls of a target, so that their retries have to ask first. */
+  isLimited(target: InvocationTarget): boolean;
   /** Makes sure that no other node leads by now, or rejects; undefined where no other could. */
   confirm?(): Promise<void> | undefined;
   /** Those of some invocations whose slots in a limit others wait for. Never rejects. */

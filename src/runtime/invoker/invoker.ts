@@ -169,8 +169,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   /** A rule may have come since the handover. */
-  #isLimited({ limits, host, target: { scope } }: ActiveInvocation): boolean {
-    return limits !== undefined || (scope !== undefined && host.isLimited(scope));
+  #isLimited({ limits, host, target }: ActiveInvocation): boolean {
+    return limits !== undefined || host.isLimited(target);
   }
 
   #askLimits(active: ActiveInvocation): void {

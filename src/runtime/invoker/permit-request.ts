@@ -6,7 +6,9 @@ import {
   parsePriority,
   UNITS_MAX,
 } from "#core/model/flow-metadata";
+import { WAIT_MS_MAX } from "#core/model/flow-settings";
 import { LIMITS_SERVICE, type PermitRequest, type Units } from "#core/model/index";
+import { parseWholeMs } from "#core/model/rate-text";
 import { findValueProblem } from "#core/model/scope-name";
 import type { CallRequest } from "#core/service-protocol/index";
 
@@ -17,7 +19,8 @@ type Members = Readonly<Record<string, unknown>>;
 
 const PARAMETER_BYTES_MAX = 4096;
 const PERMIT_LENGTH_MAX = 200;
-const ACQUIRE_EXAMPLE = '{"limit": "openai/acme", "cost": {"tokens": 4000}, "priority": 3}';
+const ACQUIRE_EXAMPLE =
+  '{"limit": "openai/acme", "cost": {"tokens": 4000}, "priority": 3, "max_wait": "30s"}';
 const RELEASE_EXAMPLE = '{"permit": "...", "used": {"tokens": 1200}}';
 const decoder = new TextDecoder();
 
@@ -47,7 +50,7 @@ function findCallProblem(request: CallRequest, mode: PermitMode): string | undef
 }
 
 function readAcquire(members: Members | undefined): PermitRequest | string {
-  const { limit, cost, priority, ...others } = members ?? {};
+  const { limit, cost, priority, max_wait: maxWait, ...others } = members ?? {};
   if (typeof limit !== "string" || Object.keys(others).length > 0) {
     return `send JSON like ${ACQUIRE_EXAMPLE}, where only "limit" is required`;
   }
@@ -63,8 +66,17 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   const asked =
     (priority ?? undefined) === undefined ? undefined : parsePriority(JSON.stringify(priority));
   if (asked?.ok === false) return `"priority" is wrong: ${asked.problem}`;
+  const maxWaitMs = readMaxWait(maxWait);
+  if (typeof maxWaitMs === "string") return maxWaitMs;
   const path = components.map(asComponent).join("/");
-  return { kind: "acquire", limit: path, cost: units, priority: asked?.value };
+  return { kind: "acquire", limit: path, cost: units, priority: asked?.value, maxWaitMs };
+}
+
+function readMaxWait(value: unknown): number | string | undefined {
+  if (value === undefined || value === null) return undefined;
+  const ms = (typeof value === "string" && parseWholeMs(value)) || 0;
+  if (ms >= 1 && ms <= WAIT_MS_MAX) return ms;
+  return '"max_wait" must be a duration from 1ms to 365d, as a text like "30s"';
 }
 
 function readRelease(members: Members | undefined): PermitRequest | string {

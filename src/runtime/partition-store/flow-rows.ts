@@ -40,7 +40,8 @@ export class FlowRows implements FlowTables {
   }
 
   pathsInUse(): readonly string[] {
-    return [...this.#slots.rows.keys()];
+    // The counts of placeholders have a tag behind their path.
+    return [...this.#slots.rows.keys()].filter((path) => !path.includes("/:"));
   }
 
   setSlotsInUse(path: string, count: number): void {

@@ -46,6 +46,7 @@ const KINDS: {
   schedule: { table: "timer", number: 3, fields: { scheduleId: "owner" } },
   group: { table: "timer", number: 4, fields: { groupId: "owner" } },
   stream: { table: "timer", number: 5, fields: { streamId: "owner" } },
+  claims: { table: "timer", number: 6, fields: { invocationId: "owner" } },
   completion: { table: "expiry", number: 1, fields: { invocationId: "owner" } },
   journal: { table: "expiry", number: 2, fields: { invocationId: "owner" } },
 };

@@ -27,7 +27,7 @@ export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
-export { findFlowProblems, impliedRules } from "./service-flow.ts";
+export { findFlowProblems, fixedLimits, impliedRules } from "./service-flow.ts";
 export { currentReports, ServiceReports, servingRevisions } from "./service-reports.ts";
 export type {
   HandlerOptions,

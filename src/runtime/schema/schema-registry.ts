@@ -71,14 +71,9 @@ export class SchemaRegistry {
   readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
   #snapshot: SchemaSnapshot;
   #builtIn: readonly StoredDeployment[] = [];
-  readonly #allowsFlow = (): boolean => {
-    const { format } = this.#options;
-    return format === undefined || allows(format(), "flow-control");
-  };
-  readonly #allowsConfined = (): boolean => {
-    const { format } = this.#options;
-    return format === undefined || allows(format(), "confined-scopes");
-  };
+  readonly #allowsFlow = () => this.#allows("flow-control");
+  readonly #allowsConfined = () => this.#allows("confined-scopes");
+  readonly #allowsWaits = () => this.#allows("waits");
 
   private constructor(options: SchemaRegistryOptions) {
     this.#options = options;
@@ -296,15 +291,24 @@ export class SchemaRegistry {
   }
 
   #require(feature: Feature, what: string): void {
-    const { format } = this.#options;
-    if (format === undefined || allows(format(), feature)) return;
+    if (this.#allows(feature)) return;
     throw new ServerError("UPGRADE_UNFINISHED", `${what} after "stet cluster finish-upgrade"`);
+  }
+
+  #allows(feature: Feature): boolean {
+    const { format } = this.#options;
+    return format === undefined || allows(format(), feature);
   }
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {
     const { defaults, onUnreadable } = this.#options;
     const allowed = { allowsFlow: this.#allowsFlow, allowsConfined: this.#allowsConfined };
-    const facts = { builtIn: this.#builtIn, ...allowed, onUnreadable };
+    const facts = {
+      builtIn: this.#builtIn,
+      ...allowed,
+      allowsWaits: this.#allowsWaits,
+      onUnreadable,
+    };
     return new SchemaSnapshot(document, version, defaults, facts);
   }
 

@@ -54,7 +54,7 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
   return entry;
 }
 
-interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "onUnreadable"> {
+interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "onUnreadable"> {
   /** What the node serves itself: handlers can call it, and no list shows it. */
   readonly builtIn?: readonly StoredDeployment[];
   /** Whether all nodes know `stet.scope = "confined"`; absent where they always do. */
@@ -67,6 +67,7 @@ export class SchemaSnapshot implements SchemaView {
   readonly document: SchemaDocument;
   readonly defaults: SchemaDefaults;
   readonly allowsFlow: (() => boolean) | undefined;
+  readonly allowsWaits: (() => boolean) | undefined;
   readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
   readonly #deployments = new Map<string, DeploymentEntry>();
@@ -86,10 +87,11 @@ export class SchemaSnapshot implements SchemaView {
     document: SchemaDocument,
     version: number,
     defaults: SchemaDefaults,
-    { builtIn = [], allowsFlow, onUnreadable, allowsConfined = () => true }: NodeFacts = {},
+    { builtIn = [], allowsConfined = () => true, ...facts }: NodeFacts = {},
   ) {
-    this.allowsFlow = allowsFlow;
-    this.onUnreadable = onUnreadable;
+    this.allowsFlow = facts.allowsFlow;
+    this.allowsWaits = facts.allowsWaits;
+    this.onUnreadable = facts.onUnreadable;
     this.#allowsConfined = allowsConfined;
     this.version = version;
     this.document = document;

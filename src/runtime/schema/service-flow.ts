@@ -14,6 +14,7 @@ import {
 } from "#core/model/flow-metadata";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/object-settings";
+import type { HandlerLimit } from "#core/state-machine/flow-control/wait-rule";
 import type { LimitRule } from "#core/state-machine/index";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
@@ -82,6 +83,18 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
       return { kind: "limit", pattern, concurrency, flow: readFlowSettings({ rates }) };
     });
   });
+}
+
+/** The handlers whose limit reads nothing from a call, such as that of a short form. */
+export function fixedLimits(services: readonly StoredService[]): HandlerLimit[] {
+  return services.flatMap((service) =>
+    service.handlers.flatMap((handler) => {
+      const limit = handlerFlowOf(service, handler)?.limit;
+      if (limit === undefined || limit.flat().some((part) => typeof part !== "string")) return [];
+      const path = limit.map((parts) => parts.join("")).join("/");
+      return { service: service.name, handler: handler.name, path };
+    }),
+  );
 }
 
 /** For each field that is wrong, a sentence with its place and the reason. */

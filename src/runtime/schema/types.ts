@@ -114,6 +114,8 @@ export interface SchemaView {
   readonly splitOf?: ((service: string, handler: string) => Split | undefined) | undefined;
   /** Whether all nodes can read what flow control stores; absent where they always can. */
   readonly allowsFlow?: (() => boolean) | undefined;
+  /** The same for the feature `waits`. */
+  readonly allowsWaits?: (() => boolean) | undefined;
   /** It comes with the templates, so that no way in can read them without reporting. */
   readonly onUnreadable?: ((value: UnreadableValue) => void) | undefined;
   /** Changes with every change of the registry; caches key on it. */

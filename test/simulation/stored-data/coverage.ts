@@ -45,6 +45,7 @@ const COMMANDS: Every<Command["kind"]> = {
   "patch-state": true,
   "update-rules": true,
   "wake-limits": true,
+  "review-claims": true,
   "check-digest": true,
   "fire-schedules": true,
   "put-schedule": true,
@@ -138,6 +139,7 @@ const RULES: Every<PartitionRule["kind"]> = {
   pause: true,
   event: true,
   objects: true,
+  waits: true,
   lineage: true,
 };
 const TIMERS: Every<Timer["kind"]> = {
@@ -146,6 +148,7 @@ const TIMERS: Every<Timer["kind"]> = {
   schedule: true,
   group: true,
   stream: true,
+  claims: true,
 };
 const STATUSES: Every<InvocationStatus["kind"]> = {
   scheduled: true,

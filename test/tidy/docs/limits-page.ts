@@ -148,7 +148,7 @@ const FLOW_CONTROL: readonly Limit[] = [
   ],
   [
     "permits of one invocation at a time",
-    ["src/core/state-machine/flow-control/attempts.ts", "PERMITS_MAX"],
+    ["src/core/state-machine/flow-control/permits.ts", "PERMITS_MAX"],
     "`acquire` fails with 429",
   ],
   [

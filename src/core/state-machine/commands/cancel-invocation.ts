@@ -1,8 +1,16 @@
 import { assertNever } from "#base/assert";
-import { CANCEL_SIGNAL, CANCELED, type InvocationId } from "#core/model/index";
+import {
+  CANCEL_SIGNAL,
+  CANCELED,
+  type InvocationId,
+  type InvocationStatus,
+} from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { completeUnstarted } from "../completion.ts";
 import { hasRun } from "../flow-control/admission.ts";
+import { cancelWaits } from "../flow-control/claim-review.ts";
+import { isCancelled } from "../flow-control/ticket-plan.ts";
+import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { reply } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -27,13 +35,13 @@ export function cancel(turn: Turn, id: InvocationId): PartitionReply {
   switch (status.kind) {
     case "scheduled":
     case "inboxed":
-      if (status.kind === "inboxed" && hasRun(status)) return signalCancel(turn, id);
+      if (status.kind === "inboxed" && hasRun(status)) return signalCancel(turn, id, status);
       completeUnstarted(turn, id, status, { kind: "failure", failure: CANCELED });
       return { kind: "done" };
     case "invoked":
     case "suspended":
     case "paused":
-      return signalCancel(turn, id);
+      return signalCancel(turn, id, status);
     case "completed":
       return { kind: "already-completed" };
     default:
@@ -41,8 +49,14 @@ export function cancel(turn: Turn, id: InvocationId): PartitionReply {
   }
 }
 
-function signalCancel(turn: Turn, id: InvocationId): PartitionReply {
-  const result = { kind: "void" } as const;
-  appendNotification(turn, id, { kind: "signal", signal: CANCEL_SIGNAL, result });
+function signalCancel(turn: Turn, id: InvocationId, status: InvocationStatus): PartitionReply {
+  const notification = { kind: "signal", signal: CANCEL_SIGNAL, result: { kind: "void" } } as const;
+  const signal = () => appendNotification(turn, id, notification);
+  const reachesWaits = hasWaitRule(turn.state);
+  // Only the first signal ends the delay of a retry, or repeats would use up the attempts.
+  const endsDelay = reachesWaits && status.kind === "invoked" && !isCancelled(turn.state, id);
+  if (reachesWaits && status.metadata.hasClaims === true) cancelWaits(turn, id, signal);
+  else signal();
+  if (endsDelay) turn.effects.push({ kind: "retry-now", invocationId: id });
   return { kind: "accepted" };
 }

@@ -1,6 +1,7 @@
 import { assertNever } from "#base/assert";
 import { NOTIFICATION_TYPES } from "#core/model/index";
 import type { CommandOf, Timer } from "../command.ts";
+import { fireClaimsTimer } from "../flow-control/claim-review.ts";
 import { enter } from "../groups/member.ts";
 import { wakeGroup } from "../groups/window.ts";
 import { appendNotification } from "../notifications.ts";
@@ -14,6 +15,9 @@ import type { Turn } from "../turn.ts";
 export function applyFireTimers(turn: Turn, command: CommandOf<"fire-timers">): void {
   turn.state.streams.expect(
     command.timers.flatMap((each) => ("streamId" in each ? each.streamId : [])),
+  );
+  turn.state.limits.claims.expect(
+    command.timers.flatMap((each) => (each.kind === "claims" ? each.invocationId : [])),
   );
   for (const timer of command.timers) fire(turn, timer);
 }
@@ -40,6 +44,9 @@ function fire(turn: Turn, timer: Timer): void {
       enter(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
       return;
     }
+    case "claims":
+      fireClaimsTimer(turn, timer.invocationId, timer.timeMs);
+      return;
     case "group":
       wakeGroup(turn, timer);
       return;

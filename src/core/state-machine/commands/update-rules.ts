@@ -1,7 +1,8 @@
-import type { CommandOf } from "../command.ts";
+import type { CommandOf, PartitionRule } from "../command.ts";
 import { startWaiters } from "../flow-control/admission.ts";
 import { reviewQueues } from "../flow-control/home/limit-home.ts";
 import { restartTurns } from "../flow-control/home/turns.ts";
+import { waitRuleOf } from "../flow-control/wait-rule.ts";
 import { followRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";
 
@@ -11,9 +12,19 @@ import type { Turn } from "../turn.ts";
  */
 export function applyUpdateRules(turn: Turn, command: CommandOf<"update-rules">): void {
   const before = turn.state.rules();
-  turn.state.setRules(command.rules);
+  // A leader may hear of the format later than the one before it, and no partition goes back.
+  const kept = waitRuleOf(command.rules) === undefined ? waitRuleOf(before) : undefined;
+  const rules = kept === undefined ? command.rules : [kept, ...command.rules];
+  turn.state.setRules(rules);
+  if (waitRuleOf(rules) !== undefined && printLimits(rules) !== printLimits(before)) {
+    turn.effects.push({ kind: "limits-changed" });
+  }
   followRules(turn);
   restartTurns(turn, before);
   reviewQueues(turn);
   startWaiters(turn);
+}
+
+function printLimits(rules: readonly PartitionRule[]): string {
+  return JSON.stringify(rules.filter(({ kind }) => kind === "limit" || kind === "waits"));
 }

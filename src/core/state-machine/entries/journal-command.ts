@@ -1,5 +1,6 @@
 import type { JournalCommand } from "#core/model/index";
-import { applyOutput, applyPermit } from "../flow-control/attempts.ts";
+import { applyOutput } from "../flow-control/attempts.ts";
+import { applyPermit } from "../flow-control/permits.ts";
 import { applyBuiltIn } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { applyCall, applyOneWayCall } from "./call.ts";

@@ -15,20 +15,16 @@ import { dropWaitingExpiry } from "../objects/expiry.ts";
 import type { LimitWaiter, QueuedItem } from "../partition-state.ts";
 import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
-import {
-  answerSenders,
-  changeClaims,
-  claim,
-  claimsOf,
-  letGo,
-  needsTickets,
-  withClaims,
-} from "./claims.ts";
+import { answerSenders, changeClaims, claimsOf, needsTickets, withClaims } from "./claims.ts";
+import { claim, letGo } from "./collect.ts";
 import { reopen } from "./home/limit-home.ts";
+import { endLease } from "./leases.ts";
 import { acquireSlots, hasCapacity, limitPaths, nextWaiter, releaseSlots } from "./limits.ts";
 import { findPause, pausePathOf } from "./paused-queues.ts";
-import { returnOnEnd, returnOnPause, returnOnSuspension } from "./returns.ts";
+import { withLeasedPermits } from "./permits.ts";
+import { returnOnEnd, returnOnHold, returnOnPause, returnOnSuspension } from "./returns.ts";
 import { WITH_TICKETS } from "./tickets.ts";
+import { hasWaitRule, heldPathOf, isHeld } from "./wait-rule.ts";
 
 /** Position of a journal that holds only its Input. */
 export const INITIAL_JOURNAL: JournalPosition = {
@@ -76,11 +72,11 @@ export function admit(turn: Turn, candidate: Candidate): void {
  * already held.
  */
 export function startOrWait(turn: Turn, candidate: Candidate): void {
-  const { id, metadata } = candidate;
+  const { metadata } = candidate;
   const { scope } = metadata.target;
-  const pause = findPause(turn.state, id, metadata);
+  const pause = findHalt(turn, candidate);
   if (pause !== undefined) {
-    wait(turn, pause, candidate);
+    waitInPause(turn, pause, candidate);
   } else if (needsTickets(turn.state, metadata)) {
     waitForTickets(turn, candidate);
   } else if (scope === undefined || maySkipQueue(turn, scope, metadata)) {
@@ -91,12 +87,40 @@ export function startOrWait(turn: Turn, candidate: Candidate): void {
   }
 }
 
+/**
+ * The path at which a call waits for an operator: that of its paused queue, or of its held service.
+ * A held call without a limit takes nothing from others, so only the leader holds that one back.
+ */
+function findHalt({ state }: Turn, { id, metadata }: Candidate): string | undefined {
+  const { service } = metadata.target;
+  if (isHeld(state.rules(), service) && needsTickets(state, metadata)) return heldPathOf(service);
+  return findPause(state, id, metadata);
+}
+
+function waitInPause(turn: Turn, path: string, candidate: Candidate): void {
+  const { id, metadata } = candidate;
+  if (metadata.hasClaims === true && hasWaitRule(turn.state)) {
+    endLease(turn, { id, metadata, isFirst: isFirstStart(candidate) }, "yielded");
+    if (path === heldPathOf(metadata.target.service)) returnOnHold(turn, id, false);
+  }
+  wait(turn, path, candidate);
+}
+
+function isFirstStart({ resumed }: Candidate): boolean {
+  return resumed === undefined || resumed.runningAtMs === 0;
+}
+
 function waitForTickets(turn: Turn, before: Candidate): void {
-  const { resumed } = before;
-  const isFirst = resumed === undefined || resumed.runningAtMs === 0;
-  const candidate = { ...before, metadata: withClaims(turn, before, { owesStart: isFirst }) };
-  if (claim(turn, candidate, isFirst)) start(turn, candidate, letGo(turn, candidate));
+  const isFirst = isFirstStart(before);
+  const metadata = withClaims(turn, before, { owesStart: isFirst });
+  const candidate = { ...before, metadata };
+  if (claim(turn, { id: before.id, metadata, isFirst })) startWithTickets(turn, candidate);
   else putWaiting(turn, candidate, WITH_TICKETS);
+}
+
+function startWithTickets(turn: Turn, candidate: Candidate): void {
+  const resumed = candidate.resumed && withLeasedPermits(turn, candidate.id, candidate.resumed);
+  start(turn, { ...candidate, resumed }, letGo(turn, candidate));
 }
 
 /** Starts an invocation that has all its tickets, unless its queue has been paused meanwhile. */
@@ -111,14 +135,14 @@ export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus
     resumed,
     inboxedAtMs: hasWaited ? status.inboxedAtMs : undefined,
   };
-  const pause = findPause(turn.state, id, metadata);
+  const pause = findHalt(turn, candidate);
   if (pause === undefined) {
-    start(turn, candidate, letGo(turn, candidate));
+    startWithTickets(turn, candidate);
     return;
   }
   answerSenders(turn, candidate);
-  returnOnPause(turn, id);
-  wait(turn, pause, candidate);
+  if (!hasWaitRule(turn.state)) returnOnPause(turn, id);
+  waitInPause(turn, pause, candidate);
 }
 
 /** @param place a scope, or the path of a pause */
@@ -159,7 +183,8 @@ export function leaveLimitQueue(
   const { scope } = metadata.target;
   const isLimited = scope !== undefined && turn.state.flow.removeWaiter(scope, queue.sequence);
   if (isLimited) return "limit";
-  turn.state.flow.removeWaiter(pausePathOf(id, metadata), queue.sequence);
+  const isPaused = turn.state.flow.removeWaiter(pausePathOf(id, metadata), queue.sequence);
+  if (!isPaused) turn.state.flow.removeWaiter(heldPathOf(metadata.target.service), queue.sequence);
   return "pause";
 }
 

@@ -3,32 +3,28 @@ import { assert } from "#base/assert";
 import {
   type Failure,
   type InvocationId,
-  type InvocationResult,
   type InvocationStatus,
   isWorkflowRun,
-  NOTIFICATION_TYPES,
   RETRY_AFTER,
 } from "#core/model/index";
 import { completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
-import { appendNotification } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
-import { startGranted } from "./admission.ts";
-import {
-  answerSenders,
-  askNext,
-  changeClaims,
-  chargeOf,
-  claimsOf,
-  grantOf,
-  letGo,
-} from "./claims.ts";
+import { hasRun, startGranted } from "./admission.ts";
+import { answerSenders, changeClaims, claimsOf } from "./claims.ts";
+import { askNext, letGo } from "./collect.ts";
 import { applyAskTicket, applyReportTicket } from "./home/limit-home.ts";
+import { endLease, placeholdersOf } from "./leases.ts";
+import { answerRequest, takePermit, withLeasedPermits } from "./permits.ts";
+import { returnUnused } from "./returns.ts";
+import { type Collector, chargeOf } from "./ticket-plan.ts";
 import {
   type Claims,
   type HeldTicket,
   homeOf,
+  type Permit,
   type Reservation,
+  rootOf,
   type Sender,
   type TicketMessage,
   type TicketMessageOf,
@@ -69,7 +65,22 @@ function applyAnswer(
   const found = { id, status, claims, held };
   if (message.kind === "grant-ticket") takeGrant(turn, found, message.grantedMs);
   else if (message.kind === "refuse-ticket") takeRefusal(turn, found, failureOfRefusal(message));
-  else answerSenders(turn, { id, metadata: status.metadata });
+  else takeReceipt(turn, found, message);
+}
+
+export function collectorOf(id: InvocationId, status: InvocationStatus): Collector {
+  return { id, metadata: status.metadata, isFirst: status.kind === "inboxed" && !hasRun(status) };
+}
+
+/** Of the calls that come back to a full scope, only the first keeps its shared slot. */
+function takeReceipt(turn: Turn, found: Found, { delay }: TicketMessageOf<"queue-ticket">): void {
+  const { id, status, claims, held } = found;
+  const collector = collectorOf(id, status);
+  answerSenders(turn, collector);
+  if (held.ticket.number !== claims.awaited) return;
+  const isInScope = rootOf(held.ticket.path) === status.metadata.target.scope;
+  if (delay === "deferred") endLease(turn, collector, "deferred");
+  else if (delay === "behind" && isInScope) endLease(turn, collector, "yielded");
 }
 
 /**
@@ -93,15 +104,24 @@ function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
     reservations: [...claims.reservations, ...reservationsOf(found, grantedMs)],
   });
   if (held.ticket.number !== claims.awaited) {
-    handOverPermit(turn, found);
+    takePermit(turn, id, status, granted);
     return;
   }
-  if (!askNext(turn, id)) return;
+  const replaced = placeholdersOf(claims).filter(({ ticket }) => ticket.path === held.ticket.path);
+  returnUnused(turn, id, replaced);
+  continueWaiting(turn, id, status);
+}
+
+/** Asks for the next ticket of an invocation that waits, or lets its attempt begin. */
+export function continueWaiting(turn: Turn, id: InvocationId, status: InvocationStatus): void {
+  if (!askNext(turn, collectorOf(id, status))) return;
   if (status.kind === "inboxed") {
     startGranted(turn, id, status);
     return;
   }
   assert(status.kind === "invoked", "only a start or a retry waits for tickets");
+  const delivered = withLeasedPermits(turn, id, status);
+  if (delivered !== status) turn.state.invocations.put(id, delivered);
   const grant = letGo(turn, { id, metadata: status.metadata });
   turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
 }
@@ -117,37 +137,14 @@ function reservationsOf({ claims, held }: Found, grantedMs: number): readonly Re
     .map(({ name, cost }) => ({ ...granted, permit: name, reserved: chargeOf(cost) }));
 }
 
-function handOverPermit(turn: Turn, found: Found): void {
-  const { id, status, claims, held } = found;
-  const permits = claims.permits.map((each) =>
-    each.name === held.permit ? { ...each, completionId: undefined } : each,
-  );
-  changeClaims(turn, id, { permits });
-  // The name has only letters, digits, and a dot.
-  const value = Uint8Array.from(`"${held.permit}"`, (character) => character.charCodeAt(0));
-  // The invoker hears of the grant first, since it holds back a permit that comes late.
-  if (status.kind === "invoked") {
-    const grant = grantOf(turn, id, undefined);
-    turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
-  }
-  answerHandler(turn, found, { kind: "success", value });
-}
-
-function answerHandler(turn: Turn, { id, claims, held }: Found, result: InvocationResult): void {
-  const completionId = claims.permits.find(({ name }) => name === held.permit)?.completionId;
-  assert(completionId !== undefined, "a handler waits for the permit");
-  const type = NOTIFICATION_TYPES.call;
-  appendNotification(turn, id, { kind: "completion", type, completionId, result, incarnation: 0 });
-}
-
 function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   const { id, status, claims, held } = found;
   const result = { kind: "failure", failure } as const;
   const tickets = claims.tickets.filter((each) => each !== held);
   if (held.purpose === "permit") {
-    const permits = claims.permits.filter(({ name }) => name !== held.permit);
-    changeClaims(turn, id, { tickets, permits });
-    answerHandler(turn, found, result);
+    const permit = claims.permits.find(({ name }) => name === held.permit) as Permit;
+    changeClaims(turn, id, { tickets, permits: claims.permits.filter((each) => each !== permit) });
+    answerRequest(turn, id, permit, result);
     return;
   }
   assert(status.kind === "inboxed", "only what has never run is refused");

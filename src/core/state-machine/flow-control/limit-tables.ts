@@ -62,6 +62,13 @@ export interface Block {
   readonly unit: string | undefined;
   /** Undefined if only a report of a ticket can end it. */
   readonly untilMs: number | undefined;
+  /**
+   * `budget` passes over the classes that may not overspend. Any other tag passes over only the
+   * lanes that have it; see `home/obstacles.ts`.
+   */
+  readonly tag?: string | undefined;
+  /** The cost of the deferred ticket that has not fitted. */
+  readonly needs?: number | undefined;
 }
 
 /** Questions about the nodes and blocks. The answers depend on their rows alone. */
@@ -74,6 +81,12 @@ export interface TurnOrder {
   waitingAt(path: string): number;
   /** The lane with the oldest ticket that may be refused, at or below a level. */
   oldestLane(path: string): string | undefined;
+  /** The lane with the oldest ticket that the budget of a level has deferred. */
+  oldestDeferred(path: string): string | undefined;
+  /** The names of a level's blocks that pass over lanes with a tag, in no particular order. */
+  tagBlocksAt(path: string): readonly string[];
+  /** Whether a lane has the tag of such a block. */
+  hasTaggedLane(blockName: string): boolean;
   /** The name of the block or lane that is due first. */
   readonly firstDue: { readonly name: string; readonly dueMs: number } | undefined;
 }
@@ -121,14 +134,19 @@ export function placeName(lane: string, number: number): string {
   return `${lane}/${number}`;
 }
 
-/** A level can lack slots and units at the same time, and tickets may need only one of them. */
-export type Lack = "slots" | "units" | "work";
-
-export function lackOf({ cause }: Block): Lack {
+/** A level can lack several things at the same time, and a ticket may need only one of them. */
+export function lackOf({ cause, tag }: Block): string {
+  if (tag !== undefined) return tag;
   if (cause === "concurrency") return "slots";
   return cause === "work" ? "work" : "units";
 }
 
-export function blockName(path: string, lack: Lack): string {
+/** Whether a block passes over lanes with its tag, and not over a level. */
+export function isTagBlock({ tag }: Block): boolean {
+  return tag !== undefined && tag !== "budget";
+}
+
+/** `lack` is `slots`, `units`, `budget`, `work` or a tag. Placeholders count under the name. */
+export function blockName(path: string, lack: string): string {
   return `${path}/:${lack}`;
 }

@@ -5,6 +5,7 @@ import type { LimitWaiter } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import { pausedPaths } from "./paused-queues.ts";
 import { rootOf } from "./tickets.ts";
+import { handlerLimitOf, isHeldPath } from "./wait-rule.ts";
 
 /** What decides the slots that an invocation holds while it runs. */
 export interface Limited {
@@ -32,7 +33,7 @@ export function hasCapacity(turn: Turn, limited: Limited): boolean {
 
 function hasFreeSlot(turn: Turn, path: string): boolean {
   const rules = turn.state.rules();
-  if (pausedPaths(rules).has(path)) return false;
+  if (pausedPaths(rules).has(path) || isHeldPath(rules, path)) return false;
   const rule = matchingRule(rules, path);
   // Those that waited before a rule had turns leave their place for a ticket.
   if (rule?.flow !== undefined) return true;
@@ -65,9 +66,11 @@ export function takesTurns(rules: readonly PartitionRule[]): boolean {
   return rules.length > 0 && indexOf(rules).takesTurns;
 }
 
-/** Whether a rule with fair turns may apply to a scope or to one of its limit keys. */
-export function isScopeLimited(rules: readonly PartitionRule[], scope: string): boolean {
-  if (!takesTurns(rules)) return false;
+/** Whether a rule may apply to the calls of a target that were accepted without a limit. */
+export function isTargetLimited(rules: readonly PartitionRule[], target: InvocationTarget) {
+  const { scope } = target;
+  if (handlerLimitOf(rules, target) !== undefined) return true;
+  if (scope === undefined || !takesTurns(rules)) return false;
   const { roots } = indexOf(rules);
   return roots.has(scope) || roots.has("*");
 }

@@ -6,7 +6,7 @@ import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { passesAtOnce } from "./claims.ts";
+import { passesAtOnce } from "./collect.ts";
 import { sendGrant } from "./home/limit-home.ts";
 import { homeOf } from "./tickets.ts";
 

@@ -2,7 +2,7 @@
 import type { FailureNote, InvocationId, Units } from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { answerSenders, type Claimant, changeClaims, claimsOf } from "./claims.ts";
+import { answerSenders, type Claimant, changeClaims, claimsOf, deleteClaims } from "./claims.ts";
 import {
   type HeldTicket,
   homeOf,
@@ -104,16 +104,45 @@ export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote)
   changeClaims(turn, id, { owesStart: true });
 }
 
+/** Gives back tickets that no attempt has used, with all that they have reserved. */
+export function returnUnused(turn: Turn, id: InvocationId, unused: readonly HeldTicket[]): void {
+  if (unused.length === 0) return;
+  const numbers = new Set(unused.map(({ ticket }) => ticket.number));
+  giveBack(turn, id, {
+    selects: ({ ticket }) => numbers.has(ticket.number),
+    ends: all,
+    hasStarted: false,
+    settles: { selects: ({ number }) => numbers.has(number), used: "nothing" },
+  });
+}
+
 /** A paused invocation gives back all but the slots that it keeps until its end. */
 export function returnOnPause(turn: Turn, id: InvocationId): void {
+  halt(turn, id, (held) => held.purpose !== "kept" || !isGranted(held));
+}
+
+/**
+ * An invocation of a service that a paused cluster holds back gives back what a paused one does.
+ * Its requests for permits stay, since a suspended handler would never make them again.
+ */
+export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean): void {
+  const { tickets, awaited, owesStart, isInterrupted } = claimsOf(turn.state, id);
+  const selects = (held: HeldTicket): boolean =>
+    held.ticket.number === awaited || (isGranted(held) && held.purpose !== "kept");
+  if (!tickets.some(selects)) return;
+  if (neverStarted) returnUnused(turn, id, tickets.filter(isOfAttempt));
+  halt(turn, id, selects);
+  changeClaims(turn, id, { isInterrupted: isInterrupted || !owesStart || undefined });
+}
+
+function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
   const { owesStart, awaited, used } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;
-  const selects = (held: HeldTicket): boolean => held.purpose !== "kept" || !isGranted(held);
   // Its handler may have finished, and then it ends without another attempt.
   const settles = { selects: ({ permit }: Reservation) => permit === undefined, used };
   giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
   const cleared = { wanted: [], reservations: [], awaited: undefined, used: [] };
-  changeClaims(turn, id, { ...cleared, owesStart: true });
+  changeClaims(turn, id, { ...cleared, leaseUntilMs: undefined, owesStart: true });
 }
 
 /** Gives back everything, and removes the row. */
@@ -128,7 +157,7 @@ export function returnOnEnd(turn: Turn, claimant: Claimant, isSuccess: boolean):
     outcome: isSuccess ? PASSED : FAILED,
     settles: { selects: ({ permit }) => permit === undefined, used },
   });
-  turn.state.limits.claims.set(id, undefined);
+  deleteClaims(turn, id);
 }
 
 /** Gives back one permit, which its handler has used. */

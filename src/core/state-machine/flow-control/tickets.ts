@@ -24,6 +24,14 @@ export interface Ticket {
    * an invocation that has run before.
    */
   readonly kind: "new" | "patient" | "again";
+  /** In a ticket of a scope: the limit that the call asks next. See `leases.ts`. */
+  readonly nextLimit?: string | undefined;
+  /** Its slots count only against new tickets with the same `nextLimit` and priority. */
+  readonly isPlaceholder?: boolean | undefined;
+  /** Its call has waited here before and has given the grant back, so it goes before new calls. */
+  readonly isYielded?: boolean | undefined;
+  /** Its call was cancelled or interrupted, so budgets charge it without stopping it. */
+  readonly mayOverspend?: boolean | undefined;
 }
 
 /** All three levels of a path. */
@@ -80,7 +88,13 @@ export type TicketMessage =
       /** By the clock of the home. */
       readonly grantedMs: number;
     }
-  | { readonly kind: "queue-ticket"; readonly targetId: InvocationId; readonly number: number }
+  | {
+      readonly kind: "queue-ticket";
+      readonly targetId: InvocationId;
+      readonly number: number;
+      /** Why it will not go soon: another yielded ticket is ahead, or a budget lacks its cost. */
+      readonly delay?: "behind" | "deferred" | undefined;
+    }
   | {
       readonly kind: "refuse-ticket";
       readonly targetId: InvocationId;
@@ -100,9 +114,10 @@ export interface WantedTicket {
   readonly ticket: Ticket;
   /**
    * `run` lets the invocation run, `kept` holds slots until its end, `permit` is that of a permit,
-   * and `charge` pays for the permits of a path again before a retry.
+   * `charge` pays for the permits of a path again before a retry, and `placeholder` stands in the
+   * scope while the invocation waits for its limit.
    */
-  readonly purpose: "run" | "kept" | "permit" | "charge";
+  readonly purpose: "run" | "kept" | "permit" | "charge" | "placeholder";
   /** The name of its permit. */
   readonly permit: string | undefined;
 }
@@ -112,6 +127,10 @@ export interface HeldTicket extends WantedTicket {
   readonly state: "asked" | "granted" | "started";
   /** The record of this partition that took the grant; 0 before. */
   readonly grantedIndex: number;
+  /** Tickets of format 5 have no time. */
+  readonly askedMs?: number | undefined;
+  /** It needs no units, but shares a lane with starts, since no level counted units at the time. */
+  readonly queuesWithStarts?: boolean | undefined;
 }
 
 /** What a grant has reserved for the invocation or one of its permits, until it is settled. */
@@ -132,6 +151,10 @@ export interface Permit {
   readonly priority: number;
   /** The call that waits for it; undefined once the journal has it. */
   readonly completionId: number | undefined;
+  /** Requests of format 5 have no time. */
+  readonly askedMs?: number | undefined;
+  /** When the request fails because of its `max_wait`. */
+  readonly dueMs?: number | undefined;
 }
 
 /** A send that waits for its answer. */
@@ -142,7 +165,7 @@ export interface Sender extends RequestId {
 /** All that an invocation has to do with limits. */
 export interface Claims {
   readonly tickets: readonly HeldTicket[];
-  /** What it still has to ask for before it may run, one after the other. */
+  /** What it still has to ask for before it may run. Only format 5 stores that. */
   readonly wanted: readonly WantedTicket[];
   readonly reservations: readonly Reservation[];
   readonly permits: readonly Permit[];
@@ -160,6 +183,18 @@ export interface Claims {
   readonly senders: readonly Sender[] | undefined;
   /** What its output says that it has used. */
   readonly used: Units;
+  /** When it gives back what it has collected for its next attempt. See `leases.ts`. */
+  readonly leaseUntilMs?: number | undefined;
+  /** How many leases have expired in this wait. Undefined until it has given anything back. */
+  readonly lostLeases?: number | undefined;
+  /** A change of leaders or a restore has cut off its attempt, so the next one may overspend. */
+  readonly isInterrupted?: boolean | undefined;
+}
+
+/** Whether a ticket is that of a permit which is granted, and is not in the journal yet. */
+export function isUndelivered({ permits }: Claims, { state, permit }: HeldTicket): boolean {
+  if (state === "asked" || permit === undefined) return false;
+  return permits.some(({ name, completionId }) => name === permit && completionId !== undefined);
 }
 
 /** The place of an invocation whose tickets wait for it; those of other queues begin at 1. */

@@ -19,7 +19,7 @@ import type {
   PartitionRule,
   RequestId,
 } from "#core/state-machine/index";
-import { isScopeLimited } from "#core/state-machine/index";
+import { isTargetLimited } from "#core/state-machine/index";
 import type {
   AttemptInput,
   AttemptToken,
@@ -49,6 +49,7 @@ import { LARGE_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
 import { type AttemptRecovery, drainStoredQueues, recoverAttempts } from "./recover-attempts.ts";
 import { aborted, notPaused, refusalOf } from "./refusals.ts";
 import { selectState } from "./select-state.ts";
+import { ClaimReviewTask } from "./tasks/claim-review-task.ts";
 import { cleanerTask } from "./tasks/cleaner-task.ts";
 import { digestTask } from "./tasks/digest-task.ts";
 import { LimitTask } from "./tasks/limit-task.ts";
@@ -145,6 +146,7 @@ export class PartitionLeader implements InvokerHost {
       this.#limits,
       this.#objects,
       new TicketRepairTask(context),
+      new ClaimReviewTask(context, this.#unusedGrants),
       streamTask(context, options.logger),
     ];
     for (const task of this.#tasks) {
@@ -357,8 +359,8 @@ export class PartitionLeader implements InvokerHost {
     this.#propose(command, () => services.invoker.abort(id));
   }
 
-  isLimited(scope: string): boolean {
-    return isScopeLimited(this.#options.store.rules(), scope);
+  isLimited(target: InvocationTarget): boolean {
+    return isTargetLimited(this.#options.store.rules(), target);
   }
 
   findInTheWay(ids: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>> {

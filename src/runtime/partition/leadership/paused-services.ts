@@ -55,7 +55,8 @@ export class PausedServices {
     const owners = await Promise.all(
       all.map((item) => store.readStored((state) => ownerOf(state, item))),
     );
-    return items.filter((_item, index) => this.#runs(owners[index]));
+    // The lease of a held call ends too, since released calls may wait for its slots.
+    return items.filter(({ kind }, index) => kind === "claims" || this.#runs(owners[index]));
   }
 
   #runs(service: string | undefined): boolean {
@@ -74,6 +75,11 @@ export class UnusedGrants {
   note(effect: Effect): void {
     if (effect.kind !== "invoke" || effect.grant === undefined) return;
     if (this.#grants.size < UNUSED_GRANTS_MAX) this.#grants.set(effect.invocationId, effect.grant);
+  }
+
+  /** Returns whether the invocation had a grant. It then has to ask its limits again. */
+  forget(id: InvocationId): boolean {
+    return this.#grants.delete(id);
   }
 
   /** @param token of its handover, which is the index of the record that let it go */

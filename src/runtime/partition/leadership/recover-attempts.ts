@@ -112,8 +112,7 @@ async function recoverAttempt(
     return;
   }
   const { target, hasClaims } = metadata;
-  const mustAsk =
-    hasClaims === true || (target.scope !== undefined && leader.isLimited(target.scope));
+  const mustAsk = hasClaims === true || leader.isLimited(target);
   const grant = recovery.unusedGrants.take(id, token);
   const limits = grant === undefined ? mustAsk && { mustAsk } : { grant };
   const pinnedId = status.pin?.deploymentId;

@@ -153,7 +153,7 @@ const journalCommand = union<JournalCommand>({
   "get-invocation-output": { targetId: invocationId, completionId: uint },
   permit: {
     request: union<PermitRequest>({
-      acquire: { limit: text, cost: units, priority: optional(uint) },
+      acquire: { limit: text, cost: units, priority: optional(uint), maxWaitMs: optional(uint) },
       release: { permit: text, used: units },
       invalid: { problem: text },
     }),
@@ -209,6 +209,7 @@ const timer = union<Timer>({
   schedule: { timeMs: uint, scheduleId: invocationId },
   group: { timeMs: uint, groupId: invocationId },
   stream: { timeMs: uint, streamId: invocationId },
+  claims: { timeMs: uint, invocationId },
 });
 const expiry: fc.Arbitrary<Expiry> = fc.record({
   timeMs: uint,
@@ -271,6 +272,10 @@ const message = union<OutboxMessage>({
   "ask-ticket": {
     targetId: invocationId,
     ticket: fc.record({
+      nextLimit: optional(text),
+      isPlaceholder: optional(fc.boolean()),
+      isYielded: optional(fc.boolean()),
+      mayOverspend: optional(fc.boolean()),
       invocationId,
       number: uint,
       path: text,
@@ -299,7 +304,7 @@ const message = union<OutboxMessage>({
     settlements: list(fc.record({ grantedMs: uint, reserved: units, used: units })),
   },
   "grant-ticket": { ...ofTicket, path: text, grantedMs: uint },
-  "queue-ticket": ofTicket,
+  "queue-ticket": { ...ofTicket, delay: optional(fc.constantFrom("behind", "deferred")) },
   "refuse-ticket": {
     ...ofTicket,
     cause: fc.constantFrom("max-waiting", "dropped", "max-wait", "budget", "cost"),
@@ -350,6 +355,10 @@ const rule = union<PartitionRule>({
     expiresAfterMs: optional(uint),
     handler: optional(text),
     sources: list(text),
+  },
+  waits: {
+    handlerLimits: list(fc.record({ service: text, handler: text, path: text })),
+    released: list(text),
   },
   lineage: {},
 });
@@ -489,6 +498,11 @@ const commands: Cases<Command> = {
     idle: list(text),
     claimants: optional(list(invocationId)),
     granted: optional(list(text)),
+  },
+  "review-claims": {
+    reviewed: list(invocationId),
+    held: list(invocationId),
+    neverStarted: list(invocationId),
   },
   "tend-objects": { step: tendStep },
   "check-digest": {},

@@ -14,7 +14,6 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules, ignoredMetadata } from "#node/partition-rules";
 import { readUsed } from "#runtime/calls/call-flow";
 import { HandlerCache } from "#runtime/calls/handler-cache";
-import { mayNameLimit } from "#runtime/calls/limit-names";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/call-resolver";
 import { resolveCallee } from "#runtime/partition/leadership/schedule-runner";
@@ -219,6 +218,8 @@ describe("a call for a permit", () => {
     ["acquire", { limit: "a", cost: { secret: -1 } }, "whole numbers"],
     ["acquire", { limit: "a", cost: { "a secret": 1 } }, "a wrong unit"],
     ["acquire", { limit: "a", priority: "secret" }, "from 1 (urgent) to 5"],
+    ["acquire", { limit: "a", max_wait: "secret" }, "from 1ms to 365d"],
+    ["acquire", { limit: "a", max_wait: 30 }, 'like "30s"'],
     ["acquire", { limit: "a" }, "a send gets no answer", 0],
     ["release", { used: {} }, "with the permit"],
     ["release", { permit: "secret" }, "with a delay", Number.MAX_SAFE_INTEGER],
@@ -318,18 +319,15 @@ test("nothing of this is stored before the upgrade is finished", async () => {
   expect(permit("acquire", { limit: "a" })).toMatchObject({ documentedCode: "RT0018" });
 });
 
-test("only a name that no handler's limit can have is known to be a scope alone", async () => {
-  const { register, registry } = await start();
-  await register({ "stet.limit": "openai/{$.tenant}" });
-  expect(["openai", "acme"].map((name) => mayNameLimit(registry.view(), name))).toEqual([
-    true,
-    false,
-  ]);
-  await register({ "stet.limit": "{$.provider}" }, {}, "Other");
-  expect(mayNameLimit(registry.view(), "acme")).toBe(true);
+test("acquire takes max_wait once the upgrade is finished", async () => {
+  const [before, after] = [await start(5), await start(6)];
+  const request = { limit: "a", max_wait: "1m30s" };
+
+  expect(before.permit("acquire", request)).toMatchObject({ documentedCode: "RT0018" });
+  expect(after.permit("acquire", request)).toMatchObject({ request: { maxWaitMs: 90_000 } });
 });
 
-test("the call of a schedule asks its scope first, like any other", async () => {
+test("in format 5, the call of a schedule says that it asks its scope first", async () => {
   const { register, registry } = await start();
   await register({ "stet.limit": "openai" });
   const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
@@ -337,7 +335,6 @@ test("the call of a schedule asks its scope first, like any other", async () => 
     resolveCallee({ schema: registry.view() }, { ...call, scope })?.flow;
 
   expect(flowIn("tenant")).toMatchObject({ limit: "openai", isScopeFirst: true });
-  expect(flowIn("openai")?.isScopeFirst).toBeUndefined();
 });
 
 test("a schedule with a damaged input does not stop the leader of its partition", async () => {

@@ -24,6 +24,7 @@ const STORED: { readonly [Kind in AnyTimer["kind"]]: readonly [AnyTimer, key: st
   schedule: [{ kind: "schedule", timeMs: at.timeMs, scheduleId: id }, `00030a${place}0300000000`],
   group: [{ kind: "group", timeMs: at.timeMs, groupId: id }, `00030a${place}0400000000`],
   stream: [{ kind: "stream", timeMs: at.timeMs, streamId: id }, `00030a${place}0500000000`],
+  claims: [{ kind: "claims", ...at }, `00030a${place}0600000000`],
   completion: [{ kind: "completion", ...at }, `00030b${place}0100000000`],
   journal: [{ kind: "journal", ...at }, `00030b${place}0200000000`],
 };

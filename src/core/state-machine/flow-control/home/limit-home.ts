@@ -5,13 +5,23 @@ import type { CommandOf } from "../../command.ts";
 import { send } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
-import { type Block, blockName, lackOf, type QueuePlace, ticketName } from "../limit-tables.ts";
+import {
+  type Block,
+  blockName,
+  type HomeTicket,
+  isTagBlock,
+  lackOf,
+  type QueuedTicket,
+  type QueuePlace,
+  ticketName,
+} from "../limit-tables.ts";
 import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
-import { pathOfNode } from "./lane-names.ts";
+import { pathOfNode, placeholderTag, readTag, withTag } from "./lane-names.ts";
 import { isIdle } from "./meter.ts";
+import { findDeferredFirst, findObstacle, stillBlocks } from "./obstacles.ts";
 import { expectGrants } from "./read-ahead.ts";
 import { capRefusal, findRefusal, type Refusal, sendRefusal } from "./refusals.ts";
-import { findBlock, returnRoom, takeRoom } from "./room.ts";
+import { returnRoom, takeRoom } from "./room.ts";
 import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./turns.ts";
 
 /** Tickets or blocks that are looked at in one go; a later record looks at the others. */
@@ -24,7 +34,7 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   const known = asked.isRepeated ? tickets.get(name) : undefined;
   if (known !== undefined) {
     if (known.place === undefined) sendGrant(turn, ticket, known.sinceMs);
-    else if (asked.wantsReceipt) sendReceipt(turn, ticket);
+    else if (asked.wantsReceipt) sendReceipt(turn, ticket, undefined);
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
@@ -34,24 +44,33 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
     return;
   }
   const root = rootOf(ticket.path);
-  if (isForced || (order.waitingAt(root) === 0 && findBlock(turn, ticket, levels) === undefined)) {
+  if (isForced || (order.waitingAt(root) === 0 && !findObstacle(turn, ticket, levels))) {
     tickets.set(name, takeRoom(turn, ticket, levels));
     sendGrant(turn, ticket, turn.nowMs);
     return;
   }
-  const place = enqueue(turn, ticket);
+  const place = enqueue(turn, ticket, turn.nowMs);
   tickets.set(name, { ticket, place, sinceMs: turn.nowMs, pendingLevels: 0, probeLevels: 0 });
   grantWaiting(turn, root);
-  if (ticket.kind !== "new") return;
-  const waits = (): boolean => tickets.get(name)?.place !== undefined;
+  const placeNow = () => tickets.get(name)?.place;
   // A repeat may have crossed its refusal, and must not push another ticket out.
-  for (const level of asked.isRepeated ? [] : levels.toReversed())
-    if (waits()) enforceCap(turn, level, { ticket, ...place });
-  if (asked.wantsReceipt && waits()) sendReceipt(turn, ticket);
+  const isCounted = ticket.kind === "new" && !asked.isRepeated && ticket.isYielded !== true;
+  for (const level of isCounted ? levels.toReversed() : []) {
+    const newest = placeNow();
+    if (newest !== undefined) enforceCap(turn, level, { ticket, ...newest });
+  }
+  const waiting = asked.wantsReceipt && (ticket.kind === "new" || ticket.isYielded) && placeNow();
+  if (!waiting) return;
+  const isFirst = turn.state.limits.nodes.get(waiting.lane)?.lane?.first === waiting.number;
+  sendReceipt(turn, ticket, ticket.isYielded === true && !isFirst ? "behind" : undefined);
 }
 
-function sendReceipt(turn: Turn, { invocationId, number }: Ticket): void {
-  send(turn, { kind: "queue-ticket", targetId: invocationId, number });
+function sendReceipt(
+  turn: Turn,
+  { invocationId, number }: Ticket,
+  delay: TicketMessageOf<"queue-ticket">["delay"],
+): void {
+  send(turn, { kind: "queue-ticket", targetId: invocationId, number, ...(delay && { delay }) });
 }
 
 type Placed = QueuePlace & { readonly ticket: Ticket };
@@ -82,12 +101,16 @@ export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ti
 
 /** Something has changed on the levels of a path: the tickets that wait there may go now. */
 export function reopen(turn: Turn, path: string): void {
-  const { blocks } = turn.state.limits;
+  const { blocks, order } = turn.state.limits;
   // No ticket waits anywhere in this partition without a block.
   if (blocks.rows.size === 0) return;
   for (const level of levelsOf(path)) {
-    for (const name of [blockName(level, "slots"), blockName(level, "units")]) {
+    for (const name of ["slots", "units", "budget"].map((lack) => blockName(level, lack))) {
       if (blocks.get(name) !== undefined) blocks.set(name, undefined);
+    }
+    for (const name of order.tagBlocksAt(level)) {
+      const holds = order.hasTaggedLane(name) && stillBlocks(turn, blocks.get(name) as Block);
+      if (!holds) blocks.set(name, undefined);
     }
   }
   grantWaiting(turn, rootOf(path));
@@ -104,27 +127,75 @@ function grantWaiting(turn: Turn, root: string): number {
       setBlock(turn, { path: root, cause: "work", unit: undefined, untilMs: turn.nowMs });
       break;
     }
-    const head = headOf(state, lane);
+    const head = nextHead(turn, lane);
     const { ticket } = head;
     const levels = ruledLevels(state.rules(), ticket.path);
     const refusal = findRefusal(turn, ticket, levels);
-    const block = refusal === undefined ? findBlock(turn, ticket, levels) : undefined;
-    if (block !== undefined) {
-      setBlock(turn, block);
-      continue;
-    }
+    if (refusal === undefined && staysBehind(turn, head, levels)) continue;
     if (state.isLocal(ticket.invocationId)) local.push(ticket.invocationId);
     if (refusal !== undefined) {
       refuseWaiting(turn, head, refusal);
       continue;
     }
     dequeue(turn, head, "served");
+    endTagBlock(turn, head.lane);
     tickets.set(ticketName(ticket), takeRoom(turn, ticket, levels));
     sendGrant(turn, ticket, turn.nowMs);
   }
   state.invocations.expect(local);
   claims.expect(local);
   return moves;
+}
+
+type Head = QueuePlace & QueuedTicket;
+
+function nextHead(turn: Turn, lane: string): Head {
+  const head = headOf(turn.state, lane);
+  const levels = ruledLevels(turn.state.rules(), head.ticket.path);
+  const deferred = findDeferredFirst(turn, head.ticket, levels);
+  return deferred === undefined ? head : headOf(turn.state, deferred);
+}
+
+/** Sets the block that keeps the first ticket of a lane waiting. Returns false if it may go. */
+function staysBehind(turn: Turn, head: Head, levels: readonly Level[]): boolean {
+  const block = findObstacle(turn, head.ticket, levels);
+  if (block !== undefined && !isTagBlock(block)) {
+    setBlock(turn, block);
+    return true;
+  }
+  const tag = block?.tag ?? findEarlierTag(turn, head, levels);
+  if (tag === undefined) return false;
+  if (tag !== readTag(head.lane)?.tag) moveAside(turn, head, tag);
+  if (block !== undefined) setBlock(turn, block);
+  return true;
+}
+
+/** A call does not pass the earlier ones of its limit that placeholders have held back. */
+function findEarlierTag(turn: Turn, { ticket, lane }: Head, levels: readonly Level[]) {
+  if (ticket.nextLimit === undefined || readTag(lane) !== undefined) return undefined;
+  return levels
+    .map(({ depth }) => placeholderTag(depth, ticket))
+    .find((tag) => turn.state.limits.nodes.get(withTag(lane, tag)) !== undefined);
+}
+
+/** Moves a ticket to the lane with a tag. It keeps the time of its arrival. */
+function moveAside(turn: Turn, head: Head, tag: string): void {
+  const { ticket, sinceMs } = head;
+  // It joins the new lane first, so that its key keeps its turn.
+  const place = enqueue(turn, ticket, sinceMs, tag);
+  dequeue(turn, head, "removed");
+  endTagBlock(turn, head.lane);
+  const row: HomeTicket = { ticket, place, sinceMs, pendingLevels: 0, probeLevels: 0 };
+  turn.state.limits.tickets.set(ticketName(ticket), row);
+  if (readTag(place.lane)?.unit !== undefined) sendReceipt(turn, ticket, "deferred");
+}
+
+/** The block of a tag was set for a ticket that has now left its lane, and the next may fit. */
+function endTagBlock({ state: { limits } }: Turn, lane: string): void {
+  const tag = readTag(lane);
+  const name = tag && blockName(tag.path, tag.tag);
+  if (name !== undefined && limits.blocks.get(name) !== undefined)
+    limits.blocks.set(name, undefined);
 }
 
 function setBlock(turn: Turn, block: Block): void {

@@ -50,9 +50,13 @@ const SLICES = 100;
 const BURST_SHARE = 10;
 
 /** Undefined if the charge fits now. Of several shortages, the one that ends last. */
-export function findShortage(reading: Reading, charge: Units): Shortage | undefined {
+export function findShortage(
+  reading: Reading,
+  charge: Units,
+  mayOverspend = false,
+): Shortage | undefined {
   const { limits, nowMs } = reading;
-  const spent = findSpentBudget(reading, charge);
+  const spent = mayOverspend ? undefined : findSpentBudget(reading, charge);
   let worst: Shortage | undefined = spent && {
     cause: "budget",
     unit: spent.unit,
@@ -185,6 +189,17 @@ export function withoutGrant(reading: Reading, charge: Units, grantedMs: number)
   const used = charge.map(([unit]) => [unit, 0] as const);
   const budgets = settledBudgets(reading, { grantedMs, reserved: charge, used });
   return { ...reading.meter, pending: addUnits(reading.meter.pending, charge, -1), budgets };
+}
+
+/** Gives back the share of the pace that a charge has taken, so that the next one need not wait. */
+export function withoutPace(reading: Reading, charge: Units, grantedMs: number): Meter {
+  const { meter, limits, nowMs } = reading;
+  const rates = limits.rates.map((rate) => {
+    const use = useOfRate(reading, rate);
+    const count = grantedMs < use.fromMs ? 0 : -countOf(charge, rate.unit);
+    return paced(use, rate, { count, nowMs });
+  });
+  return { ...meter, rates };
 }
 
 export function withSettlement(reading: Reading, settlement: Settlement): Meter {

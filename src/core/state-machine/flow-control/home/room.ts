@@ -1,9 +1,11 @@
 /** Whether a ticket fits its levels, and taking and returning their slots and units. */
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
-import { type Block, type HomeTicket, ticketName } from "../limit-tables.ts";
+import { type Block, blockName, type HomeTicket, ticketName } from "../limit-tables.ts";
 import { hasLevel, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { hasWaitRule } from "../wait-rule.ts";
 import { afterProbe, afterRejection } from "./back-off.ts";
+import { placeholderTag } from "./lane-names.ts";
 import {
   backOffOf,
   EMPTY_METER,
@@ -13,6 +15,7 @@ import {
   type Reading,
   withGrant,
   withoutGrant,
+  withoutPace,
   withSettlement,
   withStart,
 } from "./meter.ts";
@@ -32,14 +35,14 @@ export function readingOf(
 /** The deepest level that has no room for a ticket; undefined if it fits. */
 export function findBlock(
   turn: Pick<Turn, "state" | "nowMs">,
-  { slotLevels, charge }: Ticket,
+  { slotLevels, charge, mayOverspend }: Ticket,
   levels: readonly Level[],
 ): Block | undefined {
   for (const level of levels.toReversed()) {
     const { path, depth, rule } = level;
     const isCharged = level.isMetered && charge.length > 0;
-    const shortage = isCharged ? findShortage(readingOf(turn, level), charge) : undefined;
-    if (shortage !== undefined) {
+    const shortage = isCharged && findShortage(readingOf(turn, level), charge, mayOverspend);
+    if (shortage) {
       const untilMs = shortage.untilMs && Math.ceil(shortage.untilMs / WAKE_MS) * WAKE_MS;
       return { ...shortage, path, untilMs };
     }
@@ -53,12 +56,12 @@ export function findBlock(
 
 /** Takes what a ticket needs, and returns its row. */
 export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): HomeTicket {
-  const { flow, limits } = turn.state;
+  const { limits } = turn.state;
   let pendingLevels = 0;
   let probeLevels = 0;
   for (const level of levels) {
     const { path, depth } = level;
-    if (hasLevel(ticket.slotLevels, depth)) flow.setSlotsInUse(path, flow.slotsInUse(path) + 1);
+    countSlot(turn, ticket, level, 1);
     if (!level.isMetered || ticket.charge.length === 0) continue;
     const meter = withGrant(readingOf(turn, level), ticket.charge);
     limits.meters.set(path, meter);
@@ -68,21 +71,30 @@ export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): 
   return { ticket, place: undefined, sinceMs: turn.nowMs, pendingLevels, probeLevels };
 }
 
+/** Placeholders have a count for each tag, beside that of the level. */
+function countSlot({ state: { flow } }: Turn, ticket: Ticket, level: Level, count: 1 | -1): void {
+  const { path, depth } = level;
+  if (!hasLevel(ticket.slotLevels, depth)) return;
+  const name = ticket.isPlaceholder ? blockName(path, placeholderTag(depth, ticket)) : path;
+  flow.setSlotsInUse(name, flow.slotsInUse(name) + count);
+}
+
 /**
  * Counts what a report says, and returns the slots of a ticket that ends.
  *
  * @param granted undefined if the ticket has ended before, or was never granted
  */
 export function returnRoom(turn: Turn, report: Report, granted: HomeTicket | undefined): void {
-  const { flow, limits } = turn.state;
+  const { limits } = turn.state;
   for (const level of ruledLevels(turn.state.rules(), report.path)) {
     const { path, depth } = level;
-    if (report.ends && hasLevel(granted?.ticket.slotLevels ?? 0, depth)) {
-      flow.setSlotsInUse(path, flow.slotsInUse(path) - 1);
-    }
+    if (report.ends && granted !== undefined) countSlot(turn, granted.ticket, level, -1);
     if (!level.isMetered && !hasLevel(granted?.pendingLevels ?? 0, depth)) continue;
     const before = readingOf(turn, level);
-    let meter = granted === undefined ? before.meter : afterStart(before, report, granted, depth);
+    let { meter } = before;
+    if (hasLevel(granted?.pendingLevels ?? 0, depth)) {
+      meter = afterStart(turn, before, report, granted as HomeTicket);
+    }
     for (const settlement of report.settlements) {
       meter = withSettlement({ ...before, meter }, settlement);
     }
@@ -96,12 +108,13 @@ export function returnRoom(turn: Turn, report: Report, granted: HomeTicket | und
   limits.tickets.set(ticketName(report), row);
 }
 
-function afterStart(reading: Reading, report: Report, granted: HomeTicket, depth: number): Meter {
-  if (!hasLevel(granted.pendingLevels, depth)) return reading.meter;
+function afterStart(turn: Turn, reading: Reading, report: Report, granted: HomeTicket): Meter {
   const { charge } = granted.ticket;
-  return report.hasStarted
-    ? withStart(reading, charge)
-    : withoutGrant(reading, charge, granted.sinceMs);
+  if (report.hasStarted) return withStart(reading, charge);
+  const meter = withoutGrant(reading, charge, granted.sinceMs);
+  // An attempt that has not reached its deployment has an outcome, and keeps its share of the pace.
+  const isUnused = report.outcome === undefined && hasWaitRule(turn.state);
+  return isUnused ? withoutPace({ ...reading, meter }, charge, granted.sinceMs) : meter;
 }
 
 function afterOutcome(reading: Reading, report: Report, granted: HomeTicket, depth: number): Meter {

@@ -1,7 +1,14 @@
 import { IndexedHeap } from "#base/heap";
-import { type Block, blockName, lackOf, type TurnNode, type TurnOrder } from "../limit-tables.ts";
+import {
+  type Block,
+  blockName,
+  isTagBlock,
+  lackOf,
+  type TurnNode,
+  type TurnOrder,
+} from "../limit-tables.ts";
 import { hasLevel, levelsOf } from "../tickets.ts";
-import { isNewLane, OWN, pathOfNode, readClass } from "./lane-names.ts";
+import { isNewLane, OWN, pathOfNode, readClass, readTag } from "./lane-names.ts";
 
 interface Entry {
   readonly name: string;
@@ -31,7 +38,11 @@ export class TurnIndex implements TurnOrder {
   readonly #entries = new Map<string, Entry>();
   /** The entries of a level, one for each class. */
   readonly #byPath = new Map<string, Entry[]>();
-  /** The lanes of new tickets at or below a level, oldest first. */
+  /** The lanes with a tag, by the name of its block. */
+  readonly #byTag = new Map<string, Set<Entry>>();
+  /** The names of the blocks of tags, by level. */
+  readonly #tagBlocks = new Map<string, Set<string>>();
+  /** Lanes, oldest first, under each of their `ageKeysOf`. */
   readonly #byAge = new Map<string, IndexedHeap<Entry>>();
   readonly #blocked = new Set<string>();
   readonly #dues = new Map<string, Due>();
@@ -72,10 +83,22 @@ export class TurnIndex implements TurnOrder {
     return this.#byAge.get(path)?.first?.name;
   }
 
+  oldestDeferred(path: string): string | undefined {
+    return this.#byAge.get(blockName(path, DEFERRED))?.first?.name;
+  }
+
+  tagBlocksAt(path: string): readonly string[] {
+    return [...(this.#tagBlocks.get(path) ?? [])];
+  }
+
+  hasTaggedLane(name: string): boolean {
+    return this.#byTag.has(name);
+  }
+
   setNode(name: string, row: TurnNode | undefined): void {
     const entry = this.#entryOf(name);
     const before = entry.row;
-    const changesAge = before?.lane?.sinceMs !== row?.lane?.sinceMs && isNewLane(name);
+    const changesAge = before?.lane?.sinceMs !== row?.lane?.sinceMs;
     const moves =
       entry.isOpen && (before?.turn !== row?.turn || before?.sequence !== row?.sequence);
     if (moves) entry.above?.open?.delete(entry);
@@ -94,7 +117,10 @@ export class TurnIndex implements TurnOrder {
     this.#setDue(name, block?.untilMs);
     const changed = block ?? before;
     if (changed === undefined || lackOf(changed) === "work") return;
-    for (const entry of this.#byPath.get(changed.path) ?? []) this.#refresh(entry);
+    const hasTag = isTagBlock(changed);
+    if (hasTag) setMember(this.#tagBlocks, changed.path, name, block !== undefined);
+    const entries = hasTag ? this.#byTag.get(name) : this.#byPath.get(changed.path);
+    for (const entry of entries ?? []) this.#refresh(entry);
   }
 
   /** Lets an entry join or leave the heap of its parent, and so on upwards. */
@@ -118,8 +144,10 @@ export class TurnIndex implements TurnOrder {
     const above = end < 0 ? undefined : this.#entryOf(name.slice(0, end));
     const components = name.split("/");
     const path = above === undefined || components.includes(OWN) ? undefined : pathOfNode(name);
-    const blockNames = path === undefined ? [] : blockNamesOf(path, components);
+    const blockNames = path === undefined ? tagBlocksOf(name) : blockNamesOf(path, components);
     const entry = { name, above, path, blockNames, ...WITHOUT_ROW };
+    if (path === undefined)
+      for (const each of blockNames) setMember(this.#byTag, each, entry, true);
     if (above !== undefined) above.childCount++;
     if (path !== undefined) this.#byPath.set(path, [...(this.#byPath.get(path) ?? []), entry]);
     this.#entries.set(name, entry);
@@ -134,6 +162,8 @@ export class TurnIndex implements TurnOrder {
       const others = this.#byPath.get(path)?.filter((each) => each !== entry) ?? [];
       if (others.length === 0) this.#byPath.delete(path);
       else this.#byPath.set(path, others);
+    } else {
+      for (const each of entry.blockNames) setMember(this.#byTag, each, entry, false);
     }
     if (above === undefined) return;
     above.childCount--;
@@ -141,7 +171,7 @@ export class TurnIndex implements TurnOrder {
   }
 
   #noteAge(lane: Entry): void {
-    for (const path of levelsOf(pathOfNode(lane.name))) {
+    for (const path of ageKeysOf(lane.name)) {
       const lanes = this.#byAge.get(path) ?? new IndexedHeap(isOlder);
       this.#byAge.set(path, lanes);
       lanes.add(lane);
@@ -149,7 +179,7 @@ export class TurnIndex implements TurnOrder {
   }
 
   #forgetAge(lane: Entry): void {
-    for (const path of levelsOf(pathOfNode(lane.name))) {
+    for (const path of ageKeysOf(lane.name)) {
       const lanes = this.#byAge.get(path);
       lanes?.delete(lane);
       if (lanes?.size === 0) this.#byAge.delete(path);
@@ -169,11 +199,34 @@ export class TurnIndex implements TurnOrder {
 
 const WITHOUT_ROW = { row: undefined, childCount: 0, open: undefined, isOpen: false };
 
+const DEFERRED = "deferred";
+
+/** A lane of new tickets is listed at each of its levels, and a deferred one at its budget. */
+function ageKeysOf(lane: string): readonly string[] {
+  const tag = readTag(lane);
+  return [
+    ...(isNewLane(lane) ? levelsOf(pathOfNode(lane)) : []),
+    ...(tag?.unit === undefined ? [] : [blockName(tag.path, DEFERRED)]),
+  ];
+}
+
+function setMember<T>(sets: Map<string, Set<T>>, key: string, item: T, isMember: boolean): void {
+  const members = sets.get(key) ?? new Set<T>();
+  if (isMember) sets.set(key, members.add(item));
+  else if (members.delete(item) && members.size === 0) sets.delete(key);
+}
+
+function tagBlocksOf(name: string): readonly string[] {
+  const tag = readTag(name);
+  return tag === undefined ? [] : [blockName(tag.path, tag.tag)];
+}
+
 function blockNamesOf(path: string, components: readonly string[]): readonly string[] {
-  const { slotLevels, needsUnits } = readClass(components[1] ?? "");
+  const { slotLevels, needsUnits, needsBudget } = readClass(components[1] ?? "");
   return [
     ...(hasLevel(slotLevels, components.length - 2) ? [blockName(path, "slots")] : []),
     ...(needsUnits ? [blockName(path, "units")] : []),
+    ...(needsBudget ? [blockName(path, "budget")] : []),
   ];
 }
 

@@ -25,13 +25,12 @@ const PRIORITY_FACTOR = 10;
 /** Invocations that have run go before the new ones of their key, without stopping them. */
 export const AGAIN_WEIGHT = 1_000;
 
-/** Puts a ticket at the end of its lane. */
-export function enqueue(turn: Turn, ticket: Ticket): QueuePlace {
+/** Puts a ticket at the end of its lane, or of the one with a tag. */
+export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: string): QueuePlace {
   const { nodes, queued } = turn.state.limits;
   const levels = ruledLevels(turn.state.rules(), ticket.path);
-  const name = laneName(ticket, needsUnits(ticket, levels));
+  const name = laneName(ticket, needsUnits(ticket, levels), tag);
   const steps = stepsOf(ticket, levels);
-  const sinceMs = turn.nowMs;
   const before = nodes.get(name)?.lane;
   const number = (before?.last ?? 0) + 1;
   const lane = before ? { ...before, last: number } : laneOf(turn, name, { number, sinceMs });
@@ -159,21 +158,22 @@ function needsUnits({ charge }: Ticket, levels: readonly Level[]): boolean {
   return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
 }
 
-export function weightOfClass(each: TicketClass): number {
+export function weightOfClass(each: Omit<TicketClass, "needsUnits">): number {
   // The other classes finish what has begun, or hold slots while they wait.
-  const isOrdinary = each.slotLevels === ALL_LEVELS && each.needsUnits;
+  const isOrdinary = each.slotLevels === ALL_LEVELS && each.needsBudget;
   return PRIORITY_FACTOR ** (PRIORITIES.max - each.priority + (isOrdinary ? 0 : 1));
 }
 
 /** What a ticket adds to the virtual time of each of its nodes, from the top. */
 function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
   const { priority, slotLevels } = ticket;
+  const needsBudget = needsUnits(ticket, levels) && ticket.mayOverspend !== true;
   const weights = [
     1,
-    weightOfClass({ priority, slotLevels, needsUnits: needsUnits(ticket, levels) }),
+    weightOfClass({ priority, slotLevels, needsBudget }),
     ...levels.slice(1).map(({ limits }) => limits.weight ?? 1),
     1,
-    ticket.kind === "again" ? AGAIN_WEIGHT : 1,
+    ticket.kind === "again" || ticket.isYielded === true ? AGAIN_WEIGHT : 1,
   ];
   // The top and the class compete for the first level, and each key for the levels above it.
   return weights.map((weight, depth) => shareOf(ticket, levels, Math.max(1, depth - 1)) / weight);

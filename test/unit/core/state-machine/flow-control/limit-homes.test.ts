@@ -1,8 +1,8 @@
 // Method: records are applied directly to the partition of the calls and to that of the home.
 import { describe, expect, test } from "vitest";
-import type { AttemptEvent, FailureNote, Units } from "#core/model/index";
-import { failureOf } from "#core/model/index";
+import { type AttemptEvent, failureOf } from "#core/model/index";
 import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
+import { ASK, acquire, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 
 import { CRAMPED, effectsOf, repliesOf } from "#fixtures/partition";
@@ -16,30 +16,9 @@ import {
   target,
 } from "#fixtures/partition-commands";
 
-const DAY_MS = 86_400_000;
-const STARTED: AttemptEvent = { kind: "started", upTo: 2 ** 40 };
-const ASK: AttemptEvent = { kind: "ask-limits", number: 7 };
-const tokens = (count: number): Units => [["tokens", count]];
 const perSecond = (count: number, burst?: number) => [
   { unit: "calls", count, periodMs: 1_000, burst },
 ];
-const daily = (count: number) => [{ unit: "tokens", count, per: "day" as const, offsets: [] }];
-const acquire = (number: number, limit: string, count = 0) =>
-  permitCall({ kind: "acquire", limit, cost: tokens(count), priority: undefined }, number);
-
-function failed(note: Partial<FailureNote> = {}): AttemptEvent {
-  const related = {
-    relatedCommandName: undefined,
-    relatedCommandType: undefined,
-    relatedCommandIndex: undefined,
-  };
-  const cause = { failure: failureOf(500, "failed"), documentedCode: undefined, ...related };
-  return {
-    kind: "fail-attempt",
-    cause,
-    limits: { freesSlots: false, neverStarted: false, ...note },
-  };
-}
 
 function outputUsing(count: number): AttemptEvent {
   return command({
@@ -272,8 +251,9 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     expect(await cost("c", 1)).toMatchObject([{ result: { failure: { code: 429, metadata } } }]);
   });
 
-  test("a small call does not overtake a large one whose turn it is", async () => {
-    const world = await open(limitRule("m", { budgets: daily(100) }));
+  test("a small call does not overtake a large one whose turn it is at a rate", async () => {
+    const rates = [{ unit: "tokens", count: 100, periodMs: 1_000, burst: 100 }];
+    const world = await open(limitRule("m", { rates }));
     for (const [name, count] of [
       ["a", 60],
       ["b", 60],
@@ -336,9 +316,9 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
   });
 });
 
-test("calls with swapped scope and limit do not wait for each other", async () => {
+test("in format 5, calls with swapped scope and limit do not wait for each other", async () => {
   const rules = [limitRule("*", { concurrency: 1 })];
-  const world = await LimitPartitions.open(rules);
+  const world = await LimitPartitions.open(rules, { isFormat5: true });
   world.isCutOff = true;
   await world.call("a", { limit: "x" }, { target: target({ scope: "y" }) });
   await world.call("b", { limit: "y" }, { target: target({ scope: "x" }) });

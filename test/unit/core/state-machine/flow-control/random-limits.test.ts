@@ -1,8 +1,10 @@
-// Method: seeded random lives of calls under changing rules. Then all are let to end, and a replica
+// Method: seeded random lives of calls under changing rules. Half of them begin in format 5,
+// and are upgraded with the first change. Then all are let to end, and a replica
 // with no room in its caches, which crashes on the way, applies the same records.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type AttemptEvent, failureOf } from "#core/model/index";
+import { assertClaims } from "#fixtures/claim-invariants";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 import { CRAMPED, TestPartition } from "#fixtures/partition";
 import { END, local, objectTarget, output, suspend, target } from "#fixtures/partition-commands";
@@ -52,8 +54,9 @@ async function eventsOf(
     word: detail % 3 === 0 ? "429" : undefined,
   };
   const permit = claims?.permits[0]?.name ?? "none";
+  const maxWaitMs = detail % 4 === 0 ? 5_000 : undefined;
   const acquire = permitCall(
-    { kind: "acquire", limit: pick(PATHS, detail), cost, priority: undefined },
+    { kind: "acquire", limit: pick(PATHS, detail), cost, priority: undefined, maxWaitMs },
     number,
   );
   return pick<AttemptEvent[]>(
@@ -90,7 +93,8 @@ async function play(
 ): Promise<void> {
   const name = pick(NAMES, slot);
   if (what < 5) {
-    const scope = world.home === world.calls && detail % 3 === 0 ? "s" : undefined;
+    const scope =
+      world.home === world.calls ? pick(["s", "s", "n", undefined, undefined], detail) : undefined;
     const flow = {
       limit: pick([...PATHS, undefined], detail),
       cost: [["tokens", detail % 12]] as const,
@@ -109,6 +113,7 @@ async function play(
       pick(["kill", "cancel", "pause", "resume", "resume"] as const, detail),
     );
   } else if (what === 16) {
+    world.isFormat5 = false;
     await world.setRules(RULES.filter((_, at) => ((detail >> at) & 1) === 1 || detail % 3 === 0));
   } else {
     world.isCutOff = what === 17 && detail % 2 === 0;
@@ -146,9 +151,13 @@ async function digestOfReplica(original: TestPartition): Promise<string> {
 }
 
 test("every call ends, nothing is left, and replicas agree", async () => {
-  const property = fc.asyncProperty(steps, fc.boolean(), async (all, isApart) => {
-    const world = await LimitPartitions.open(RULES, { isApart });
-    for (const step of all) await play(world, step);
+  const worlds = fc.record({ isApart: fc.boolean(), isFormat5: fc.boolean() });
+  const property = fc.asyncProperty(steps, worlds, async (all, options) => {
+    const world = await LimitPartitions.open(RULES, options);
+    for (const step of all) {
+      await play(world, step);
+      await assertClaims(world.calls);
+    }
     expect(await digestOfReplica(world.home)).toBe(await world.home.digest());
     expect(await drain(world)).toEqual([]);
     expect(await world.leftRows()).toEqual([]);

@@ -1,0 +1,118 @@
+/** What reaches a waiting invocation from outside: its timer, a cancellation, and other rules. */
+import { CANCELED, type InvocationId, type InvocationStatus } from "#core/model/index";
+import type { CommandOf, PartitionRule } from "../command.ts";
+import type { Turn } from "../turn.ts";
+import { releaseDirectSlots } from "./admission.ts";
+import { collectorOf, continueWaiting } from "./answers.ts";
+import { awaitedTicket, changeClaims, claimsOf, deadlineOf } from "./claims.ts";
+import { endLease, lacksLease, startLease } from "./leases.ts";
+import { ruledLevels } from "./levels.ts";
+import { answerRequest, expireRequests, withdrawRequests } from "./permits.ts";
+import { returnOnHold, returnUnused } from "./returns.ts";
+import { isCancelled, keptLevels } from "./ticket-plan.ts";
+import type { Claims, HeldTicket, Permit } from "./tickets.ts";
+
+/** A timer that has moved or has fired before does nothing. */
+export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): void {
+  const claims = turn.state.limits.claims.get(id);
+  if (claims === undefined || deadlineOf(claims) !== timeMs) return;
+  const status = turn.state.invocations.get(id) as InvocationStatus;
+  if (claims.leaseUntilMs === timeMs) endLease(turn, collectorOf(id, status), "expired");
+  expireRequests(turn, id, timeMs);
+}
+
+/**
+ * Lets a cancellation reach the waits of an invocation that has run: its requests for permits fail,
+ * and its next attempt does not wait for a budget.
+ *
+ * @param signal appends the cancel signal, which the handler has to see before those failures
+ * @param selects the requests that are older than the signal
+ */
+export function cancelWaits(
+  turn: Turn,
+  id: InvocationId,
+  signal: () => void,
+  selects: (permit: Permit) => boolean = () => true,
+): void {
+  const withdrawn = withdrawRequests(turn, id, selects);
+  const awaited = awaitedTicket(claimsOf(turn.state, id));
+  signal();
+  for (const permit of withdrawn) {
+    answerRequest(turn, id, permit, { kind: "failure", failure: CANCELED });
+  }
+  if (awaited !== undefined && awaited.ticket.charge.length > 0 && !awaited.ticket.mayOverspend) {
+    askAgain(turn, id, awaited);
+  }
+}
+
+function askAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
+  returnUnused(turn, id, [awaited]);
+  continueWaiting(turn, id, turn.state.invocations.get(id) as InvocationStatus);
+}
+
+/** Whether `reviewClaims` may change a row. The leader proposes only those. */
+export function needsReview(rules: readonly PartitionRule[], claims: Claims): boolean {
+  const awaited = awaitedTicket(claims);
+  const mayBeCancelled =
+    claims.permits.some(isOldRequest) ||
+    (awaited?.askedMs === undefined && awaited?.ticket.kind === "again");
+  return (
+    mayBeCancelled ||
+    lacksLease(rules, claims, claims.goIndex === 0) ||
+    waitsBehindUnits(rules, awaited) ||
+    claims.tickets.some((held) => isNoLongerKept(rules, held))
+  );
+}
+
+/** Format 5 stores no time, and its cancellations have left the requests in place. */
+function isOldRequest({ completionId, askedMs }: Permit): boolean {
+  return completionId !== undefined && askedMs === undefined;
+}
+
+/** A resumed call needs no units, but stands among starts that a new rate or budget may stop. */
+function waitsBehindUnits(rules: readonly PartitionRule[], held: HeldTicket | undefined): boolean {
+  if (held?.queuesWithStarts !== true) return false;
+  return ruledLevels(rules, held.ticket.path).some(({ isMetered }) => isMetered);
+}
+
+function isNoLongerKept(rules: readonly PartitionRule[], { purpose, state, ticket }: HeldTicket) {
+  if (purpose !== "kept" || state === "asked") return false;
+  return (ticket.slotLevels & keptLevels(rules, ticket.path)) === 0;
+}
+
+/** Applies the present rules to claims from before an upgrade, a change of rules or a release. */
+export function applyReviewClaims(turn: Turn, command: CommandOf<"review-claims">): void {
+  const { invocations, limits } = turn.state;
+  const { reviewed, held, neverStarted } = command;
+  invocations.expect([...reviewed, ...held]);
+  limits.claims.expect([...reviewed, ...held]);
+  for (const id of reviewed) if (limits.claims.get(id) !== undefined) reviewClaims(turn, id);
+  for (const id of held) {
+    const status = invocations.get(id);
+    if (status?.kind !== "invoked" && status?.kind !== "suspended") continue;
+    if (status.metadata.hasClaims !== true) continue;
+    releaseDirectSlots(turn, id, status.metadata);
+    returnOnHold(turn, id, neverStarted.includes(id));
+  }
+}
+
+function reviewClaims(turn: Turn, id: InvocationId): void {
+  const { state } = turn;
+  const rules = state.rules();
+  const status = state.invocations.get(id) as InvocationStatus;
+  const collector = collectorOf(id, status);
+  const { tickets, awaited } = claimsOf(state, id);
+  const freed = tickets.filter((held) => isNoLongerKept(rules, held));
+  if (status.kind === "invoked" || awaited !== undefined) {
+    // The present or the next attempt needs those slots, and gives them back like any others.
+    const asRun = (held: HeldTicket) => ({ ...held, purpose: "run" }) as const;
+    const changed = tickets.map((held) => (freed.includes(held) ? asRun(held) : held));
+    if (freed.length > 0) changeClaims(turn, id, { tickets: changed });
+  } else {
+    returnUnused(turn, id, freed);
+  }
+  startLease(turn, collector);
+  const waiting = awaitedTicket(claimsOf(state, id));
+  if (waiting !== undefined && waitsBehindUnits(rules, waiting)) askAgain(turn, id, waiting);
+  if (!collector.isFirst && isCancelled(state, id)) cancelWaits(turn, id, () => {}, isOldRequest);
+}

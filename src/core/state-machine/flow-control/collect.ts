@@ -1,0 +1,109 @@
+/** An invocation collects the tickets for its next attempt, one after the other. */
+import type { InvocationId, LimitGrant } from "#core/model/index";
+import type { Turn } from "../turn.ts";
+import { answerSenders, ask, type Claimant, changeClaims, claimsOf, grantOf } from "./claims.ts";
+import { startLease } from "./leases.ts";
+import { type Level, ruledLevels } from "./levels.ts";
+import { type Collector, chargeOf, levelsOfPermit, ownPaths, planTickets } from "./ticket-plan.ts";
+import { type Claims, isUndelivered, type Permit, rootOf, type WantedTicket } from "./tickets.ts";
+import { hasWaitRule } from "./wait-rule.ts";
+
+/** Begins to ask for what the next attempt needs. Returns true if that is nothing. */
+export function claim(turn: Turn, collector: Collector): boolean {
+  const { state } = turn;
+  const { id, metadata, isFirst } = collector;
+  const isCapped = (path: string) => ruledLevels(state.rules(), path).some(mayRefuse);
+  const wanted = planTickets(state, collector, claimsOf(state, id));
+  const isUndecided =
+    isFirst &&
+    metadata.invokedBy.kind === "ingress" &&
+    wanted.some(({ ticket }) => ticket.kind === "new") &&
+    ownPaths(state.rules(), metadata).some(isCapped);
+  changeClaims(turn, id, { senders: isUndecided ? [] : undefined });
+  if (!hasWaitRule(state)) askForOpenRequests(turn, id);
+  return askFirst(turn, collector, wanted);
+}
+
+function mayRefuse({ limits, isMetered }: Level): boolean {
+  return limits.maxWaiting !== undefined || isMetered;
+}
+
+/**
+ * Asks for the next ticket that the attempt needs. Returns true if it has them all. It plans anew
+ * each time, since a lease may have ended or a rule may have changed.
+ */
+export function askNext(turn: Turn, collector: Collector): boolean {
+  const { state } = turn;
+  const claims = claimsOf(state, collector.id);
+  const wanted = hasWaitRule(state) ? planTickets(state, collector, claims) : claims.wanted;
+  return askFirst(turn, collector, wanted);
+}
+
+function askFirst(turn: Turn, collector: Collector, [next, ...later]: readonly WantedTicket[]) {
+  const { id } = collector;
+  const claims = claimsOf(turn.state, id);
+  const wantsReceipt = claims.senders !== undefined || next?.ticket.isYielded === true;
+  const awaited = next && ask(turn, next, { isForced: passesAtOnce(claims, next), wantsReceipt });
+  const hasLeases = hasWaitRule(turn.state);
+  changeClaims(turn, id, { awaited, wanted: hasLeases ? [] : later });
+  if (hasLeases && next !== undefined) startLease(turn, collector);
+  return next === undefined;
+}
+
+/** An attempt must not wait for what it has just taken itself, and keeps until it runs. */
+export function passesAtOnce(claims: Claims, next: WantedTicket): boolean {
+  const { path, charge, isYielded } = next.ticket;
+  // After a lost lease, the charge of a permit may come first. It gives no right to a slot.
+  if (isYielded === true && next.purpose === "run") return false;
+  return claims.tickets.some(
+    (held) =>
+      held.state === "granted" &&
+      rootOf(held.ticket.path) === rootOf(path) &&
+      (next.purpose === "permit"
+        ? held.purpose === "permit"
+        : charge.length * held.ticket.charge.length > 0) &&
+      !isUndelivered(claims, held),
+  );
+}
+
+/** Asks for a permit that a handler waits for; the attempt goes on meanwhile. */
+export function askForPermit(
+  turn: Turn,
+  invocationId: InvocationId,
+  { name, path, priority, cost }: Permit,
+  isYielded?: boolean,
+): void {
+  const slotLevels = levelsOfPermit(path, claimsOf(turn.state, invocationId));
+  const needs = { path, slotLevels, charge: chargeOf(cost), isYielded };
+  const ticket = { invocationId, number: 0, priority, kind: "new", ...needs } as const;
+  ask(turn, { ticket, purpose: "permit", permit: name });
+}
+
+/** A pause or a lost lease may have taken the ticket of a permit that the handler waits for. */
+function askForOpenRequests(turn: Turn, id: InvocationId, isYielded?: boolean): boolean {
+  const { permits, tickets } = claimsOf(turn.state, id);
+  if (permits.length === 0) return false;
+  const ticketed = new Set(tickets.map(({ permit }) => permit));
+  const open = permits.filter(
+    (each) => each.completionId !== undefined && !ticketed.has(each.name),
+  );
+  for (const permit of open) askForPermit(turn, id, permit, isYielded);
+  return open.length > 0;
+}
+
+/** Notes that the attempt may begin, and returns what the invoker has to know. */
+export function letGo(turn: Turn, claimant: Claimant): LimitGrant {
+  const { id } = claimant;
+  answerSenders(turn, claimant);
+  const { lostLeases, askNumber } = claimsOf(turn.state, id);
+  const asksAgain = hasWaitRule(turn.state) && askForOpenRequests(turn, id, true);
+  changeClaims(turn, id, {
+    owesStart: false,
+    goIndex: turn.logIndex,
+    leaseUntilMs: undefined,
+    // The lease of a permit goes on doubling until the handler has got it.
+    lostLeases: asksAgain ? lostLeases : undefined,
+    isInterrupted: undefined,
+  });
+  return grantOf(turn, id, askNumber);
+}

@@ -1,0 +1,116 @@
+/**
+ * What keeps a ticket from its grant. Most obstacles stop all tickets of a level. Two stop only
+ * some, which then move to a lane with a tag, so that the others pass them:
+ *
+ * - A budget lacks the cost of a large ticket, and still has 1 % left. The ticket is *deferred*.
+ * - Placeholders fill a scope for the new calls that would wait for the same limit next.
+ */
+import type { Budget } from "#core/model/index";
+import type { Turn } from "../../turn.ts";
+import { type Level, ruledLevels } from "../levels.ts";
+import { type Block, blockName } from "../limit-tables.ts";
+import { hasLevel, levelsOf, type Ticket } from "../tickets.ts";
+import { hasWaitRule } from "../wait-rule.ts";
+import { deferralTag, placeholderTag, readTag } from "./lane-names.ts";
+import { findSpentBudget, neededOf, type Reading, useOfBudget } from "./meter.ts";
+import { findBlock, readingOf } from "./room.ts";
+import { headOf } from "./turns.ts";
+
+type Moment = Pick<Turn, "state" | "nowMs">;
+
+/** Budgets are told apart in this many steps, which bounds the deferred lanes of a key. */
+const BUDGET_STEPS = 100;
+
+/** Undefined if the ticket fits. */
+export function findObstacle(
+  turn: Moment,
+  ticket: Ticket,
+  levels: readonly Level[],
+): Block | undefined {
+  if (!hasWaitRule(turn.state)) return findBlock(turn, ticket, levels);
+  return (
+    findBudgetBlock(turn, ticket, levels) ??
+    findBlock(turn, { ...ticket, mayOverspend: true }, levels) ??
+    findPlaceholderBlock(turn, ticket, levels)
+  );
+}
+
+function findBudgetBlock(
+  turn: Moment,
+  { charge, mayOverspend }: Ticket,
+  levels: readonly Level[],
+): Block | undefined {
+  if (charge.length === 0 || mayOverspend === true) return undefined;
+  for (const level of levels.toReversed()) {
+    if (level.limits.budgets.length === 0) continue;
+    const reading = readingOf(turn, level);
+    const budget = findSpentBudget(reading, charge);
+    if (budget === undefined) continue;
+    const { unit, count } = budget;
+    const { untilMs } = useOfBudget(reading, budget);
+    const block = { path: level.path, cause: "budget", unit, untilMs } as const;
+    if (leftOf(reading, budget) * BUDGET_STEPS < count) return { ...block, tag: "budget" };
+    const [needs, step] = [neededOf(charge, budget), Math.ceil(count / BUDGET_STEPS)];
+    return { ...block, needs, tag: deferralTag(level.depth, unit, needs - (needs % step)) };
+  }
+  return undefined;
+}
+
+function leftOf(reading: Reading, budget: Budget): number {
+  return budget.count - useOfBudget(reading, budget).spent;
+}
+
+function findPlaceholderBlock(
+  turn: Moment,
+  ticket: Ticket,
+  levels: readonly Level[],
+): Block | undefined {
+  if (ticket.nextLimit === undefined) return undefined;
+  for (const level of levels.toReversed()) {
+    const tag = placeholderTag(level.depth, ticket);
+    if (!hasLevel(ticket.slotLevels, level.depth) || !isFilled(turn, level, tag)) continue;
+    return { path: level.path, cause: "concurrency", unit: undefined, untilMs: undefined, tag };
+  }
+  return undefined;
+}
+
+function isFilled({ state: { flow } }: Moment, { path, rule }: Level, tag: string): boolean {
+  const placeholders = flow.slotsInUse(blockName(path, tag));
+  return rule !== undefined && flow.slotsInUse(path) + placeholders >= rule.concurrency;
+}
+
+/** Whether the block of a tag still holds. Ending it for nothing would touch all its lanes. */
+export function stillBlocks(turn: Moment, { path, tag = "", unit, needs }: Block): boolean {
+  const level = ruledLevels(turn.state.rules(), path).at(-1) as Level;
+  if (needs === undefined) return isFilled(turn, level, tag);
+  const reading = readingOf(turn, level);
+  return level.limits.budgets.some((each) => each.unit === unit && leftOf(reading, each) < needs);
+}
+
+/**
+ * The lane that goes before a ticket whose turn it is. While a budget is untouched, its oldest
+ * deferred ticket goes first, since the first small one could make it wait for another period.
+ */
+export function findDeferredFirst(
+  turn: Moment,
+  ticket: Ticket,
+  levels: readonly Level[],
+): string | undefined {
+  if (ticket.charge.length === 0) return undefined;
+  const { state } = turn;
+  for (const level of levels) {
+    const { budgets } = level.limits;
+    const lane = budgets.length > 0 ? state.limits.order.oldestDeferred(level.path) : undefined;
+    if (lane === undefined) continue;
+    const reading = readingOf(turn, level);
+    const unit = readTag(lane)?.unit;
+    if (!budgets.some((each) => each.unit === unit && leftOf(reading, each) === each.count))
+      continue;
+    const first = headOf(state, lane).ticket;
+    const block = findObstacle(turn, first, ruledLevels(state.rules(), first.path));
+    // A block of a shared rate also stops the ticket whose turn it is. Other blocks would not.
+    const isShared = block?.cause === "rate" && levelsOf(ticket.path).includes(block.path);
+    if (block === undefined || isShared) return lane;
+  }
+  return undefined;
+}

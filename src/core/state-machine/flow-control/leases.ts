@@ -1,0 +1,111 @@
+/**
+ * A call that needs several tickets has to hold one while it waits for another. It holds that one
+ * only as a lease, so no cycle of waiting calls lasts. Each lost lease doubles the next, which in
+ * the end outlasts the wait for one slot, so no call starves either.
+ *
+ * A call that gives back the slot of its scope leaves a placeholder there. Without that, the
+ * scope's whole backlog would pass through its free slots into the queue of the shared limit.
+ */
+import { ANY_CONCURRENCY, type InvocationId } from "#core/model/index";
+import type { PartitionRule } from "../command.ts";
+import type { Turn } from "../turn.ts";
+import { ask, awaitedTicket, changeClaims, claimsOf } from "./claims.ts";
+import { ruledLevels } from "./levels.ts";
+import { returnUnused } from "./returns.ts";
+import { type Collector, ownPaths } from "./ticket-plan.ts";
+import { type Claims, type HeldTicket, isUndelivered } from "./tickets.ts";
+
+const FIRST_LEASE_MS = 2_000;
+/** The longest lease is about 24 days. */
+const DOUBLINGS_MAX = 20;
+
+/**
+ * The tickets that a waiting call holds only as a lease. One that has run keeps its slots under
+ * `hold until-end` and the permits in its journal, unless its retry waits for a rate or budget.
+ */
+export function leasedTickets(
+  rules: readonly PartitionRule[],
+  claims: Claims,
+  isFirst: boolean,
+): readonly HeldTicket[] {
+  const awaited = awaitedTicket(claims)?.ticket;
+  const awaitsUnits =
+    awaited !== undefined &&
+    awaited.charge.length > 0 &&
+    ruledLevels(rules, awaited.path).some(({ isMetered }) => isMetered);
+  return claims.tickets.filter((held) => {
+    if (held.state === "asked" || held.purpose === "placeholder") return false;
+    if (held.purpose === "kept") return isFirst;
+    if (held.purpose !== "permit" || isUndelivered(claims, held)) return true;
+    const isTakenAgain = held.state === "granted" && held.ticket.charge.length === 0;
+    return claims.owesStart && (awaitsUnits || isTakenAgain);
+  });
+}
+
+/** A ticket on levels without a rule keeps no other call waiting, so it needs no timer. */
+export function lacksLease(rules: readonly PartitionRule[], claims: Claims, isFirst: boolean) {
+  if (claims.awaited === undefined || claims.leaseUntilMs !== undefined) return false;
+  return leasedTickets(rules, claims, isFirst).some(({ ticket }) =>
+    ruledLevels(rules, ticket.path).some(({ rule }) => rule !== undefined),
+  );
+}
+
+/** Starts the lease of a call that holds a ticket while it waits, unless one is running. */
+export function startLease(turn: Turn, { id, isFirst }: Collector): void {
+  const claims = claimsOf(turn.state, id);
+  if (!lacksLease(turn.state.rules(), claims, isFirst)) return;
+  const baseMs = FIRST_LEASE_MS * 2 ** Math.min(claims.lostLeases ?? 0, DOUBLINGS_MAX);
+  changeClaims(turn, id, { leaseUntilMs: Math.ceil(turn.nowMs + baseMs * (1 + jitterOf(id))) });
+}
+
+/** From 0 to a quarter. Two calls that each hold what the other needs must not yield together. */
+function jitterOf(id: InvocationId): number {
+  let hash = 0;
+  for (let at = 0; at < id.length; at++) hash = (hash * 31 + id.charCodeAt(at)) % 65_521;
+  return hash / 65_521 / 4;
+}
+
+/**
+ * Gives back what a call holds as a lease. The ticket that it waits for keeps its position.
+ *
+ * @param why `deferred` if it waits for the next period of a budget that serves smaller calls,
+ * and `yielded` if it does not expect its turn soon
+ */
+export function endLease(
+  turn: Turn,
+  collector: Collector,
+  why: "expired" | "yielded" | "deferred",
+): void {
+  const { id, metadata, isFirst } = collector;
+  const rules = turn.state.rules();
+  const claims = claimsOf(turn.state, id);
+  const leased = leasedTickets(rules, claims, isFirst);
+  const [scoped, limit] = ownPaths(rules, metadata);
+  const awaited = awaitedTicket(claims);
+  const awaitsLimit =
+    why === "expired" && awaited?.permit === undefined && awaited?.ticket.path === limit;
+  const ofScope = leased.filter((held) => held.ticket.path === scoped && !held.permit);
+  // The placeholder arrives first, or the next call of the backlog would take the slot.
+  if (awaitsLimit && limit !== undefined) leavePlaceholder(turn, ofScope, limit);
+  returnUnused(turn, id, [...leased, ...(awaitsLimit ? [] : placeholdersOf(claims))]);
+  const lostLeases = (claims.lostLeases ?? 0) + Number(why === "expired");
+  changeClaims(turn, id, { leaseUntilMs: undefined, ...(leased.length > 0 && { lostLeases }) });
+}
+
+function leavePlaceholder(turn: Turn, ofScope: readonly HeldTicket[], nextLimit: string): void {
+  const [first] = ofScope;
+  if (first === undefined) return;
+  const { invocationId, path, priority } = first.ticket;
+  const hasSlots = ruledLevels(turn.state.rules(), path).some(
+    ({ rule }) => rule !== undefined && rule.concurrency !== ANY_CONCURRENCY,
+  );
+  if (!hasSlots) return;
+  const slotLevels = ofScope.reduce((levels, { ticket }) => levels | ticket.slotLevels, 0);
+  const needs = { path, slotLevels, charge: [], nextLimit, isPlaceholder: true };
+  const ticket = { invocationId, number: 0, priority, kind: "again", ...needs } as const;
+  ask(turn, { ticket, purpose: "placeholder", permit: undefined }, { isForced: true });
+}
+
+export function placeholdersOf({ tickets }: Claims): readonly HeldTicket[] {
+  return tickets.filter(({ purpose }) => purpose === "placeholder");
+}

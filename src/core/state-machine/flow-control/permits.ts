@@ -1,0 +1,187 @@
+/** The built-in service for permits: requests, their answers, and their withdrawal. */
+import { assert } from "#base/assert";
+import {
+  type Failure,
+  failureOf,
+  type InvocationId,
+  type InvocationResult,
+  type InvocationStatus,
+  NOTIFICATION_TYPES,
+  PRIORITIES,
+  RETRY_AFTER,
+  type StartedFacts,
+} from "#core/model/index";
+import type { Issuer, JournalCommandOf } from "../entries/issuer.ts";
+import { JournalDraft } from "../journal-draft.ts";
+import { appendNotification, resume } from "../notifications.ts";
+import { wouldResolve } from "../resolve-future.ts";
+import type { Turn } from "../turn.ts";
+import { ensureClaims } from "./attempts.ts";
+import { changeClaims, claimsOf, grantOf } from "./claims.ts";
+import { askForPermit } from "./collect.ts";
+import { startLease } from "./leases.ts";
+import { returnPermit, returnUnused } from "./returns.ts";
+import { ownPaths } from "./ticket-plan.ts";
+import { type HeldTicket, isUndelivered, type Permit } from "./tickets.ts";
+import { hasWaitRule, isHeld } from "./wait-rule.ts";
+
+/** Permits that one invocation may hold or wait for at a time. */
+export const PERMITS_MAX = 1_000;
+
+/** `null` as JSON. */
+const NULL = { kind: "success", value: Uint8Array.of(0x6e, 0x75, 0x6c, 0x6c) } as const;
+
+/** Applies a call of the built-in service for permits. */
+export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandOf<"permit">): void {
+  const { calleeId: invocationId, invocationIdCompletionId, completionId, request } = command;
+  const { id, draft } = issuer;
+  const announced = { kind: "invocation-id", invocationId } as const;
+  draft.appendCompletion(NOTIFICATION_TYPES.callInvocationId, invocationIdCompletionId, announced);
+  const fail = (code: number, message: string): void => {
+    const result = { kind: "failure", failure: failureOf(code, message) } as const;
+    if (completionId !== undefined)
+      draft.appendCompletion(NOTIFICATION_TYPES.call, completionId, result);
+  };
+  const hasClaims = issuer.status.metadata.hasClaims === true;
+  const permits = hasClaims ? claimsOf(turn.state, id).permits : [];
+  if (request.kind === "invalid") {
+    fail(400, request.problem);
+  } else if (request.kind === "release") {
+    const permit = permits.find((each) => each.name === request.permit && !each.completionId);
+    if (permit === undefined) {
+      fail(404, "This invocation holds no such permit: it may have been released before");
+      return;
+    }
+    returnPermit(turn, id, { ...permit, used: request.used });
+    changeClaims(turn, id, { permits: permits.filter((each) => each !== permit) });
+    if (completionId !== undefined)
+      draft.appendCompletion(NOTIFICATION_TYPES.call, completionId, NULL);
+  } else if (permits.length >= PERMITS_MAX) {
+    fail(429, `An invocation can have ${PERMITS_MAX} permits at a time: release some first`);
+  } else if (completionId !== undefined) {
+    // A handler that only sends could never use or release the permit.
+    ensureClaims(turn, issuer);
+    const { limit: path, cost, maxWaitMs } = request;
+    const priority = request.priority ?? issuer.status.metadata.flow?.priority ?? PRIORITIES.usual;
+    const askedMs = hasWaitRule(turn.state) ? Math.floor(turn.nowMs) : undefined;
+    const dueMs = maxWaitMs && Math.ceil(turn.nowMs + maxWaitMs);
+    const name = `${id}.${completionId}`;
+    const permit = { name, path, cost, priority, completionId, askedMs, dueMs };
+    changeClaims(turn, id, { permits: [...permits, permit] });
+    askForPermit(turn, id, permit);
+  }
+}
+
+/**
+ * Decides what becomes of a permit that its limit has just granted. A handler that needs slots
+ * before it can use the permit gets it only with its start, since nothing takes it out of the
+ * journal again. Until then the permit is part of the call's lease.
+ */
+export function takePermit(
+  turn: Turn,
+  id: InvocationId,
+  status: InvocationStatus,
+  held: HeldTicket,
+): void {
+  const { state } = turn;
+  const { metadata } = status;
+  const { permits, awaited, owesStart } = claimsOf(state, id);
+  const permit = permits.find(({ name }) => name === held.permit);
+  assert(permit?.completionId !== undefined, "a handler waits for the permit");
+  if (!hasWaitRule(state)) {
+    deliverPermit(turn, id, status, permit);
+  } else if (awaited !== undefined) {
+    startLease(turn, { id, metadata, isFirst: false });
+  } else if (status.kind === "suspended") {
+    const { notifications } = state.journals.index(id);
+    const mayWait = ownPaths(state.rules(), metadata).length > 0 || owesStart;
+    const wakes = mayWait && wouldResolve(status.awaiting, notifications, permit.completionId);
+    if (wakes || isHeld(state.rules(), metadata.target.service)) resume(turn, id, status);
+    else deliverPermit(turn, id, status, permit);
+  } else if (status.kind === "invoked" && !owesStart) {
+    deliverPermit(turn, id, status, permit);
+  } else {
+    // The call backs off or stands in a paused queue, and asks again when it starts.
+    returnUnused(turn, id, [held]);
+  }
+}
+
+function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, permit: Permit) {
+  markDelivered(turn, id, [permit]);
+  // The invoker hears of the grant first, since it holds back a permit that comes late.
+  if (status.kind === "invoked") {
+    const grant = grantOf(turn, id, undefined);
+    turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
+  }
+  answerRequest(turn, id, permit, resultOf(permit));
+}
+
+/** Writes the permits that a call has leased into its journal, just before its attempt begins. */
+export function withLeasedPermits<Facts extends StartedFacts>(
+  turn: Turn,
+  id: InvocationId,
+  facts: Facts,
+): Facts {
+  const claims = claimsOf(turn.state, id);
+  const names = claims.tickets.flatMap((held) => (isUndelivered(claims, held) ? held.permit : []));
+  if (names.length === 0) return facts;
+  const permits = claims.permits.filter(({ name }) => names.includes(name));
+  const draft = new JournalDraft(turn, { id, token: undefined }, facts);
+  for (const permit of permits) {
+    const completionId = permit.completionId as number;
+    draft.appendCompletion(NOTIFICATION_TYPES.call, completionId, resultOf(permit));
+  }
+  markDelivered(turn, id, permits);
+  return { ...facts, journal: draft.position() };
+}
+
+function markDelivered(turn: Turn, id: InvocationId, delivered: readonly Permit[]): void {
+  const permits = claimsOf(turn.state, id).permits.map((each) =>
+    delivered.includes(each) ? { ...each, completionId: undefined, dueMs: undefined } : each,
+  );
+  changeClaims(turn, id, { permits, lostLeases: undefined });
+}
+
+/** The name has only letters, digits, and a dot, so it needs no escapes in JSON. */
+function resultOf({ name }: Permit): InvocationResult {
+  const value = Uint8Array.from(`"${name}"`, (character) => character.charCodeAt(0));
+  return { kind: "success", value };
+}
+
+/** Completes the handler's call of `acquire`. */
+export function answerRequest(
+  turn: Turn,
+  id: InvocationId,
+  { completionId }: Permit,
+  result: InvocationResult,
+): void {
+  assert(completionId !== undefined, "a handler waits for the permit");
+  const type = NOTIFICATION_TYPES.call;
+  appendNotification(turn, id, { kind: "completion", type, completionId, result, incarnation: 0 });
+}
+
+/** Takes back requests that have no answer yet, and returns them for the caller to answer. */
+export function withdrawRequests(
+  turn: Turn,
+  id: InvocationId,
+  selects: (permit: Permit) => boolean,
+): readonly Permit[] {
+  const { permits, tickets } = claimsOf(turn.state, id);
+  const withdrawn = permits.filter((each) => each.completionId !== undefined && selects(each));
+  if (withdrawn.length === 0) return withdrawn;
+  const names = new Set<string | undefined>(withdrawn.map(({ name }) => name));
+  const asked = tickets.filter(({ permit }) => names.has(permit));
+  returnUnused(turn, id, asked);
+  changeClaims(turn, id, { permits: permits.filter(({ name }) => !names.has(name)) });
+  return withdrawn;
+}
+
+/** Fails the requests whose `max_wait` is over at a time. */
+export function expireRequests(turn: Turn, id: InvocationId, timeMs: number): void {
+  const isDue = ({ dueMs }: Permit) => dueMs !== undefined && dueMs <= timeMs;
+  for (const permit of withdrawRequests(turn, id, isDue)) {
+    const message = `The limit "${permit.path}" has granted no permit within max_wait`;
+    const failure: Failure = { ...failureOf(429, message), metadata: [[RETRY_AFTER, "1"]] };
+    answerRequest(turn, id, permit, { kind: "failure", failure });
+  }
+}

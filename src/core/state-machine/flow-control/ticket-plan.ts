@@ -1,0 +1,219 @@
+/** Which tickets an invocation lacks for its next attempt, in the order in which it asks. */
+import {
+  CALLS,
+  CANCEL_SIGNAL,
+  type InvocationId,
+  type InvocationMetadata,
+  isEventService,
+  PRIORITIES,
+  type Units,
+} from "#core/model/index";
+import type { PartitionRule } from "../command.ts";
+import { signalKey } from "../notification-head.ts";
+import type { PartitionState } from "../partition-state.ts";
+import { ruledLevels } from "./levels.ts";
+import { limitPaths } from "./limits.ts";
+import {
+  ALL_LEVELS,
+  type Claims,
+  hasLevel,
+  levelsOf,
+  type Permit,
+  rootOf,
+  type Ticket,
+  type WantedTicket,
+} from "./tickets.ts";
+import { addUnits } from "./units.ts";
+import { hasWaitRule, limitOf } from "./wait-rule.ts";
+
+/** An invocation that collects the tickets for an attempt. */
+export interface Collector {
+  readonly id: InvocationId;
+  readonly metadata: InvocationMetadata;
+  /** It has never run, so a limit may refuse it. */
+  readonly isFirst: boolean;
+}
+
+interface Plan extends Collector {
+  readonly state: PartitionState;
+  readonly claims: Claims;
+}
+
+/** What one start reserves. */
+export function chargeOf(cost: Units): Units {
+  return addUnits([[CALLS, 1]], cost);
+}
+
+/**
+ * The paths of a call's scope and limit, in that order. A limit with the name of the scope replaces
+ * the limit key.
+ */
+export function ownPaths(
+  rules: readonly PartitionRule[],
+  metadata: InvocationMetadata,
+): readonly string[] {
+  const scoped = limitPaths(metadata).at(-1);
+  const limit = limitOf(rules, metadata);
+  if (limit === undefined) return scoped === undefined ? [] : [scoped];
+  return scoped === undefined || rootOf(limit) === metadata.target.scope
+    ? [limit]
+    : [scoped, limit];
+}
+
+/** A call asks its scope, then its limit, and then the limits of its permits. */
+export function planTickets(
+  state: PartitionState,
+  collector: Collector,
+  claims: Claims,
+): readonly WantedTicket[] {
+  const plan = { ...collector, state, claims };
+  const paths = ownPaths(state.rules(), plan.metadata);
+  const kept = paths.flatMap((path) => wantKept(plan, path));
+  const runs = paths.flatMap((path) => wantRun(plan, path, kept));
+  const permits = wantPermits({ ...plan, isFirst: false });
+  if (!hasWaitRule(state)) {
+    const { flow, target } = plan.metadata;
+    const first = flow?.isScopeFirst === true ? target.scope : undefined;
+    return [...byRoot(kept, first), ...byRoot([...runs, ...permits], first)];
+  }
+  const own = [...kept, ...runs];
+  const ordered = paths.flatMap((path) => own.filter(({ ticket }) => ticket.path === path));
+  return [...ordered, ...byRoot(permits)].map((each) => ({
+    ...each,
+    ticket: { ...each.ticket, ...waitFieldsOf(plan, each.ticket, paths) },
+  }));
+}
+
+function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly string[]) {
+  const { state, id, claims, isFirst } = plan;
+  const isYielded = claims.lostLeases !== undefined;
+  const isNewInScope = isFirst && !isYielded && ticket.path === scoped;
+  const mayOverspend =
+    !isFirst && ticket.charge.length > 0 && (claims.isInterrupted || isCancelled(state, id));
+  return {
+    nextLimit: isNewInScope ? limit : undefined,
+    isYielded: isYielded || undefined,
+    mayOverspend: mayOverspend || undefined,
+  };
+}
+
+/** Whether the journal of an invocation that has run has the cancel signal. */
+export function isCancelled(state: PartitionState, id: InvocationId): boolean {
+  return state.journals.index(id).notifications.has(signalKey(CANCEL_SIGNAL));
+}
+
+/** Sorts by the names of the limits. Format 5 has no leases, and avoids cycles by this order. */
+function byRoot(wanted: readonly WantedTicket[], first?: string): readonly WantedTicket[] {
+  const rankOf = ({ ticket: { path } }: WantedTicket) =>
+    rootOf(path) === first ? "" : rootOf(path);
+  return wanted.toSorted((left, right) => {
+    const [one, other] = [rankOf(left), rankOf(right)];
+    return Number(one > other) - Number(one < other);
+  });
+}
+
+function ticketOf(
+  plan: Plan,
+  needs: Pick<Ticket, "path" | "slotLevels" | "charge">,
+  priority = plan.metadata.flow?.priority ?? PRIORITIES.usual,
+): Ticket {
+  return { invocationId: plan.id, number: 0, priority, kind: kindOf(plan), ...needs };
+}
+
+/** Records of subscriptions and outgoing events have no caller that could try again. */
+function kindOf({ isFirst, metadata: { invokedBy, target } }: Plan): Ticket["kind"] {
+  if (!isFirst) return "again";
+  return invokedBy.kind === "subscription" || isEventService(target.service) ? "patient" : "new";
+}
+
+/** The levels of a path whose rules hold a slot until the end of the invocation. */
+export function keptLevels(rules: readonly PartitionRule[], path: string): number {
+  let slotLevels = 0;
+  for (const { limits, depth } of ruledLevels(rules, path)) {
+    if (limits.holdsUntilEnd === true) slotLevels |= 1 << depth;
+  }
+  return slotLevels;
+}
+
+function wantKept(plan: Plan, path: string): readonly WantedTicket[] {
+  const { state, claims } = plan;
+  if (holds(claims, "kept", path)) return [];
+  const slotLevels =
+    keptLevels(state.rules(), path) & freeLevels(path, claims.tickets, claims.permits);
+  if (slotLevels === 0) return [];
+  const ticket = ticketOf(plan, { path, slotLevels, charge: [] });
+  return [{ ticket, purpose: "kept", permit: undefined }];
+}
+
+function wantRun(plan: Plan, path: string, kept: readonly WantedTicket[]): readonly WantedTicket[] {
+  const { claims, metadata } = plan;
+  if (holds(claims, "run", path)) return [];
+  const slotLevels = freeLevels(path, [...claims.tickets, ...kept], claims.permits);
+  const charge = claims.owesStart ? chargeOf(metadata.flow?.cost ?? []) : [];
+  const ticket = ticketOf(plan, { path, slotLevels, charge });
+  return [{ ticket, purpose: "run", permit: undefined }];
+}
+
+/** An invocation never waits for a slot on a level where it has one, or a permit of its own may. */
+function freeLevels(
+  path: string,
+  tickets: readonly WantedTicket[],
+  permits: readonly Permit[],
+): number {
+  const taken = [
+    ...tickets
+      .filter(({ purpose }) => purpose !== "placeholder")
+      .flatMap(({ ticket }) =>
+        levelsOf(ticket.path).filter((_, depth) => hasLevel(ticket.slotLevels, depth)),
+      ),
+    ...permits.flatMap((permit) => levelsOf(permit.path)),
+  ];
+  let free = ALL_LEVELS;
+  for (const [depth, level] of levelsOf(path).entries()) {
+    if (taken.includes(level)) free &= ~(1 << depth);
+  }
+  return free;
+}
+
+/** A permit takes slots of its own, except where the invocation keeps one until its end. */
+export function levelsOfPermit(path: string, { tickets }: Claims): number {
+  return freeLevels(
+    path,
+    tickets.filter(({ purpose }) => purpose === "kept"),
+    [],
+  );
+}
+
+function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: string): boolean {
+  return tickets.some((each) => each.purpose === purpose && each.ticket.path === path);
+}
+
+/**
+ * The handler replays its permits without asking, so a retry or a restart pays for them again
+ * first. They cannot be refused any more.
+ */
+function wantPermits(plan: Plan): readonly WantedTicket[] {
+  const { claims } = plan;
+  if (!claims.owesStart) return [];
+  const open = claims.permits.filter(({ completionId }) => completionId === undefined);
+  const ticketed = new Set(claims.tickets.map(({ permit }) => permit));
+  const wanted: WantedTicket[] = [];
+  const charges = new Map<string, Units>();
+  for (const { name, path, cost, priority } of open) {
+    charges.set(path, addUnits(charges.get(path) ?? [], chargeOf(cost)));
+    if (ticketed.has(name)) continue;
+    const ticket = ticketOf(
+      plan,
+      { path, slotLevels: levelsOfPermit(path, claims), charge: [] },
+      priority,
+    );
+    wanted.push({ ticket, purpose: "permit", permit: name });
+  }
+  for (const [path, charge] of charges) {
+    if (holds(claims, "charge", path)) continue;
+    const { priority } = open.find((permit) => permit.path === path) as Permit;
+    const ticket = ticketOf(plan, { path, slotLevels: 0, charge }, priority);
+    wanted.push({ ticket, purpose: "charge", permit: undefined });
+  }
+  return wanted;
+}

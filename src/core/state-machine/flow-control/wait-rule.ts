@@ -1,0 +1,95 @@
+/** The entry of the rule book that turns on the feature `waits`, and what it tells partitions. */
+import { componentOfName } from "#core/model/flow-metadata";
+import type { InvocationMetadata, InvocationTarget } from "#core/model/index";
+import type { PartitionRule } from "../command.ts";
+import type { PartitionState } from "../partition-state.ts";
+
+/** Without this rule, records do what they did in format 5, so that old logs give the same rows. */
+export interface WaitRule {
+  readonly kind: "waits";
+  /** The limits that read nothing from a call. They also apply to calls from before. */
+  readonly handlerLimits: readonly HandlerLimit[];
+  /** The services that run while a paused cluster holds back the others. Empty at other times. */
+  readonly released: readonly string[];
+}
+
+export interface HandlerLimit {
+  readonly service: string;
+  readonly handler: string;
+  readonly path: string;
+}
+
+interface WaitIndex {
+  readonly rule: WaitRule | undefined;
+  /** Paths by service and then by handler. */
+  readonly limits: ReadonlyMap<string, ReadonlyMap<string, string>>;
+  readonly releasedPaths: ReadonlySet<string>;
+}
+
+/** Begins the path at which the calls of a held service wait. No scope or queue begins so. */
+const HELD_MARK = "#:";
+
+/** Every start reads the rule, and a rule book changes rarely. */
+const indexes = new WeakMap<readonly PartitionRule[], WaitIndex>();
+
+function indexOf(rules: readonly PartitionRule[]): WaitIndex {
+  const known = indexes.get(rules);
+  if (known !== undefined) return known;
+  const rule = rules.find((each) => each.kind === "waits");
+  const limits = new Map<string, Map<string, string>>();
+  for (const { service, handler, path } of rule?.handlerLimits ?? []) {
+    limits.set(service, (limits.get(service) ?? new Map<string, string>()).set(handler, path));
+  }
+  const index = { rule, limits, releasedPaths: new Set(rule?.released.map(heldPathOf)) };
+  indexes.set(rules, index);
+  return index;
+}
+
+export function waitRuleOf(rules: readonly PartitionRule[]): WaitRule | undefined {
+  return indexOf(rules).rule;
+}
+
+export function hasWaitRule(state: PartitionState): boolean {
+  return waitRuleOf(state.rules()) !== undefined;
+}
+
+/** The limit that the handler's metadata names today, unless it reads a value from the call. */
+export function handlerLimitOf(
+  rules: readonly PartitionRule[],
+  { service, handler }: InvocationTarget,
+): string | undefined {
+  const { limits } = indexOf(rules);
+  return limits.size === 0 ? undefined : limits.get(service)?.get(handler);
+}
+
+/**
+ * The limit that a call counts against. A call keeps the `stet.limit` with which it was accepted,
+ * since it may be pinned to a deployment that still uses the old provider.
+ */
+export function limitOf(
+  rules: readonly PartitionRule[],
+  { target, flow }: InvocationMetadata,
+): string | undefined {
+  const [accepted, present] = [flow?.limit, handlerLimitOf(rules, target)];
+  if (accepted === undefined || present === undefined || accepted === present) {
+    return accepted ?? present;
+  }
+  const service = componentOfName(target.service);
+  const shortForms = [service, `${service}/${componentOfName(target.handler)}`];
+  return shortForms.includes(accepted) ? present : accepted;
+}
+
+/** The path at which calls under a limit wait while a paused cluster holds their service back. */
+export function heldPathOf(service: string): string {
+  return `${HELD_MARK}${componentOfName(service)}`;
+}
+
+/** Whether a path is that of a service which a paused cluster still holds back. */
+export function isHeldPath(rules: readonly PartitionRule[], path: string): boolean {
+  const { releasedPaths } = indexOf(rules);
+  return releasedPaths.size > 0 && path.startsWith(HELD_MARK) && !releasedPaths.has(path);
+}
+
+export function isHeld(rules: readonly PartitionRule[], service: string): boolean {
+  return indexOf(rules).releasedPaths.size > 0 && isHeldPath(rules, heldPathOf(service));
+}

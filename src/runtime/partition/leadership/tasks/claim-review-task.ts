@@ -1,0 +1,105 @@
+import { sleep } from "#async/sleep";
+import type { InvocationId } from "#core/model/index";
+import { needsReview } from "#core/state-machine/flow-control/claim-review";
+import type { Claims } from "#core/state-machine/flow-control/tickets";
+import { hasWaitRule } from "#core/state-machine/flow-control/wait-rule";
+import { CLAIMS } from "#runtime/partition-store/limit-rows";
+import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { UnusedGrants } from "../paused-services.ts";
+
+/** Rows that the task reads between two pauses, and so the most that one record reviews. */
+const PAGE_ROWS = 256;
+const PAGE_PAUSE_MS = 10;
+
+type Row = readonly [InvocationId, Claims];
+
+/**
+ * Walks the claims of a partition when it gets a leader, other limits or a release, and proposes
+ * those that the present rules would change; see `flow-control/claim-review.ts`.
+ */
+export class ClaimReviewTask implements LeaderTask {
+  readonly effectKinds = ["limits-changed"] as const;
+  readonly #context: TaskContext;
+  readonly #unusedGrants: UnusedGrants;
+  #isWalking = false;
+  /** The walk that is under way may have passed rows that a later change concerns. */
+  #isDue = false;
+  #isClosed = false;
+
+  constructor(context: TaskContext, unusedGrants: UnusedGrants) {
+    this.#context = context;
+    this.#unusedGrants = unusedGrants;
+  }
+
+  start(): void {
+    this.#isDue = true;
+    if (!this.#isWalking) this.#walkWhileDue().catch(this.#context.onError);
+  }
+
+  onEffect(): void {
+    this.start();
+  }
+
+  onRelease(): void {
+    this.start();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #walkWhileDue(): Promise<void> {
+    const { store, services, paused } = this.#context;
+    this.#isWalking = true;
+    while (this.#isDue && !this.#isClosed && hasWaitRule(store) && paused()?.released.size !== 0) {
+      this.#isDue = false;
+      await services.flush();
+      let page = await this.#readPage(undefined);
+      while (page.length > 0 && !this.#isClosed) {
+        const isReviewed = await this.#review(page);
+        await sleep(services.scheduler, PAGE_PAUSE_MS);
+        if (isReviewed) page = await this.#readPage(page.at(-1)?.[0]);
+      }
+    }
+    this.#isWalking = false;
+  }
+
+  async #readPage(after: InvocationId | undefined): Promise<readonly Row[]> {
+    const { services, partitionId } = this.#context;
+    const page: Row[] = [];
+    if (this.#isClosed) return page;
+    for await (const row of services.tables(partitionId).scan(CLAIMS, after)) {
+      if (page.push(row) === PAGE_ROWS) break;
+    }
+    return page;
+  }
+
+  /** Resolves with false if the log does not take the record now. */
+  async #review(page: readonly Row[]): Promise<boolean> {
+    const { store, paused, apply } = this.#context;
+    const holders = paused() === undefined ? [] : await this.#findServices(page);
+    // No release comes between this look and the proposal, so no attempt loses its slots.
+    const released = paused()?.released;
+    const held = holders.flatMap(([id, service]) => (released?.has(service) === false ? id : []));
+    const reviewed = page.flatMap(([id, claims]) => (needsReview(store.rules(), claims) ? id : []));
+    if (held.length + reviewed.length === 0) return true;
+    const neverStarted = held.filter((id) => this.#unusedGrants.forget(id));
+    return apply({ kind: "review-claims", reviewed, held, neverStarted });
+  }
+
+  /** The services of the running and suspended invocations that have tickets. */
+  async #findServices(page: readonly Row[]) {
+    const { store } = this.#context;
+    const ids = page.flatMap(([id, { tickets, holdsSlots }]) =>
+      holdsSlots || tickets.some(({ purpose }) => purpose !== "kept") ? id : [],
+    );
+    await store.invocations.preload(ids);
+    const found: (readonly [InvocationId, string])[] = [];
+    for (const id of ids) {
+      const status = await store.readStored((state) => state.invocations.get(id));
+      if (status?.kind !== "invoked" && status?.kind !== "suspended") continue;
+      found.push([id, status.metadata.target.service]);
+    }
+    return found;
+  }
+}
