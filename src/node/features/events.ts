@@ -80,7 +80,12 @@ class NodeEvents {
       if (document !== told) this.#tellPartitions();
       told = document;
     });
-    const unwatchPause = cluster.metadata.watch(PAUSE_DOCUMENT, () => this.#tellPartitions());
+    let releasedCount = this.#parts.released()?.size ?? 0;
+    const unwatchPause = cluster.metadata.watch(PAUSE_DOCUMENT, () => {
+      const before = releasedCount;
+      releasedCount = this.#parts.released()?.size ?? 0;
+      if (releasedCount !== before) this.#tellPartitions();
+    });
     this.#unwatchers.push(unwatchFormat, unwatchSchema, unwatchPause);
   }
 

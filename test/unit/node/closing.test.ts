@@ -53,6 +53,7 @@ test("events close although their service has failed to load", async () => {
       onChange: watch,
     },
     host: { rules: {}, updateRules: () => undefined },
+    released: () => undefined,
     rules: { registry: { onChange: watch, view: () => ({ rules: [], pausedQueues: [] }) } },
   } as unknown as Parameters<typeof openEvents>[0]);
   await expect(events.routeServices.events()).rejects.toBe(FAILURE);

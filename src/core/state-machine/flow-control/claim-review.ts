@@ -4,6 +4,7 @@ import type { CommandOf, PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { releaseDirectSlots } from "./admission.ts";
 import { collectorOf, continueWaiting } from "./answers.ts";
+import { ensureClaims } from "./attempts.ts";
 import { awaitedTicket, changeClaims, claimsOf, deadlineOf } from "./claims.ts";
 import { endLease, lacksLease, startLease } from "./leases.ts";
 import { ruledLevels } from "./levels.ts";
@@ -87,13 +88,22 @@ export function applyReviewClaims(turn: Turn, command: CommandOf<"review-claims"
   invocations.expect([...reviewed, ...held]);
   limits.claims.expect([...reviewed, ...held]);
   for (const id of reviewed) if (limits.claims.get(id) !== undefined) reviewClaims(turn, id);
-  for (const id of held) {
-    const status = invocations.get(id);
-    if (status?.kind !== "invoked" && status?.kind !== "suspended") continue;
-    if (status.metadata.hasClaims !== true) continue;
-    releaseDirectSlots(turn, id, status.metadata);
-    returnOnHold(turn, id, neverStarted.includes(id));
+  const unused = new Set(neverStarted);
+  for (const id of held) holdBack(turn, id, unused.has(id));
+}
+
+function holdBack(turn: Turn, id: InvocationId, neverStarted: boolean): void {
+  const status = turn.state.invocations.get(id);
+  if (status?.kind === "invoked") {
+    // A call that began before the rule of its scope holds that slot without a ticket.
+    const running = { id, status };
+    ensureClaims(turn, running);
+    turn.state.invocations.put(id, running.status);
+    releaseDirectSlots(turn, id, running.status.metadata);
+  } else if (status?.kind !== "suspended" || status.metadata.hasClaims !== true) {
+    return;
   }
+  returnOnHold(turn, id, neverStarted);
 }
 
 function reviewClaims(turn: Turn, id: InvocationId): void {

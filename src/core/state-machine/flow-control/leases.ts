@@ -18,6 +18,8 @@ import { type Claims, type HeldTicket, isUndelivered } from "./tickets.ts";
 const FIRST_LEASE_MS = 2_000;
 /** The longest lease is about 24 days. */
 const DOUBLINGS_MAX = 20;
+/** Leases end at multiples of this, so that one record fires many timers. */
+const STEP_MS = 50;
 
 /**
  * The tickets that a waiting call holds only as a lease. One that has run keeps its slots under
@@ -55,7 +57,8 @@ export function startLease(turn: Turn, { id, isFirst }: Collector): void {
   const claims = claimsOf(turn.state, id);
   if (!lacksLease(turn.state.rules(), claims, isFirst)) return;
   const baseMs = FIRST_LEASE_MS * 2 ** Math.min(claims.lostLeases ?? 0, DOUBLINGS_MAX);
-  changeClaims(turn, id, { leaseUntilMs: Math.ceil(turn.nowMs + baseMs * (1 + jitterOf(id))) });
+  const endMs = turn.nowMs + baseMs * (1 + jitterOf(id));
+  changeClaims(turn, id, { leaseUntilMs: Math.ceil(endMs / STEP_MS) * STEP_MS });
 }
 
 /** From 0 to a quarter. Two calls that each hold what the other needs must not yield together. */

@@ -3,6 +3,7 @@ import type { InvocationId } from "#core/model/index";
 import { needsReview } from "#core/state-machine/flow-control/claim-review";
 import type { Claims } from "#core/state-machine/flow-control/tickets";
 import { hasWaitRule } from "#core/state-machine/flow-control/wait-rule";
+import { isTargetLimited } from "#core/state-machine/index";
 import { CLAIMS } from "#runtime/partition-store/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 import type { UnusedGrants } from "../paused-services.ts";
@@ -11,7 +12,8 @@ import type { UnusedGrants } from "../paused-services.ts";
 const PAGE_ROWS = 256;
 const PAGE_PAUSE_MS = 10;
 
-type Row = readonly [InvocationId, Claims];
+/** A row from the index of running invocations has no claims. */
+type Row = readonly [InvocationId, Claims | undefined];
 
 /**
  * Walks the claims of a partition when it gets a leader, other limits or a release, and proposes
@@ -49,25 +51,33 @@ export class ClaimReviewTask implements LeaderTask {
   }
 
   async #walkWhileDue(): Promise<void> {
-    const { store, services, paused } = this.#context;
+    const { store, services, paused, partitionId } = this.#context;
     this.#isWalking = true;
     while (this.#isDue && !this.#isClosed && hasWaitRule(store) && paused()?.released.size !== 0) {
       this.#isDue = false;
       await services.flush();
-      let page = await this.#readPage(undefined);
-      while (page.length > 0 && !this.#isClosed) {
-        const isReviewed = await this.#review(page);
-        await sleep(services.scheduler, PAGE_PAUSE_MS);
-        if (isReviewed) page = await this.#readPage(page.at(-1)?.[0]);
-      }
+      await this.#walk((after) => this.#readClaims(after));
+      if (paused() === undefined) continue;
+      await this.#walk(async (after) => {
+        const ids = await services.tables(partitionId).invokedAfter(after, PAGE_ROWS);
+        return ids.map((id) => [id, undefined]);
+      });
     }
     this.#isWalking = false;
   }
 
-  async #readPage(after: InvocationId | undefined): Promise<readonly Row[]> {
+  async #walk(readPage: (after: InvocationId | undefined) => Promise<readonly Row[]>) {
+    for (let after: InvocationId | undefined; !this.#isClosed; ) {
+      const page = await readPage(after);
+      if (page.length === 0) return;
+      if (await this.#review(page)) after = page.at(-1)?.[0];
+      await sleep(this.#context.services.scheduler, PAGE_PAUSE_MS);
+    }
+  }
+
+  async #readClaims(after: InvocationId | undefined): Promise<readonly Row[]> {
     const { services, partitionId } = this.#context;
     const page: Row[] = [];
-    if (this.#isClosed) return page;
     for await (const row of services.tables(partitionId).scan(CLAIMS, after)) {
       if (page.push(row) === PAGE_ROWS) break;
     }
@@ -77,28 +87,33 @@ export class ClaimReviewTask implements LeaderTask {
   /** Resolves with false if the log does not take the record now. */
   async #review(page: readonly Row[]): Promise<boolean> {
     const { store, paused, apply } = this.#context;
-    const holders = paused() === undefined ? [] : await this.#findServices(page);
+    const holders = paused() === undefined || this.#isClosed ? [] : await this.#findHolders(page);
     // No release comes between this look and the proposal, so no attempt loses its slots.
     const released = paused()?.released;
     const held = holders.flatMap(([id, service]) => (released?.has(service) === false ? id : []));
-    const reviewed = page.flatMap(([id, claims]) => (needsReview(store.rules(), claims) ? id : []));
+    const reviewed = page.flatMap(([id, claims]) =>
+      claims !== undefined && needsReview(store.rules(), claims) ? id : [],
+    );
     if (held.length + reviewed.length === 0) return true;
     const neverStarted = held.filter((id) => this.#unusedGrants.forget(id));
     return apply({ kind: "review-claims", reviewed, held, neverStarted });
   }
 
-  /** The services of the running and suspended invocations that have tickets. */
-  async #findServices(page: readonly Row[]) {
+  /** The running and suspended invocations that may have slots of a limit, with their services. */
+  async #findHolders(page: readonly Row[]) {
     const { store } = this.#context;
-    const ids = page.flatMap(([id, { tickets, holdsSlots }]) =>
-      holdsSlots || tickets.some(({ purpose }) => purpose !== "kept") ? id : [],
+    const rows = page.filter(
+      ([, claims]) =>
+        claims?.holdsSlots !== false || claims.tickets.some(({ purpose }) => purpose !== "kept"),
     );
-    await store.invocations.preload(ids);
+    await store.invocations.preload(rows.map(([id]) => id));
     const found: (readonly [InvocationId, string])[] = [];
-    for (const id of ids) {
+    for (const [id, claims] of rows) {
       const status = await store.readStored((state) => state.invocations.get(id));
       if (status?.kind !== "invoked" && status?.kind !== "suspended") continue;
-      found.push([id, status.metadata.target.service]);
+      const { target, hasClaims } = status.metadata;
+      const holdsDirectly = hasClaims !== true && isTargetLimited(store.rules(), target);
+      if (claims !== undefined || holdsDirectly) found.push([id, target.service]);
     }
     return found;
   }

@@ -7,7 +7,7 @@ import { effectsOf } from "#fixtures/partition";
 import { command, END, local, output, suspend, target } from "#fixtures/partition-commands";
 
 /** The first lease with all of its jitter. */
-const LEASE_MS = 2_501;
+const LEASE_MS = 2_550;
 const MODEL = { limit: "model" };
 
 function callIn(world: LimitPartitions, scope: string, name: string, flow?: Partial<CallFlow>) {
