@@ -29,7 +29,11 @@ export async function askModel(
     headers: { "content-type": "application/json", authorization: `Bearer ${MODEL_KEY}` },
     body: JSON.stringify({ model: MODEL, messages, tools }),
   });
-  if (!response.ok) throw new Error(`The model answers ${response.status}`);
+  if (!response.ok) {
+    // A rule with `--back-off-on 429` reads the status and the delay from this message.
+    const delay = response.headers.get("retry-after");
+    throw new Error(`The model answers ${response.status}${delay ? `, retry-after=${delay}` : ""}`);
+  }
   const { choices, usage } = (await response.json()) as {
     readonly choices: readonly [{ readonly message: Message }];
     readonly usage: { readonly total_tokens: number };

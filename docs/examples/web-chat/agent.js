@@ -19,6 +19,16 @@ const tools = {
   refund: tool({ description: "Refunds an order", inputSchema: z.object({ order: z.number() }) }),
 };
 
+/** Stet sees only the message and the delay of an error, so this puts the response there. */
+function retryable(error) {
+  const headers = new Headers(error.responseHeaders);
+  const delays = ["retry-after", "retry-after-ms"].filter((name) => headers.has(name));
+  const quoted = delays.map((name) => `${name}=${headers.get(name)}`);
+  const message = [error.statusCode, error.message, ...quoted].join(" ").trim();
+  const seconds = Number(headers.get("retry-after"));
+  return new restate.RetryableError(message, { retryAfter: seconds > 0 ? { seconds } : undefined });
+}
+
 /** One request to the model. It may run several times; readers keep only the recorded run. */
 async function askModel(messages, { append, signal }) {
   const reply = streamText({
@@ -28,10 +38,15 @@ async function askModel(messages, { append, signal }) {
     abortSignal: signal,
     maxRetries: 0,
   });
-  const options = { stream: reply.stream, sendStart: false, sendFinish: false, onError: String };
+  let failure;
+  const onError = (error) => {
+    failure = error;
+    return String(error);
+  };
+  const options = { stream: reply.stream, sendStart: false, sendFinish: false, onError };
   for await (const chunk of toUIMessageStream(options)) {
     // The AI SDK reports failures as chunks. Throw, so that Stet retries the step.
-    if (chunk.type === "error") throw new Error(chunk.errorText);
+    if (chunk.type === "error") throw retryable(failure);
     append(chunk);
   }
   const calls = (await reply.toolCalls).map(({ toolCallId, input }) => ({ toolCallId, input }));
@@ -89,6 +104,9 @@ async function follow(context) {
   return { streamUrl: (await streamOfAnswer(context, answerId).share()).path };
 }
 
+/** `stet rules set model --back-off-on 429` then holds all answers while the model is busy. */
+const ANSWER_OPTIONS = { ingressPrivate: true, metadata: { "stet.limit": "model" } };
+
 const chat = restate.object({
   name: "Chat",
   handlers: {
@@ -111,7 +129,7 @@ const chat = restate.object({
       return follow(context);
     },
 
-    answer: restate.handlers.object.exclusive({ ingressPrivate: true }, async (context) => {
+    answer: restate.handlers.object.exclusive(ANSWER_OPTIONS, async (context) => {
       const history = await context.get("history");
       const answer = { id: await context.get("answer"), role: "assistant", parts: [] };
       const stream = streamOfAnswer(context, answer.id);

@@ -14,7 +14,7 @@ export interface FailedAttempt {
 export function decideAfterFailure(
   active: ActiveInvocation,
   failed: FailedAttempt,
-  { random }: Pick<InvokerOptions, "random">,
+  { random, clock }: Pick<InvokerOptions, "random" | "clock">,
   log: FailureLog,
 ) {
   const { cause } = failed;
@@ -24,10 +24,15 @@ export function decideAfterFailure(
   if (!active.isFailing) active.failingSinceMs = active.lastStartAtMs;
   active.isFailing = true;
   // A limit that backs off decides when the retry comes, and no policy counts the attempt.
-  const rejection = active.limits?.findRejection(cause, failed.retryDelayMs);
+  const found = active.limits?.findRejection(
+    cause.failure.message,
+    clock.nowMs(),
+    failed.retryDelayMs,
+  );
+  const rejection = found && active.limits?.countRejection() ? found : undefined;
   if (rejection !== undefined)
     active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
-  const decision = decideRetry(
+  const planned = decideRetry(
     active.retryPolicy,
     {
       budgetUsed: active.budgetUsed,
@@ -36,6 +41,11 @@ export function decideAfterFailure(
     },
     random,
   );
+  // A rejection that no longer closes the limit still says how long this call has to wait.
+  const decision =
+    planned.kind === "retry"
+      ? { ...planned, delayMs: Math.max(planned.delayMs, found?.delayMs ?? 0) }
+      : planned;
   log.note({
     invocationId: active.invocationId,
     deploymentId: active.lastDeploymentId,

@@ -1,12 +1,13 @@
 /** The invoker asks limits before retries, and reports starts and rejections to them. */
 import type { Random } from "#base/random";
-import type { AttemptFailure, FailureNote, LimitGrant } from "#core/model/index";
+import type { FailureNote, LimitGrant } from "#core/model/index";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
+import { findRetryAfter } from "./retry-after.ts";
 
 /** A start is reported this long after the deployment has answered, when its step is under way. */
 const LOOK_MS = 50;
-/** Some deployments answer only when the handler has finished. Their start counts after this. */
+/** Lambda and some proxies answer only when the handler has finished. A start counts after this. */
 const SILENT_LOOKS_MAX = 100;
 /** An invocation that backs off for this long gives its slots to others. */
 export const FREES_SLOTS_MS = 2_000;
@@ -14,7 +15,11 @@ export const FREES_SLOTS_MS = 2_000;
 const RETRY_AFTER_MS_MAX = 3_600_000;
 /** Further rejections in a row are ordinary failures: the error may be about this call alone. */
 const REJECTIONS_MAX = 20;
-const RETRY_AFTER = /retry-after\s*[=:]\s*(\d{1,9}(?:\.\d+)?)/i;
+/**
+ * SDKs ask for 50 ms by themselves once a step has any retry option, such as `maxRetryAttempts`. So
+ * a delay below this one says nothing about the provider, and the limit chooses its own.
+ */
+const REQUESTED_MS_MIN = 1_000;
 
 /** What the invoker knows of the limits of one invocation. */
 export class InvocationLimits implements Deadline {
@@ -46,6 +51,11 @@ export class InvocationLimits implements Deadline {
     return this.#askNumber !== undefined;
   }
 
+  /** True if a rate or budget counts its attempts. */
+  get isMetered(): boolean {
+    return this.grantedAtMs !== undefined;
+  }
+
   /** Asks the limits for a retry. The number tells their answer from one to an earlier leader. */
   ask(random: Random): void {
     this.#askNumber = random.nextBelow(2 ** 30);
@@ -73,7 +83,8 @@ export class InvocationLimits implements Deadline {
     const { stream } = this.#active;
     const upTo = this.#seenIndex;
     const hasBegun =
-      stream !== undefined && (stream.hasHead || ++this.#silentLooks >= SILENT_LOOKS_MAX);
+      stream !== undefined &&
+      (stream.hasHead || stream.isReceived || ++this.#silentLooks >= SILENT_LOOKS_MAX);
     if (upTo === this.#owedIndex) this.#owedIndex = undefined;
     this.#seenIndex = hasBegun ? this.#owedIndex : undefined;
     if (this.#owedIndex !== undefined) this.#deadlines.schedule(this, LOOK_MS);
@@ -89,24 +100,25 @@ export class InvocationLimits implements Deadline {
   }
 
   /**
-   * Whether an attempt has failed because what it calls is overloaded, and for how long.
+   * Whether an error says that what the handler calls is overloaded, and for how long.
    *
-   * @param requestedMs the delay that the handler has asked for
+   * @param requestedMs the retry delay that the SDK has asked for
    */
-  findRejection(
-    { failure }: AttemptFailure,
-    requestedMs: number | undefined,
-  ): Rejection | undefined {
-    const word = this.#backOffOn.find((each) => hasWord(failure.message, each));
+  findRejection(message: string, nowMs: number, requestedMs = 0): Rejection | undefined {
+    const word = this.#backOffOn.find((each) => hasWord(message, each));
     if (word === undefined) return undefined;
+    const statedMs = findRetryAfter(message, nowMs) ?? 0;
+    const delayMs = Math.max(statedMs, requestedMs < REQUESTED_MS_MIN ? 0 : requestedMs);
+    return { word, delayMs: Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX) || undefined };
+  }
+
+  /** Counts a rejection; false if it is one too many in a row to close a limit. */
+  countRejection(): boolean {
     const sinceMs = this.#active.failingSinceMs;
     if (this.#rejections === undefined || this.#rejections.sinceMs !== sinceMs) {
       this.#rejections = { sinceMs, count: 0 };
     }
-    if (++this.#rejections.count > REJECTIONS_MAX) return undefined;
-    const seconds = RETRY_AFTER.exec(failure.message)?.[1];
-    const delayMs = requestedMs ?? (seconds === undefined ? undefined : Number(seconds) * 1_000);
-    return { word, delayMs: delayMs && Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX) };
+    return ++this.#rejections.count <= REJECTIONS_MAX;
   }
 }
 

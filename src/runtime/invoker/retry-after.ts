@@ -15,3 +15,27 @@ export function parseRetryAfter(value: string | undefined, nowMs: number): numbe
   if (Number.isNaN(dateMs)) return undefined;
   return Math.min(Math.max(0, dateMs - nowMs), RETRY_DELAY_MS_MAX);
 }
+
+/** The name of the header, and what separates it from its value in a text or a printed map. */
+const NAME = String.raw`retry[-_]after(?<inMs>[-_]ms)?["']?\s*[=:]\s*["']?`;
+const AMOUNT = String.raw`(?<amount>\d{1,9}(?:\.\d+)?)(?<unit>ms|s)?(?![\w-]|\.\d)`;
+const DATE = String.raw`(?<date>[a-z]{3,9}, [\w -]{9,11} [\d:]{8} GMT)`;
+const QUOTED_HEADER = new RegExp(`${NAME}(?:${AMOUNT}|${DATE})`, "gi");
+
+/**
+ * Finds `retry-after` or `retry-after-ms` in the message of an error, with the value of that
+ * header. The second is more exact, so it counts if the message has both.
+ *
+ * @returns milliseconds from now; undefined if the message names no time that is still to come
+ */
+export function findRetryAfter(message: string, nowMs: number): number | undefined {
+  let foundMs: number | undefined;
+  for (const { groups: { inMs, amount, unit, date } = {} } of message.matchAll(QUOTED_HEADER)) {
+    const unitMs = inMs !== undefined || unit?.toLowerCase() === "ms" ? 1 : 1_000;
+    const delayMs = date === undefined ? Number(amount) * unitMs : parseRetryAfter(date, nowMs);
+    if (!delayMs) continue;
+    if (inMs !== undefined) return delayMs;
+    foundMs ??= delayMs;
+  }
+  return foundMs;
+}
