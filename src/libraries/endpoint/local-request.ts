@@ -3,6 +3,8 @@ import {
   fromHeaders,
   type Part,
   type PartHead,
+  RECEIPT_HEADER,
+  RECEIVED,
   type Transport,
   toHeaders,
 } from "#runtime/invoker/index";
@@ -62,11 +64,14 @@ export class LocalRequest {
     const { method, path = "/" } = head;
     const answer = this.#answer;
     answer.onDrain = () => this.#request?.resumeReading();
+    const headers = fromHeaders(head);
+    const wantsReceipt = headers.some(([name]) => name === RECEIPT_HEADER);
     return this.#handlers.transport.open(
       {
         method: method === "GET" ? "GET" : "POST",
         path: deploymentPath(this.#endpoint, path),
-        headers: fromHeaders(head),
+        headers: headers.filter(([name]) => name !== RECEIPT_HEADER),
+        onReceived: wantsReceipt ? () => answer.sendHead({ status: RECEIVED }) : undefined,
       },
       {
         onHead: (status, answered) => {

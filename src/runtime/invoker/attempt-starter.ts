@@ -19,6 +19,7 @@ import type { InvokerOptions } from "./invoker-options.ts";
 import { confirmGrant } from "./late-grants.ts";
 import { joinRelease } from "./release-trial.ts";
 import type { SlotRelief } from "./slot-relief.ts";
+import type { OpenRequest } from "./transport/transport.ts";
 
 export interface StarterParts {
   readonly options: InvokerOptions;
@@ -156,7 +157,7 @@ export class AttemptStarter {
     const transport = this.#options.transports(deployment);
     const { trial } = active;
     const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
-    stream.open(transport, timed ?? request, replay);
+    stream.open(transport, withReceipt(timed ?? request, active, stream), replay);
     relief.onOpened(transport);
     if (active.pendingCalls.length === 0) return;
     for (const repeat of active.pendingCalls.splice(0)) repeat(stream);
@@ -173,4 +174,17 @@ export class AttemptStarter {
     active.stream = undefined;
     this.#parts.onFailed(active, causeOf("RT0006", `error when starting the attempt: ${message}`));
   }
+}
+
+/** A start takes its part of a rate for longer, the later the deployment confirms it. */
+function withReceipt(
+  request: OpenRequest,
+  { limits }: ActiveInvocation,
+  stream: AttemptStream,
+): OpenRequest {
+  if (limits?.isMetered !== true) return request;
+  const onReceived = () => {
+    stream.isReceived = true;
+  };
+  return { ...request, onReceived };
 }

@@ -132,6 +132,8 @@ export class AttemptStream
    * becomes false when the response ends or the handler has had its time; then `onGone` is called.
    */
   isDeparting = false;
+  /** The deployment has confirmed that it has the request, before the head of its response. */
+  isReceived = false;
   /** No connection to the deployment could be opened. */
   isUnreachable = false;
   /** The response has a status with which proxies say that no server is behind them. */

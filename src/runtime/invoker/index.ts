@@ -14,7 +14,14 @@ export { DialIns } from "./dial-in/dial-ins.ts";
 export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
 export type { Part, PartHead } from "./dial-in/part.ts";
-export { fromHeaders, partMessage, REQUEST_BYTES_MAX, toHeaders } from "./dial-in/part.ts";
+export {
+  fromHeaders,
+  partMessage,
+  RECEIPT_HEADER,
+  RECEIVED,
+  REQUEST_BYTES_MAX,
+  toHeaders,
+} from "./dial-in/part.ts";
 export { createInvoker } from "./invoker.ts";
 export type {
   AttemptInput,

@@ -6,12 +6,13 @@ import {
   TransportError,
 } from "../transport/transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
-import { fromHeaders, type Part, toHeaders } from "./part.ts";
+import { fromHeaders, type Part, RECEIPT_HEADER, RECEIVED, toHeaders } from "./part.ts";
 
 /** Waits for a stream of the handlers, then travels over it. */
 export class DialInExchange implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #onOver: () => void;
+  readonly #onReceived: OpenRequest["onReceived"];
   readonly #waiting: Part[];
   #waitingBytes = 0;
   #needsDrain = false;
@@ -26,8 +27,10 @@ export class DialInExchange implements RequestStream {
   constructor(request: OpenRequest, handlers: StreamHandlers, onOver: () => void) {
     this.#handlers = handlers;
     this.#onOver = onOver;
-    const { method, path, staticHeaders = [] } = request;
+    const { method, path, staticHeaders = [], onReceived } = request;
+    this.#onReceived = onReceived;
     const headers = toHeaders([...staticHeaders, ...request.headers]);
+    if (onReceived !== undefined) headers.push({ name: RECEIPT_HEADER, value: "true" });
     this.#waiting = [{ head: { method, path, headers } }];
   }
 
@@ -93,7 +96,9 @@ export class DialInExchange implements RequestStream {
         this.#wakeReader = resolve;
       });
     }
-    if (head !== undefined && !this.#isOver) {
+    if (head?.status === RECEIVED) {
+      this.#onReceived?.();
+    } else if (head !== undefined && !this.#isOver) {
       this.#hasBegun = true;
       this.#handlers.onHead(head.status ?? 0, new Map(fromHeaders(head)));
     }

@@ -20,6 +20,13 @@ export interface PartHead {
  */
 export const REQUEST_BYTES_MAX = 768 * 1024;
 
+/**
+ * With this header, a node asks for a head with the status `RECEIVED` when the handlers have the
+ * request, before the head of their response. Earlier builds neither ask nor answer.
+ */
+export const RECEIPT_HEADER = "stet-wants-receipt";
+export const RECEIVED = 100;
+
 /** A message of either direction: the head comes first, then bytes, then the end. */
 export interface Part {
   readonly head?: PartHead;

@@ -22,6 +22,7 @@ import { proxyAgentOptions } from "#platform/outbound/index";
 import { guardedLookup } from "./address-guard.ts";
 import { watchForBrokenHead } from "./broken-head.ts";
 import type { ConnectionMetrics } from "./connection-metrics.ts";
+import { ContinueSupport, EXPECTATION_FAILED } from "./continue-support.ts";
 import type { DeploymentTarget } from "./deployment-target.ts";
 import { orNever } from "./or-never.ts";
 import { tlsOptions } from "./own-http2/socket.ts";
@@ -56,6 +57,7 @@ export class Http1Transport implements Transport {
   readonly #options: TransportOptions;
   readonly #agent: Agent;
   readonly #streams = new Set<Http1Stream>();
+  readonly #continues = new ContinueSupport();
   #isClosed = false;
 
   constructor(target: DeploymentTarget, options: TransportOptions) {
@@ -94,7 +96,15 @@ export class Http1Transport implements Transport {
     }
     this.#streams.add(stream);
     try {
-      stream.start(this.#send(request), this.#options.connectTimeoutMs);
+      const onReceived = this.#continues.mayExpect(performance.now())
+        ? request.onReceived
+        : undefined;
+      const sent = this.#send(request, onReceived !== undefined);
+      sent.on("response", ({ statusCode = 0 }) => {
+        this.#continues.noteResponse(onReceived !== undefined, statusCode, performance.now());
+      });
+      if (onReceived !== undefined) stream.awaitContinue(sent, onReceived);
+      stream.start(sent, this.#options.connectTimeoutMs);
       if (request.takesBrokenHead === true) stream.takeBrokenHead();
     } catch (cause) {
       const message = `Request cannot be sent: ${errorMessage(cause)}`;
@@ -131,8 +141,9 @@ export class Http1Transport implements Transport {
     return new TransportError("QUEUE_FULL", message, { retrySafe: true });
   }
 
-  #send(request: OpenRequest): ClientRequest {
-    const headers: Record<string, string> = {};
+  #send(request: OpenRequest, expectsContinue: boolean): ClientRequest {
+    // The body does not wait for the answer, so a peer that ignores the header delays nothing.
+    const headers: Record<string, string> = expectsContinue ? { expect: "100-continue" } : {};
     for (const [name, value] of request.staticHeaders ?? []) headers[name] = value;
     for (const [name, value] of request.headers) headers[name] = value;
     const { host, port, secure } = this.#target;
@@ -158,6 +169,7 @@ class Http1Stream implements RequestStream {
   #connectTimer: ScheduledCall | undefined;
   readonly #openedAtMs = performance.now();
   #startedAtMs: number | undefined;
+  #isReceived = false;
   #isOver = false;
   #isEnded = false;
   #isPaused = false;
@@ -204,6 +216,19 @@ class Http1Stream implements RequestStream {
       socket.once(connected, () => this.#connectTimer?.cancel());
     });
     if (request.method === "POST") request.flushHeaders();
+  }
+
+  /** Must be called before `start`, so that the caller never sees the refusal of the header. */
+  awaitContinue(request: ClientRequest, onReceived: () => void): void {
+    request.once("continue", () => {
+      this.#isReceived = true;
+      if (!this.#isOver) onReceived();
+    });
+    request.on("response", ({ statusCode }) => {
+      if (statusCode !== EXPECTATION_FAILED) return;
+      const message = "The deployment refuses the header Expect";
+      this.fail(new TransportError("STREAM_REFUSED", message, { retrySafe: true }));
+    });
   }
 
   takeBrokenHead(): void {
@@ -322,7 +347,8 @@ class Http1Stream implements RequestStream {
   /** True if the peer closed a kept connection while the request was on its way. */
   #metClosingConnection(): boolean {
     const startedAtMs = this.#startedAtMs ?? Number.NEGATIVE_INFINITY;
-    return this.#response === undefined && performance.now() - startedAtMs < CLOSING_MS_MAX;
+    const isUnanswered = this.#response === undefined && !this.#isReceived;
+    return isUnanswered && performance.now() - startedAtMs < CLOSING_MS_MAX;
   }
 
   #onRequestError(cause: Error): void {

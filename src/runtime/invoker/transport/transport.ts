@@ -137,6 +137,11 @@ export interface OpenRequest {
   readonly takesBrokenHead?: boolean;
   /** HTTP/2: the request has waited for a connection, or for the ping of one, and is sent now. */
   readonly onDequeued?: () => void;
+  /**
+   * HTTP/1.1: asks the peer to confirm that it has the request, and is called if it does. Many
+   * servers hold back the head of a response until its first bytes.
+   */
+  readonly onReceived?: (() => void) | undefined;
 }
 
 /** Counters of one transport; gauges are of now, totals since creation. */

@@ -1,0 +1,74 @@
+// Method: requests that want a receipt go over HTTP/1.1 to servers that answer, ignore or refuse it.
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { createTransport } from "#runtime/invoker/transport/create-transport";
+
+/** Returns a function that makes a request, and resolves with what it has heard in order. */
+async function connect(onExpect: RequestListener) {
+  const server = createServer((_, response) => response.end()).on("checkContinue", onExpect);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const transport = createTransport({ uri, protocol: "http1" });
+  onTestFinished(() => transport.close().then(() => void server.close()));
+  return () =>
+    new Promise<readonly unknown[]>((resolve) => {
+      const heard: unknown[] = [];
+      const onReceived = () => heard.push("receipt");
+      const stream = transport.open(
+        { method: "POST", path: "/", headers: [], onReceived },
+        {
+          onHead: (status) => heard.push(status),
+          onData: () => undefined,
+          onEnd: () => resolve(heard),
+          onError: ({ code }) => resolve([...heard, code]),
+        },
+      );
+      stream.write(Uint8Array.of(1));
+      stream.end();
+    });
+}
+
+test("a server that ignores the header gets the body all the same", async () => {
+  const ask = await connect((request, response) =>
+    request.resume().on("end", () => response.end()),
+  );
+
+  expect(await ask()).toEqual([200]);
+});
+
+test("a request that is refused with 417 is sent again without the header", async () => {
+  const ask = await connect((_, response) => response.writeHead(417).end());
+
+  expect([await ask(), await ask()]).toEqual([[200], [200]]);
+});
+
+test("a proxy that fails on the header in another way fails one request", async () => {
+  const ask = await connect((_, response) => response.writeHead(500).end());
+
+  expect([await ask(), await ask(), await ask()]).toEqual([[500], [200], [200]]);
+});
+
+test("once the header has worked, an error does not end the receipts", async () => {
+  const statuses = [200, 503, 200];
+  const ask = await connect((_, response) => {
+    response.writeContinue();
+    response.writeHead(statuses.shift() ?? 0).end();
+  });
+  await ask();
+  await ask();
+
+  expect(await ask()).toEqual(["receipt", 200]);
+});
+
+test("a request with a receipt is not sent again when its kept connection closes", async () => {
+  let count = 0;
+  const ask = await connect((request, response) => {
+    response.writeContinue();
+    request.resume().on("end", () => (++count === 2 ? request.socket.end() : response.end()));
+  });
+  await ask();
+
+  expect(await ask()).toEqual(["receipt", "CONNECTION_LOST"]);
+});
