@@ -17,7 +17,7 @@ import type { Destination } from "./stored-queues.ts";
 const MANY = 100;
 /** How long one failure counts for the retries of other invocations. */
 const SHARED_MS = 2_000;
-/** One retry in this time is made all the same, to find out whether the deployment is back. */
+/** Each service makes one retry in this time all the same, to find out whether it is back. */
 const PROBE_MS = 100;
 /** A deployment counts as down when its proxy has sent nothing but errors for so long. */
 const GATEWAY_DOWN_MS = 5_000;
@@ -33,9 +33,10 @@ interface Outage {
   failedAtMs: number;
   /** When the latest attempt began that is known to have reached the deployment. */
   reachedAtMs: number;
-  /** The invocation whose retry was last made as a probe, and when. */
+  /** The invocation whose retry was last made as a probe. */
   probe: ActiveInvocation | undefined;
-  probedAtMs: number;
+  /** A proxy may fail for one service and not for another, so each has its own failures and probes. */
+  readonly services: Map<string, { failedAtMs: number; probedAtMs: number }>;
   isLarge: boolean;
   startedCount: number;
 }
@@ -53,9 +54,9 @@ export interface OutageParts {
 /**
  * Treats a deployment that is down as one fault, however many invocations wait for it.
  *
- * A retry that is due just after another one has failed counts as failed too, without a request or
- * a record. When the deployment answers again, each answer starts further invocations early.
- * Beyond a bound, the waiting invocations are parked.
+ * A retry that is due just after another one of its service has failed counts as failed too,
+ * without a request or a record. When the deployment answers again, each answer starts further
+ * invocations early. Beyond a bound, the waiting invocations are parked.
  */
 export class Outages {
   readonly parked: ParkedInvocations;
@@ -88,13 +89,16 @@ export class Outages {
       failedAtMs,
       reachedAtMs: Number.NEGATIVE_INFINITY,
       probe: undefined,
-      probedAtMs: 0,
+      services: new Map(),
       isLarge: false,
       startedCount: 0,
     };
     if (known === undefined) this.#outages.set(active.lastDeploymentId, outage);
     outage.waiting.join(active);
     outage.failedAtMs = Math.max(outage.failedAtMs, failedAtMs);
+    const service = outage.services.get(active.service) ?? { failedAtMs, probedAtMs: 0 };
+    service.failedAtMs = Math.max(service.failedAtMs, failedAtMs);
+    outage.services.set(active.service, service);
     outage.isLarge ||= outage.waiting.count >= Math.min(MANY, this.#parts.unparkedMax);
   }
 
@@ -192,19 +196,24 @@ export class Outages {
   #shareFailure(active: Retries): number | undefined {
     const { clock, random, schema, observer } = this.#parts.options;
     const outage = this.#outages.get(active.lastDeploymentId);
-    if (outage?.isLarge !== true) return undefined;
+    const service = outage?.services.get(active.service);
+    if (outage?.isLarge !== true || service === undefined) return undefined;
+    // A proxy's error may be about one call alone, and then the first retry gets through.
+    if (active.attemptCount === 1 && this.#gatewayErrors.has(active.lastDeploymentId)) {
+      return undefined;
+    }
     // Its handler may work for a long time before it sends a message.
     if (outage.probe?.stream?.hasHead === true) this.noteReached(outage.probe);
     if (outage.reachedAtMs >= outage.failedAtMs) return undefined;
     const nowMs = clock.monotonicMs();
     // After a registration, the invocation may have another deployment or policy.
-    if (nowMs - outage.failedAtMs >= SHARED_MS || active.schemaVersion !== schema().version) {
+    if (nowMs - service.failedAtMs >= SHARED_MS || active.schemaVersion !== schema().version) {
       return undefined;
     }
-    if (nowMs - outage.probedAtMs >= PROBE_MS) {
+    if (nowMs - service.probedAtMs >= PROBE_MS) {
       // The retry that follows takes its place.
       outage.probe = undefined;
-      outage.probedAtMs = nowMs;
+      service.probedAtMs = nowMs;
       return undefined;
     }
     const attemptCount = active.attemptCount + 1;

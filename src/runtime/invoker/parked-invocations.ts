@@ -27,7 +27,12 @@ type Counts = Pick<
 export type Retries = Counts &
   Pick<
     ActiveInvocation,
-    "partitionId" | "lastDeploymentId" | "retryPolicy" | "schemaVersion" | "keepsLimitSlots"
+    | "partitionId"
+    | "service"
+    | "lastDeploymentId"
+    | "retryPolicy"
+    | "schemaVersion"
+    | "keepsLimitSlots"
   >;
 
 /** What many parked invocations have in common. */
@@ -196,7 +201,7 @@ export class ParkedInvocations {
     const token = this.#rows.number(row, NUMBER.token);
     const handover = { invocationId, token, target: { ...kind.target, key, scope } };
     const active = new ActiveInvocation(this.#parts.driver, kind.host, handover);
-    const { partitionId: _, ...retries } = this.#retriesAt(row);
+    const { partitionId: _, service: __, ...retries } = this.#retriesAt(row);
     Object.assign(active, retries);
     // The next attempt reads the rest of the owner again.
     if (ownerScope !== scope) active.owner = { scope: ownerScope };
@@ -215,6 +220,7 @@ export class ParkedInvocations {
     const { host, lastDeploymentId, retryPolicy, schemaVersion, keepsLimitSlots } = kind;
     return {
       partitionId: host.partitionId,
+      service: kind.target.service,
       lastDeploymentId,
       retryPolicy,
       schemaVersion,

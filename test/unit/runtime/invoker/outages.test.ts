@@ -1,7 +1,7 @@
 /** Many invocations wait for one deployment that is down. */
 import { expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
-import { DEPLOYMENT, type FakeStream, OTHER_DEPLOYMENT } from "./fake-node.ts";
+import { DEPLOYMENT, type FakeStream, OBJECT, OTHER_DEPLOYMENT } from "./fake-node.ts";
 import { kindsOf, startOf } from "./observations.ts";
 import { answer, Outage } from "./outage.ts";
 
@@ -215,4 +215,25 @@ test("a proxy's error of an hour ago does not count towards the five seconds", (
   outage.node.nowMs += 3_600_000;
 
   expect(outage.stayDown(2_500)).toBe(3 * 500);
+});
+
+test("a call makes every retry while the outage of another service is shared", () => {
+  const outage = new Outage(200);
+  outage.node.invoke(OBJECT);
+
+  outage.stayDown(3_100);
+
+  expect(outage.node.streams.filter(({ request }) => request.path.includes("/Obj/"))).toHaveLength(
+    4,
+  );
+});
+
+test("after a proxy's error, the first retry of each call is made, and the second is shared", () => {
+  const outage = behindProxy((stream) => stream.answer(503));
+  outage.stayDown(6_500);
+  for (let count = 0; count < 50; count++) outage.node.invoke();
+
+  // Beside them, one probe goes for the old calls, which are due together.
+  expect(outage.stayDown(1_100)).toBe(2 * 50 + 1);
+  expect(outage.stayDown(1_000)).toBe(2);
 });
