@@ -371,7 +371,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   windDown(): Promise<void> {
-    return windDown(this.#busyInvocations(), this.#limits.drainTimeoutMs, this.#options);
+    return windDown(this.#invocations.values(), this.#limits.drainTimeoutMs, this.#options);
   }
 
   /** The invocations whose handlers have not said that they wait. */

@@ -19,8 +19,8 @@ export interface NodeInvoker extends Invoker {
    */
   busyHandlers(partitionId: number): readonly InvocationId[];
   /**
-   * Asks the handlers that are at work to suspend, and resolves when they have, or after the time
-   * that a handler gets to end. What they finish is kept, and not done again elsewhere.
+   * Asks the handlers that are at work, or under a rate or budget, to suspend. Resolves when they
+   * have, or after the time that a handler gets to end. What they finish is not done again elsewhere.
    */
   windDown(): Promise<void>;
   /**
