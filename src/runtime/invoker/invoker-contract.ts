@@ -90,7 +90,7 @@ export interface InvokerHost {
   isLimited(target: InvocationTarget): boolean;
   /** Makes sure that no other node leads by now, or rejects; undefined where no other could. */
   confirm?(): Promise<void> | undefined;
-  /** Those of some invocations whose slots in a limit others wait for. Never rejects. */
+  /** Those of some waiting handlers that have to give up their slots in a limit. Never rejects. */
   findInTheWay(invocationIds: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>>;
   /** The invoker begins to leave invocations in the store; the host then makes passes over it. */
   onLeftInStore?(): void;

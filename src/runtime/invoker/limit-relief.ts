@@ -9,14 +9,17 @@ import { onlyWaits, WAIT_MS_MIN } from "./slot-relief.ts";
 const LOOK_MS_MAX = 1_000;
 
 /**
- * Asks handlers that only wait to suspend when others wait for their slots in a limit. A parent
- * may wait for the very child that needs its slot.
+ * Names the handlers under a limit that only wait to their partitions, and asks those to suspend
+ * that the partitions choose. A parent may wait for the very child that needs its slot.
  */
 export class LimitRelief implements Deadline {
   readonly #deadlines: Deadlines;
   readonly #silent: Line<AttemptStream>;
-  /** Invocations under a limit, until a look finds their attempt over. */
-  readonly #holders = new Set<ActiveInvocation>();
+  /**
+   * Invocations under a limit, until a look finds their attempt over. Each has the time for which
+   * it had been silent when its partition was last asked about it.
+   */
+  readonly #holders = new Map<ActiveInvocation, number>();
   /** Partitions that have not answered the last question. */
   readonly #asked = new Set<InvokerHost>();
   #lookMs = 0;
@@ -32,7 +35,7 @@ export class LimitRelief implements Deadline {
 
   /** Must be called for each attempt under a limit. */
   watch(active: ActiveInvocation): void {
-    this.#holders.add(active);
+    this.#holders.set(active, 0);
     if (this.heapIndex === NOT_SCHEDULED || this.#lookMs > WAIT_MS_MIN) this.#lookIn(WAIT_MS_MIN);
   }
 
@@ -40,10 +43,17 @@ export class LimitRelief implements Deadline {
   fire(): void {
     const waiting: ActiveInvocation[] = [];
     let lookMs = LOOK_MS_MAX;
-    for (const active of this.#holders) {
-      if (!active.holdsSlot) this.#holders.delete(active);
-      else lookMs = Math.min(lookMs, (active.stream?.silentMs ?? 0) / 2);
-      if (this.#canSuspend(active) && !this.#asked.has(active.host)) waiting.push(active);
+    for (const [active, askedAtMs] of this.#holders) {
+      if (!active.holdsSlot) {
+        this.#holders.delete(active);
+        continue;
+      }
+      const silentMs = active.stream?.silentMs ?? 0;
+      lookMs = Math.min(lookMs, silentMs / 2);
+      if (!isDue(silentMs, askedAtMs) || this.#asked.has(active.host)) continue;
+      if (!this.#canSuspend(active)) continue;
+      this.#holders.set(active, silentMs);
+      waiting.push(active);
     }
     if (this.#holders.size > 0) this.#lookIn(Math.max(WAIT_MS_MIN, lookMs));
     for (const [host, invocations] of Map.groupBy(waiting, ({ host }) => host)) {
@@ -70,4 +80,10 @@ export class LimitRelief implements Deadline {
       active.stream?.askToSuspend();
     }
   }
+}
+
+/** New holders keep the looks frequent, so each holder has a pace of its own, which slows down. */
+function isDue(silentMs: number, askedAtMs: number): boolean {
+  const pauseMs = Math.min(askedAtMs / 2, LOOK_MS_MAX - WAIT_MS_MIN);
+  return silentMs < askedAtMs || silentMs - askedAtMs >= pauseMs;
 }

@@ -51,7 +51,7 @@ import { KnownRules } from "./leadership/known-rules.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { LeaderStatistics } from "./leadership/leader-statistics.ts";
 import { leaderBudgets } from "./leadership/waiting-budget.ts";
-import { inspectWantedSlots, WANTED_SLOTS } from "./leadership/wanted-slots.ts";
+import { SLOT_INSPECTORS } from "./leadership/wanted-slots.ts";
 import { LogBacklog } from "./log-backlog.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
@@ -147,7 +147,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #changes = new InvocationNotifier();
   /** Reports changed invocations of the whole cluster. */
   readonly clusterChanges: ClusterChanges;
-  readonly #inspectors = new Map<string, Inspector>([[WANTED_SLOTS, inspectWantedSlots]]);
+  readonly #inspectors = new Map<string, Inspector>(SLOT_INSPECTORS);
   /** Records that the leaders of this node have proposed and not applied yet. */
   readonly backlog: LogBacklog;
   readonly rules = new KnownRules();

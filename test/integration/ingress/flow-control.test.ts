@@ -39,37 +39,7 @@ const agent = restate.service({
   },
 });
 
-let sleeperCount = 0;
-/** Without being asked, these handlers would keep their slots for longer than any test. */
-const options = { inactivityTimeout: { hours: 1 } };
-const sleepOrReturn = async (context: restate.Context) => {
-  if (context.request().headers.has("x-sleeps")) {
-    await context.run("count", () => void sleeperCount++);
-    await context.sleep({ hours: 1 });
-  }
-};
-const sleeper = restate.service({ name: "Sleeper", options, handlers: { sleepOrReturn } });
-const family = restate.service({
-  name: "Family",
-  metadata: { "stet.limit": "family" },
-  options,
-  handlers: {
-    sleepOrReturn,
-    parent: async (context: restate.Context) => {
-      await context.genericCall({
-        service: "Family",
-        method: "sleepOrReturn",
-        parameter: new Uint8Array(),
-      });
-    },
-    permit: async (context: restate.Context) => {
-      const parameter = new TextEncoder().encode('{"limit": "family"}');
-      await context.genericCall({ service: "stet.limits", method: "acquire", parameter });
-    },
-  },
-});
-
-const services = [printer, model, agent, family, sleeper];
+const services = [printer, model, agent];
 const server = createServer(restate.createEndpointHandler({ services, logger() {} }));
 let node: NodeProcess;
 
@@ -90,7 +60,6 @@ beforeAll(async () => {
   const rules = [
     { pattern: "model/*", rates: ["1/1d"], max_waiting: 0 },
     { pattern: "steps", rates: ["1/1d"] },
-    { pattern: "family", concurrency: 1 },
   ];
   await admin("PUT", "/stet/rule-sets/test", { rules });
   const { port } = server.address() as AddressInfo;
@@ -107,26 +76,6 @@ test("a short form holds from the first call after the registration", async () =
 
   expect(answers.every(({ ok }) => ok)).toBe(true);
   expect(runningMax).toBe(1);
-});
-
-test("a holder that only waits gives its slot to its child, its permit, or another call", async () => {
-  const sleepersBefore = sleeperCount;
-  await post("Family/sleepOrReturn/send", { "x-sleeps": "yes" });
-  await expect.poll(() => sleeperCount).toBe(sleepersBefore + 1);
-
-  const paths = ["Family/parent", "Family/parent", "Family/permit"];
-  const answers = await Promise.all(paths.map((path) => post(path)));
-
-  expect(answers.map(({ status }) => status)).toEqual([200, 200, 200]);
-});
-
-test("so does one that began before its scope had a rule", async () => {
-  const sleepersBefore = sleeperCount;
-  await post("restate/scope/late/send/Sleeper/sleepOrReturn", { "x-sleeps": "yes" });
-  await expect.poll(() => sleeperCount).toBe(sleepersBefore + 1);
-  await admin("PUT", "/stet/rule-sets/late", { rules: [{ pattern: "late", concurrency: 1 }] });
-
-  expect((await post("restate/scope/late/call/Sleeper/sleepOrReturn")).status).toBe(200);
 });
 
 test("every way in passes on a refusal, and says when to try again", async () => {

@@ -107,6 +107,7 @@ test("the list of a scope's objects reads no other", async () => {
   const partition: InspectedPartition = {
     partitionId,
     read: async (question) => question({ objects: { lock: () => undefined } } as never),
+    readStored: (question) => question({} as never),
     tables: async () => host.tables(partitionId),
     attemptOf: () => undefined,
   };

@@ -11,6 +11,8 @@ export interface InspectedPartition {
   readonly partitionId: number;
   /** Asks the tables in memory; the question only reads, and may be asked again. */
   read<T>(question: (state: PartitionState) => T): Promise<T>;
+  /** Like `read`, but the question sees contents as they are stored, perhaps encrypted. */
+  readStored<T>(question: (state: PartitionState) => T): T | Promise<T>;
   /** The tables on disk, with everything that is applied when it is called. */
   tables(): Promise<PartitionTables>;
   attemptOf(id: InvocationId): InvokerStatus | undefined;
@@ -59,6 +61,7 @@ export async function findInspected(
   const partition: InspectedPartition = {
     partitionId,
     read: async (question) => processor.store.read(question),
+    readStored: (question) => processor.store.readStored(question),
     tables: async () => {
       await node.flush();
       return node.tables(partitionId);

@@ -1,32 +1,39 @@
-/** Which running invocations hold slots that others wait for. Homes are asked outside the log. */
-import { decodeJson } from "#base/json-bytes";
-import { ServerError } from "#core/errors/index";
+/** Which waiting handlers have to give up their slots early. Partitions are asked outside the log. */
 import type { InvocationId } from "#core/model/index";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
 import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { limitPaths, type PartitionState } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Inspector } from "../inspection/inspectors.ts";
-import type { LeaderServices } from "./leader-services.ts";
+import { inspectWaitEdges } from "./wait-edges.ts";
+import { type Asker, askLeader, WAIT_EDGES, WaitGraph } from "./wait-graph.ts";
 
-export const WANTED_SLOTS = "limits.wanted-slots";
-/** A home without a leader grants nothing, and must not delay the answers of the others. */
-const ANSWER_MS_MAX = 200;
+const WANTED_SLOTS = "limits.wanted-slots";
 
-/** Levels, each with the number of tickets that wait there. */
-type Wanted = readonly (readonly [level: string, waiting: number])[];
+/** A level, with the number of tickets that wait there. */
+type Wanted = readonly [level: string, waiting: number];
 
 /** Answers which of some levels lack slots. */
-export const inspectWantedSlots: Inspector = ({ read }, levels) =>
-  read(({ limits }): Wanted => {
+const inspectWantedSlots: Inspector = ({ read }, levels) =>
+  read(({ limits }): readonly Wanted[] => {
     return (levels as readonly string[])
       .filter((level) => limits.blocks.get(blockName(level, "slots")) !== undefined)
       .map((level) => [level, limits.order.waitingAt(level)]);
   });
 
-/** Which of these invocations should suspend: the first ones, one for each waiting ticket. */
+export const SLOT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map([
+  [WANTED_SLOTS, inspectWantedSlots],
+  [WAIT_EDGES, inspectWaitEdges],
+]);
+
+/**
+ * Chooses the invocations that should suspend, among some whose handlers only wait. A holder of a
+ * full level suspends if something that it waits for needs a slot there. A holder that waits for a
+ * permit only borrows its slots, so one of those suspends for each ticket that waits. All others
+ * keep their slots until they suspend by themselves, as on Restate.
+ */
 export async function findInTheWay(
-  { store, services }: { readonly store: PartitionStore; readonly services: LeaderServices },
+  { store, services }: { readonly store: PartitionStore; readonly services: Asker },
   ids: readonly InvocationId[],
 ): Promise<ReadonlySet<InvocationId>> {
   // One by one: the cache may not keep them all.
@@ -34,13 +41,22 @@ export async function findInTheWay(
     ids.map((id) => store.readStored((state) => freedBySuspension(state, id))),
   );
   const byHome = Map.groupBy(new Set(held.flat()), (level) => services.partitionOf(homeOf(level)));
-  const answers = Array.from(byHome, ([home, levels]) => askHome(services, home, levels));
+  const answers = Array.from(byHome, ([partitionId, request]) =>
+    askLeader<Wanted>(services, { partitionId, name: WANTED_SLOTS, request }),
+  );
   const waiting = new Map((await Promise.all(answers)).flat());
+  const isWanted = (level: string) => (waiting.get(level) ?? 0) > 0;
+  const holders = ids
+    .map((id, index) => ({ id, levels: held[index]?.filter(isWanted) ?? [] }))
+    .filter(({ levels }) => levels.length > 0);
+  const roots = holders.map(({ id }) => id);
+  const graph = await WaitGraph.search(services, roots);
   const found = new Set<InvocationId>();
-  for (const [index, levels] of held.entries()) {
-    if (!levels.some((level) => (waiting.get(level) ?? 0) > 0)) continue;
+  for (const { id, levels } of holders) {
+    const blocksItself = levels.some((level) => graph.dependsOn(id, level));
+    if (!blocksItself && !(graph.awaitsPermit(id) && levels.some(isWanted))) continue;
     for (const level of levels) waiting.set(level, (waiting.get(level) ?? 0) - 1);
-    found.add(ids[index] as InvocationId);
+    found.add(id);
   }
   return found;
 }
@@ -55,19 +71,4 @@ function freedBySuspension(state: PartitionState, id: InvocationId): readonly st
     levelsOf(ticket.path).filter((_, at) => purpose === "run" && hasLevel(ticket.slotLevels, at)),
   );
   return [...direct, ...granted];
-}
-
-async function askHome(
-  services: LeaderServices,
-  partitionId: number,
-  levels: readonly string[],
-): Promise<Wanted> {
-  try {
-    const question = { partitionId, name: WANTED_SLOTS, request: levels };
-    const answer = await services.inspect({ ...question, patienceMs: ANSWER_MS_MAX });
-    return answer === undefined ? [] : decodeJson<Wanted>(answer);
-  } catch (error) {
-    if (error instanceof ServerError) return [];
-    throw error;
-  }
 }

@@ -1,23 +1,17 @@
 /** What the invocations of a partition wait for, as their journals say. */
 import { decode } from "#base/wire-codec";
-import { traitsOf } from "#core/journal/index";
 import {
-  decodeNotification,
-  type Future,
   type InvocationId,
   type InvocationStatus,
   invocationIdFromBytes,
   invocationIdToBytes,
-  isInvocationless,
-  isNotificationType,
   type JournalEntry,
-  parseInvocationId,
 } from "#core/model/index";
 import { statusCodec } from "#core/records/row-codec";
-import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
-import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { PartitionTables, StoredInvocation } from "#runtime/partition-store/index";
 import { readUnknown } from "./answers.ts";
+import { completionsOf, type OpenCall, OpenCallSearch } from "./open-calls.ts";
 import type { Wait } from "./wait.ts";
 
 /** Some of the waits of a partition. */
@@ -102,11 +96,6 @@ async function waitsOf(
   return waits;
 }
 
-interface OpenCall extends Pick<Wait, "completionId" | "calleeId"> {
-  /** What an attach has named without a scope. */
-  readonly named?: CallSubject | undefined;
-}
-
 /** The run of an invocation that has begun and not ended. */
 function startedOf(
   status: InvocationStatus,
@@ -117,57 +106,15 @@ function startedOf(
   return { incarnation: status.metadata.incarnation, journalLength: journal.length };
 }
 
-function completionsOf({ completions, nested }: Future): Set<number> {
-  return new Set([...completions, ...nested.flatMap((future) => [...completionsOf(future)])]);
-}
-
-/** @param entries the newest one first: results before what has asked for them */
+/** @param entries the newest one first */
 async function unansweredCalls(
   entries: AsyncIterable<JournalEntry>,
   awaited: Set<number> | undefined,
 ): Promise<readonly OpenCall[]> {
-  const found: OpenCall[] = [];
-  const answered = new Set<number>();
-  const calleeIds = new Map<number, string>();
-  for await (const { type, body } of entries) {
-    if (isNotificationType(type)) {
-      const { id, result } = decodeNotification(body);
-      if (id.kind !== "completion") continue;
-      answered.add(id.completionId);
-      if (result.kind === "invocation-id") calleeIds.set(id.completionId, result.invocationId);
-    } else if (traitsOf(type)?.awaits === "call") {
-      const call = readCall({ type, body }, calleeIds);
-      const isAwaited = call !== undefined && (awaited?.delete(call.completionId) ?? true);
-      if (isAwaited && !answered.has(call.completionId)) found.push(call);
-    }
-    if (awaited?.size === 0) break;
+  const search = new OpenCallSearch(awaited);
+  for await (const entry of entries) {
+    search.add(entry);
+    if (search.isOver) break;
   }
-  return found;
-}
-
-function readCall(
-  { type, body }: Pick<JournalEntry, "type" | "body">,
-  calleeIds: ReadonlyMap<number, string>,
-): OpenCall | undefined {
-  const command = decodeCommand(type, body);
-  // The handler waits for room in a limit, or for a stream.
-  if (command?.kind === "call" && isInvocationless(command.request.service)) return undefined;
-  let calleeId: InvocationId | undefined;
-  if (command?.kind === "call") calleeId = idOf(calleeIds.get(command.invocationIdCompletionId));
-  else if (command !== undefined && "target" in command) calleeId = idOfTarget(command.target);
-  else return undefined;
-  const target = "target" in command ? command.target : undefined;
-  const named = target?.kind === "invocation" || target?.scope ? undefined : target;
-  return calleeId && { completionId: command.completionId, calleeId, named };
-}
-
-function idOfTarget(target: AttachTarget): InvocationId | undefined {
-  return target.kind === "invocation"
-    ? idOf(target.invocationId)
-    : invocationIdOf({ ...target, scope: target.scope === "" ? undefined : target.scope });
-}
-
-function idOf(text: string | undefined): InvocationId | undefined {
-  const parsed = text === undefined ? undefined : parseInvocationId(text);
-  return parsed?.ok === true ? parsed.value : undefined;
+  return search.found;
 }

@@ -1,11 +1,12 @@
 // Method: an invoker with a hand-driven clock, whose limits grant each retry at once.
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
-import { FakeNode } from "./fake-node.ts";
-import { error } from "./messages.ts";
+import { FakeNode, SERVICE } from "./fake-node.ts";
+import { awaiting, error } from "./messages.ts";
 
 /** Fails attempts with these messages, and returns what the limits are told of each. */
-function notesOf(messages: readonly string[]) {
+function notesOf(messages: readonly string[], nextRetryDelay?: number) {
   const node = new FakeNode();
   const id = node.invoke();
   const grant = (askNumber: number | undefined) => {
@@ -16,7 +17,7 @@ function notesOf(messages: readonly string[]) {
   grant(undefined);
   return messages.map((message) => {
     node.stream.head();
-    node.stream.send(error({ code: 500, message }));
+    node.stream.send(error({ code: 500, message, nextRetryDelay }));
     const failed = lastEvent();
     node.invoker.attemptFailureRecorded(id, 1);
     node.pass(100_000);
@@ -38,6 +39,31 @@ test("a call that is always rejected stops closing its limit, with its retries u
   const notes = notesOf(Array(21).fill("order 429 not found"));
   expect(notes.filter((note) => note?.word === "429")).toHaveLength(20);
   expect(notes.at(-1)).toEqual({ freesSlots: false, neverStarted: false });
+});
+
+test.each([
+  ["retry-after=30", 50, 30_000],
+  ["retry-after=2", 5_000, 5_000],
+  ["and nothing else", 50, undefined],
+  ["and nothing else", 1_000, 1_000],
+  ["retry-after=1 retry-after-ms=350.5", 50, 351],
+  ["retry-after=250ms", 50, 250],
+  ["{'Retry-After': '7'}", 50, 7_000],
+  ["Retry after: no, retry-after=7.", 50, 7_000],
+  ["retry-after=Tue, 14 Nov 2023 22:14:00 GMT", 50, 40_000],
+  ["retry-after=Tuesday, 14-Nov-23 22:14:00 GMT", 50, 40_000],
+  ["retry-after=Tue, 14 Nov 2023 22:00:00 GMT", 50, undefined],
+  ["retry-after=2023-11-14T22:14:00Z", 50, undefined],
+  ["retry-after=0", 50, undefined],
+  ["retry-after=null", 50, undefined],
+])("429 %s, for which the SDK asks for %i ms, closes a limit for %s ms", (text, asked, delayMs) => {
+  expect(notesOf([`429 ${text}`], asked)[0]).toMatchObject({ word: "429", delayMs });
+});
+
+test("a rejection that no longer closes its limit still waits as long as it says", () => {
+  const notes = notesOf(Array(21).fill("429 retry-after=30"), 50);
+  // Only a retry that is seconds away gives up its slots.
+  expect(notes.at(-1)).toEqual({ freesSlots: true, neverStarted: false });
 });
 
 test.each([10, 1_000])("in an outage, a long back-off frees its slots (%i unparked)", (max) => {
@@ -66,4 +92,34 @@ test.each([10, 1_000])("in an outage, a long back-off frees its slots (%i unpark
   }
 
   expect(holders.size).toBe(0);
+});
+
+test("a holder that has waited for long is looked at once a second, however many others start", async () => {
+  const looks: InvocationId[] = [];
+  class Partition extends FakeNode {
+    override isLimited = () => true;
+    override findInTheWay = async (ids: readonly InvocationId[] = []) => {
+      looks.push(...ids);
+      return new Set<InvocationId>();
+    };
+  }
+  const node = new Partition();
+  const startWaiting = () => {
+    const id = node.invoke({ ...SERVICE, scope: "acme" });
+    node.stream.head();
+    node.stream.send(awaiting(17));
+    return id;
+  };
+  const first = startWaiting();
+  node.pass(3_000);
+  await setImmediate();
+  looks.length = 0;
+
+  for (let step = 0; step < 90; step++) {
+    startWaiting();
+    node.pass(100);
+    await setImmediate();
+  }
+
+  expect(looks.filter((id) => id === first)).toHaveLength(10);
 });

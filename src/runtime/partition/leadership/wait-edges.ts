@@ -1,0 +1,154 @@
+/** One step of the search in `wait-graph.ts`: what some invocations of a partition wait for. */
+import {
+  type Future,
+  type InboxedStatus,
+  type InvocationId,
+  type InvocationStatus,
+  type InvokedStatus,
+  instanceOf,
+  type SuspendedStatus,
+} from "#core/model/index";
+import { findPause } from "#core/state-machine/flow-control/paused-queues";
+import { levelsOf } from "#core/state-machine/flow-control/tickets";
+import { limitPaths, type PartitionState } from "#core/state-machine/index";
+import { invocationIdOf } from "#runtime/calls/call-subject";
+import type { Inspector } from "../inspection/inspectors.ts";
+import { completionsOf, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
+
+/** Nodes of different versions ask each other, so fields are only added. */
+export interface EdgesRequest {
+  /** Of invocations or groups. */
+  readonly ids: readonly InvocationId[];
+  /** A random number. It chooses the part of a list that is too long, so that all get their turn. */
+  readonly offset: number;
+}
+
+/** What one invocation or group waits for. */
+export interface WaitEdges {
+  readonly id: InvocationId;
+  /** It cannot go on without slots of these levels. */
+  readonly levels: readonly string[];
+  /** It waits for the end of these invocations, or for the runs of these groups. */
+  readonly next: readonly InvocationId[];
+  readonly awaitsPermit?: boolean;
+}
+
+/** The invocations of one answer share this many ids in `next`. */
+const NEXT_MAX = 10_000;
+/** One answer begins no further journal once it has read this many entries. */
+const ENTRIES_MAX = 20_000;
+
+/** An invocation gets a new status with each entry, so one that only waits is read once. */
+const openCalls = new WeakMap<InvocationStatus, readonly OpenCall[]>();
+
+/** Leaves out invocations that have ended or are paused, and any beyond its bounds. */
+export const inspectWaitEdges: Inspector = async ({ readStored, attemptOf }, request) => {
+  const { ids, offset } = request as EdgesRequest;
+  const budget = { entries: ENTRIES_MAX };
+  const answer: WaitEdges[] = [];
+  // One after the other, so that only one journal is loaded at a time.
+  for (const id of rotate(ids, offset)) {
+    const reader = { id, budget, awaitingOn: attemptOf(id)?.lastAwaitingOn };
+    const edges = await readStored((state) => edgesOf(state, reader));
+    if (edges === undefined) continue;
+    const next = rotate(edges.next, offset).slice(0, Math.ceil(NEXT_MAX / ids.length));
+    answer.push({ ...edges, id, next });
+  }
+  return answer;
+};
+
+export function rotate<T>(items: readonly T[], offset: number): readonly T[] {
+  const start = offset % Math.max(1, items.length);
+  return [...items.slice(start), ...items.slice(0, start)];
+}
+
+interface Reader {
+  readonly id: InvocationId;
+  readonly budget: { entries: number };
+  /** What its running handler has said that it awaits. Before protocol 7, handlers do not say. */
+  readonly awaitingOn: Future | undefined;
+}
+
+type Edges = Omit<WaitEdges, "id">;
+
+function edgesOf(state: PartitionState, reader: Reader): Edges | undefined {
+  const { id } = reader;
+  const status = state.invocations.get(id);
+  if (status === undefined) {
+    const runner = state.groups.get(id)?.runner;
+    return runner && { levels: [], next: [runner.id] };
+  }
+  if (status.kind === "inboxed") return queueEdges(state, id, status);
+  if (status.kind !== "invoked" && status.kind !== "suspended") return undefined;
+  const claims = status.metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
+  // A retry waits for its limits.
+  if (claims?.awaited !== undefined) return { levels: neededLevels(state, id, status), next: [] };
+  const future = status.kind === "suspended" ? status.awaiting : reader.awaitingOn;
+  const completions = future && completionsOf(future);
+  if (completions?.size === 0) return undefined;
+  const isAwaited = ({ completionId }: { readonly completionId: number | undefined }) =>
+    completionId !== undefined && completions?.has(completionId) !== false;
+  const permits = claims?.permits.filter(isAwaited) ?? [];
+  const { scope } = status.metadata.target;
+  // The journal does not say whether an attach has inherited the scope.
+  const calleesOf = ({ calleeId, named }: OpenCall) =>
+    named && scope !== undefined ? [calleeId, invocationIdOf({ ...named, scope })] : [calleeId];
+  return {
+    levels: [...new Set(permits.flatMap(({ path }) => levelsOf(path)))],
+    next: openCallsOf(state, reader, status).filter(isAwaited).flatMap(calleesOf),
+    awaitsPermit: permits.length > 0,
+  };
+}
+
+function queueEdges(
+  state: PartitionState,
+  id: InvocationId,
+  status: InboxedStatus,
+): Edges | undefined {
+  const { queue, metadata } = status;
+  if (queue.kind === "limit") {
+    const isPaused = findPause(state, id, metadata) !== undefined;
+    return isPaused ? undefined : { levels: neededLevels(state, id, status), next: [] };
+  }
+  const group = queue.kind === "group" ? metadata.flow?.group : undefined;
+  if (group !== undefined && group.mode !== "debounce" && group.mode !== "batch") {
+    return { levels: [], next: [group.id] };
+  }
+  // A call does not learn the id of the run of its debounce or batch. But that run is a call of the
+  // same handler, so it usually needs the same levels and the same key.
+  const levels = group === undefined ? [] : neededLevels(state, id, status);
+  const { target } = metadata;
+  const owner = target.key === undefined ? undefined : state.objects.lock(instanceOf(target));
+  return { levels, next: owner === undefined ? [] : [owner] };
+}
+
+/**
+ * All levels that the next attempt needs, and not only the one at which it is queued: it may stand
+ * in its scope behind calls that wait for its limit.
+ */
+function neededLevels(
+  state: PartitionState,
+  id: InvocationId,
+  { metadata }: InvocationStatus,
+): readonly string[] {
+  const claims = metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
+  const asked = claims?.tickets.filter(({ state }) => state === "asked") ?? [];
+  const paths = [...asked, ...(claims?.wanted ?? [])].map(({ ticket }) => ticket.path);
+  if (metadata.flow?.limit !== undefined) paths.push(metadata.flow.limit);
+  return [...new Set([...limitPaths(metadata), ...paths.flatMap(levelsOf)])];
+}
+
+function openCallsOf(
+  state: PartitionState,
+  { id, budget }: Reader,
+  status: InvokedStatus | SuspendedStatus,
+): readonly OpenCall[] {
+  const known = openCalls.get(status);
+  if (known !== undefined || budget.entries <= 0) return known ?? [];
+  const { entries } = state.journals.view(id);
+  budget.entries -= entries.length;
+  const search = new OpenCallSearch();
+  for (const entry of entries.toReversed()) search.add(entry);
+  openCalls.set(status, search.found);
+  return search.found;
+}

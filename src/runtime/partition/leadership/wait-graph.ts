@@ -1,0 +1,101 @@
+/**
+ * Follows what some invocations wait for, through all partitions: their callees, the callees of
+ * those, and the holders of the keys and groups at which any of them is queued.
+ *
+ * The search goes breadth first, with one request to each partition for each depth. It leaves out
+ * what lies beyond its bounds or in a partition that does not answer. Where there are too many
+ * invocations it takes a random part, so that a later search finds the others.
+ */
+import { decodeJson } from "#base/json-bytes";
+import { ServerError } from "#core/errors/index";
+import type { InvocationId } from "#core/model/index";
+import type { LeaderServices } from "./leader-services.ts";
+import { type EdgesRequest, rotate, type WaitEdges } from "./wait-edges.ts";
+
+export const WAIT_EDGES = "limits.wait-edges";
+
+const DEPTH_MAX = 32;
+/** Invocations that are asked about at one depth. */
+const WIDTH_MAX = 2_000;
+/** The search begins no further depth after this time. */
+const SEARCH_MS_MAX = 1_000;
+/** A partition without a leader grants nothing, and must not delay the answers of the others. */
+const ANSWER_MS_MAX = 200;
+
+export type Asker = Pick<LeaderServices, "inspect" | "partitionOf" | "clock" | "random">;
+
+export class WaitGraph {
+  readonly #permitWaiters = new Set<InvocationId>();
+  /** Who waits for each invocation or group. */
+  readonly #waitersOf = new Map<InvocationId, InvocationId[]>();
+  /** Who needs a slot of each level. */
+  readonly #queuedAt = new Map<string, InvocationId[]>();
+  readonly #dependents = new Map<string, ReadonlySet<InvocationId>>();
+
+  static async search(asker: Asker, roots: readonly InvocationId[]): Promise<WaitGraph> {
+    const graph = new WaitGraph();
+    const endMs = asker.clock.monotonicMs() + SEARCH_MS_MAX;
+    const seen = new Set<InvocationId>();
+    let unseen = roots;
+    for (let depth = 0; depth < DEPTH_MAX && unseen.length > 0; depth++) {
+      const offset = asker.random.nextBelow(2 ** 30);
+      const asked = rotate(unseen, offset).slice(0, WIDTH_MAX);
+      for (const id of asked) seen.add(id);
+      const answers = Array.from(
+        Map.groupBy(asked, (id) => asker.partitionOf(id)),
+        ([partitionId, ids]) => {
+          const request: EdgesRequest = { ids, offset };
+          return askLeader<WaitEdges>(asker, { partitionId, name: WAIT_EDGES, request });
+        },
+      );
+      const found = (await Promise.all(answers)).flat();
+      for (const edges of found) graph.#add(edges);
+      if (asker.clock.monotonicMs() > endMs) break;
+      unseen = [...new Set(found.flatMap(({ next }) => next))].filter((id) => !seen.has(id));
+    }
+    return graph;
+  }
+
+  awaitsPermit(id: InvocationId): boolean {
+    return this.#permitWaiters.has(id);
+  }
+
+  /** Whether an invocation, or anything that it waits for, needs a slot of a level. */
+  dependsOn(id: InvocationId, level: string): boolean {
+    const known = this.#dependents.get(level);
+    if (known !== undefined) return known.has(id);
+    const dependents = new Set(this.#queuedAt.get(level));
+    // The loop also visits what it adds to the set.
+    for (const each of dependents) {
+      for (const waiter of this.#waitersOf.get(each) ?? []) dependents.add(waiter);
+    }
+    this.#dependents.set(level, dependents);
+    return dependents.has(id);
+  }
+
+  #add({ id, levels, next, awaitsPermit }: WaitEdges): void {
+    if (awaitsPermit === true) this.#permitWaiters.add(id);
+    for (const level of levels) append(this.#queuedAt, level, id);
+    for (const awaited of next) append(this.#waitersOf, awaited, id);
+  }
+}
+
+function append<Key>(lists: Map<Key, InvocationId[]>, key: Key, id: InvocationId): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [id]);
+  else list.push(id);
+}
+
+/** Asks an inspector for a list. It is empty if the partition has no leader that answers. */
+export async function askLeader<Item>(
+  { inspect }: Pick<Asker, "inspect">,
+  question: { readonly partitionId: number; readonly name: string; readonly request: unknown },
+): Promise<readonly Item[]> {
+  try {
+    const answer = await inspect({ ...question, patienceMs: ANSWER_MS_MAX });
+    return answer === undefined ? [] : decodeJson<readonly Item[]>(answer);
+  } catch (error) {
+    if (error instanceof ServerError) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,82 @@
+/** Finds the calls and attaches of a journal that have no result. Their payloads may be encrypted. */
+import { traitsOf } from "#core/journal/index";
+import {
+  decodeNotification,
+  type Future,
+  type InvocationId,
+  isInvocationless,
+  isNotificationType,
+  type JournalEntry,
+  parseInvocationId,
+} from "#core/model/index";
+import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
+import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
+import type { Wait } from "./wait.ts";
+
+export interface OpenCall extends Pick<Wait, "completionId" | "calleeId"> {
+  /** What an attach has named without a scope. */
+  readonly named?: CallSubject | undefined;
+}
+
+export function completionsOf({ completions, nested }: Future): Set<number> {
+  return new Set([...completions, ...nested.flatMap((future) => [...completionsOf(future)])]);
+}
+
+/** Reads a journal from its end, so that results come before the commands that asked for them. */
+export class OpenCallSearch {
+  readonly found: OpenCall[] = [];
+  readonly #awaited: Set<number> | undefined;
+  readonly #answered = new Set<number>();
+  readonly #calleeIds = new Map<number, string>();
+
+  /** @param awaited only these completions; the search empties the set */
+  constructor(awaited?: Set<number>) {
+    this.#awaited = awaited;
+  }
+
+  get isOver(): boolean {
+    return this.#awaited?.size === 0;
+  }
+
+  /** Takes the entry before the last one that it took. */
+  add({ type, body }: JournalEntry): void {
+    if (isNotificationType(type)) {
+      const { id, result } = decodeNotification(body);
+      if (id.kind !== "completion") return;
+      this.#answered.add(id.completionId);
+      if (result.kind === "invocation-id")
+        this.#calleeIds.set(id.completionId, result.invocationId);
+    } else if (traitsOf(type)?.awaits === "call") {
+      const call = readCall({ type, body }, this.#calleeIds);
+      const isAwaited = call !== undefined && (this.#awaited?.delete(call.completionId) ?? true);
+      if (isAwaited && !this.#answered.has(call.completionId)) this.found.push(call);
+    }
+  }
+}
+
+function readCall(
+  { type, body }: Pick<JournalEntry, "type" | "body">,
+  calleeIds: ReadonlyMap<number, string>,
+): OpenCall | undefined {
+  const command = decodeCommand(type, body);
+  // The handler waits for room in a limit, or for a stream.
+  if (command?.kind === "call" && isInvocationless(command.request.service)) return undefined;
+  let calleeId: InvocationId | undefined;
+  if (command?.kind === "call") calleeId = idOf(calleeIds.get(command.invocationIdCompletionId));
+  else if (command !== undefined && "target" in command) calleeId = idOfTarget(command.target);
+  else return undefined;
+  const target = "target" in command ? command.target : undefined;
+  const named = target?.kind === "invocation" || target?.scope ? undefined : target;
+  return calleeId && { completionId: command.completionId, calleeId, named };
+}
+
+function idOfTarget(target: AttachTarget): InvocationId | undefined {
+  return target.kind === "invocation"
+    ? idOf(target.invocationId)
+    : invocationIdOf({ ...target, scope: target.scope === "" ? undefined : target.scope });
+}
+
+function idOf(text: string | undefined): InvocationId | undefined {
+  const parsed = text === undefined ? undefined : parseInvocationId(text);
+  return parsed?.ok === true ? parsed.value : undefined;
+}
