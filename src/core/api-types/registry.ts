@@ -33,17 +33,37 @@ export interface ServiceReport {
   readonly in_force?: readonly InForce[] | undefined;
   /** Metadata that has no effect or is unclear, and limits that only one side names. */
   readonly warnings?: readonly string[] | undefined;
+  /** Only in the answer to a change, or to its dry run. */
+  readonly missed_calls?: MissedCalls | undefined;
+}
+
+/** The unfinished calls of a service that keep the values with which Stet accepted them. */
+interface MissedCalls {
+  /** What has changed, such as `stet.cost`. */
+  readonly metadata: readonly string[];
+  /** Null if Stet could not count them in time. */
+  readonly count: number | null;
 }
 
 /** The lines that a registration prints. Services may share a warning, which is said once. */
-export function printReports(services: readonly ServiceReport[]) {
+export function printReports(services: readonly (ServiceReport & { readonly name?: string })[]) {
   const warnings = new Set(services.flatMap((service) => service.warnings ?? []));
+  for (const { name = "the service", missed_calls: missed } of services) {
+    if (missed !== undefined) warnings.add(describeMissedCalls(name, missed));
+  }
   return {
     inForce: services
       .flatMap((service) => service.in_force ?? [])
       .map(({ subject, text }) => `${subject}: ${text}`),
     warnings: [...warnings].map((text) => `Warning: ${text}`),
   };
+}
+
+function describeMissedCalls(service: string, { metadata, count }: MissedCalls): string {
+  const earlier = `earlier ${new Intl.ListFormat("en").format(metadata)}`;
+  if (count === 1) return `1 unfinished call of ${service} keeps its ${earlier}`;
+  const text = `unfinished calls of ${service} keep their ${earlier}`;
+  return count === null ? `Any ${text}; Stet could not count them` : `${count} ${text}`;
 }
 
 /** The text of a service's `stet.scope`. */

@@ -17,6 +17,7 @@ export type {
 } from "./deployment-changes.ts";
 export { findDeployment, lambdaSettingsOf, requireRepeatable } from "./deployment-changes.ts";
 export { guardUri, revealUri } from "./deployment-secrets.ts";
+export { findFlowChanges } from "./flow-changes.ts";
 export type { ServiceRevision } from "./latest-services.ts";
 export { globOf } from "./limit-rules.ts";
 export { limitSnapshot } from "./limit-snapshot.ts";

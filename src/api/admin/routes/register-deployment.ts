@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { RegisteredDeployment } from "#core/api-types/registry";
 import { describeRelease } from "#runtime/releases/describe-release";
-import { findDeployment, requireRepeatable } from "#runtime/schema/index";
+import { findDeployment, requireRepeatable, type SchemaSnapshot } from "#runtime/schema/index";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -14,6 +14,7 @@ import {
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { changeWithForecast } from "../expiry-forecast.ts";
+import { withMissedCalls } from "../missed-calls.ts";
 import { releaseSchema, wishOf } from "../release-request.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
@@ -83,7 +84,11 @@ export const registerDeployment = route({
     if (known !== undefined && !isForced) {
       requireRepeatable(snapshot.document, known, release);
       if (!body.dry_run) await followDeclaredLimits(services, known.services, snapshot);
-      return reply({ outcome: "unchanged", deployment: known, snapshot }, apiVersion, services);
+      return reply(
+        { outcome: "unchanged", deployment: known, snapshot, before: snapshot },
+        apiVersion,
+        services,
+      );
     }
     const discovered = await discoverDeployment(services, connection, request);
     if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
@@ -106,15 +111,20 @@ export const registerDeployment = route({
     services.noteDeploymentChange();
     if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services, snapshot);
     if (!body.dry_run) await followExpiry(services, snapshot);
-    return reply({ ...outcome, snapshot: stored }, apiVersion, services);
+    return reply({ ...outcome, snapshot: stored, before: snapshot }, apiVersion, services);
   },
 });
 
-function reply(
-  { outcome, deployment, snapshot, expiry }: Outcome & Pick<RegisteredDeployment, "expiry">,
+interface Registered extends Outcome, Pick<RegisteredDeployment, "expiry"> {
+  /** The registry before the request. */
+  readonly before: SchemaSnapshot;
+}
+
+async function reply(
+  { outcome, deployment, snapshot, expiry, before }: Registered,
   apiVersion: number,
-  { rules }: AdminServices,
-): RouteReply {
+  services: AdminServices,
+): Promise<RouteReply> {
   if (outcome === "unchanged" && apiVersion === 2) {
     throw new AdminError(
       "DEPLOYMENT_CONFLICT",
@@ -122,12 +132,13 @@ function reply(
     );
   }
   const release = currentReleaseOf(snapshot.document, deployment);
+  const described = servicesOf(deployment, snapshot, services.rules.view().rules);
   return {
     status: outcome === "created" || (outcome === "overwritten" && apiVersion === 2) ? 201 : 200,
     headers: { location: `deployments/${deployment.id}` },
     json: {
       id: deployment.id,
-      services: servicesOf(deployment, snapshot, rules.view().rules),
+      services: await withMissedCalls(services, described, { before, after: snapshot }),
       min_protocol_version: deployment.minProtocolVersion,
       max_protocol_version: deployment.maxProtocolVersion,
       sdk_version: deployment.sdkVersion,

@@ -17,6 +17,7 @@ import { followDeclaredLimits } from "../declared-limits.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { forecastChange } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
+import { withMissedCalls } from "../missed-calls.ts";
 import { route } from "../route.ts";
 import { handlerBody, serviceBody } from "../service-body.ts";
 import { settingsOf } from "../views/service-settings.ts";
@@ -138,7 +139,8 @@ export const modifyService = route({
       const reports = reportsFor(identity, services, changed);
       const planned = serviceBody(findService(changed, name), changed, reports);
       const expiry = await forecastChange(services, before, changed);
-      return { status: 200, json: { ...planned, expiry } };
+      const [json] = await withMissedCalls(services, [planned], { before, after: changed });
+      return { status: 200, json: { ...json, expiry } };
     }
     const snapshot = registry.view();
     const latest = findService(snapshot, name);
@@ -147,8 +149,9 @@ export const modifyService = route({
       withdrawn.length > 0 || LASTING_SETTINGS.some((each) => body[each] !== undefined);
     if (namesExpiry) await requireFollowed(services.awaitLimits);
     else await followDeclaredLimits(services, [latest.service], before);
-    const reports = reportsFor(identity, services, snapshot);
-    return { status: 200, json: serviceBody(latest, snapshot, reports) };
+    const described = serviceBody(latest, snapshot, reportsFor(identity, services, snapshot));
+    const [json] = await withMissedCalls(services, [described], { before, after: changed });
+    return { status: 200, json };
   },
 });
 

@@ -10,6 +10,7 @@ import {
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { changeWithForecast } from "../expiry-forecast.ts";
+import { withMissedCalls } from "../missed-calls.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, type RouteRequest, route } from "../route.ts";
@@ -101,5 +102,7 @@ async function update(
   if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services, snapshot);
   if (!body.dry_run) await followExpiry(services, snapshot);
   const details = deploymentDetails(updated.deployment, updated.snapshot, { rules });
-  return { status: 200, json: { ...details, expiry: updated.expiry } };
+  const changed = { before: snapshot, after: updated.snapshot };
+  const described = await withMissedCalls(services, details.services, changed);
+  return { status: 200, json: { ...details, services: described, expiry: updated.expiry } };
 }

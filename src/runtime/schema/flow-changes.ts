@@ -1,0 +1,56 @@
+/** Which changes of flow control do not reach the calls that were accepted before them. */
+
+import type { StoredHandler, StoredService } from "./schema-document.ts";
+import type { SchemaSnapshot } from "./schema-snapshot.ts";
+import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
+
+/** A handler whose unfinished calls keep their earlier values of some metadata. */
+export interface FlowChange {
+  readonly service: string;
+  readonly handler: string;
+  /** Such as `stet.cost`. */
+  readonly metadata: readonly string[];
+}
+
+/** Compares the handlers that take new calls in two states of the registry. */
+export function findFlowChanges(
+  before: SchemaSnapshot,
+  after: SchemaSnapshot,
+): readonly FlowChange[] {
+  return after.latestRevisions().flatMap(({ service }) => {
+    const earlier = before.latestRevision(service.name)?.service;
+    if (earlier === undefined || earlier === service) return [];
+    const handlers = new Map(earlier.handlers.map((handler) => [handler.name, handler]));
+    return service.handlers.flatMap((handler) => {
+      const old = handlers.get(handler.name);
+      const metadata = old ? differences(valuesOf(earlier, old), valuesOf(service, handler)) : [];
+      return metadata.length > 0 ? { service: service.name, handler: handler.name, metadata } : [];
+    });
+  });
+}
+
+type Values = ReturnType<typeof valuesOf>;
+
+function valuesOf(service: StoredService, handler: StoredHandler) {
+  const { limit, cost = [], priority } = handlerFlowOf(service, handler) ?? {};
+  const places = flowPlacesOf({ ...service, handlers: [handler] });
+  // Otherwise `stet.concurrency` or `stet.rate` has given the limit, and a change of those reaches all.
+  const isNamed = places.some(({ texts }) => texts.limit !== undefined);
+  return {
+    hasLimit: limit !== undefined,
+    named: isNamed ? limit : undefined,
+    cost: cost.toSorted(([left], [right]) => left.localeCompare(right)),
+    priority,
+  };
+}
+
+function differences(old: Values, now: Values): readonly string[] {
+  const differs = (name: keyof Values) => JSON.stringify(old[name]) !== JSON.stringify(now[name]);
+  // A limit that reads nothing from a call also applies to the calls that had none.
+  const isFixed = now.named?.flat().every((part) => typeof part === "string") === true;
+  return [
+    ...(differs("named") && (old.hasLimit || !isFixed) ? ["stet.limit"] : []),
+    ...(differs("cost") ? ["stet.cost"] : []),
+    ...(differs("priority") ? ["stet.priority"] : []),
+  ];
+}
