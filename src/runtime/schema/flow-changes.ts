@@ -37,7 +37,6 @@ function valuesOf(service: StoredService, handler: StoredHandler) {
   // Otherwise `stet.concurrency` or `stet.rate` has given the limit, and a change of those reaches all.
   const isNamed = places.some(({ texts }) => texts.limit !== undefined);
   return {
-    hasLimit: limit !== undefined,
     named: isNamed ? limit : undefined,
     cost: cost.toSorted(([left], [right]) => left.localeCompare(right)),
     priority,
@@ -46,10 +45,10 @@ function valuesOf(service: StoredService, handler: StoredHandler) {
 
 function differences(old: Values, now: Values): readonly string[] {
   const differs = (name: keyof Values) => JSON.stringify(old[name]) !== JSON.stringify(now[name]);
-  // A limit that reads nothing from a call also applies to the calls that had none.
+  // A limit that reads nothing from a call also applies to the calls that had no `stet.limit`.
   const isFixed = now.named?.flat().every((part) => typeof part === "string") === true;
   return [
-    ...(differs("named") && (old.hasLimit || !isFixed) ? ["stet.limit"] : []),
+    ...(differs("named") && (old.named !== undefined || !isFixed) ? ["stet.limit"] : []),
     ...(differs("cost") ? ["stet.cost"] : []),
     ...(differs("priority") ? ["stet.priority"] : []),
   ];

@@ -9,8 +9,9 @@ import {
   type SuspendedStatus,
 } from "#core/model/index";
 import { findPause } from "#core/state-machine/flow-control/paused-queues";
+import { ownPaths } from "#core/state-machine/flow-control/ticket-plan";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
-import { limitPaths, type PartitionState } from "#core/state-machine/index";
+import type { PartitionState } from "#core/state-machine/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { completionsOf, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
@@ -132,10 +133,9 @@ function neededLevels(
   { metadata }: InvocationStatus,
 ): readonly string[] {
   const claims = metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
-  const asked = claims?.tickets.filter(({ state }) => state === "asked") ?? [];
-  const paths = [...asked, ...(claims?.wanted ?? [])].map(({ ticket }) => ticket.path);
-  if (metadata.flow?.limit !== undefined) paths.push(metadata.flow.limit);
-  return [...new Set([...limitPaths(metadata), ...paths.flatMap(levelsOf)])];
+  // It may have given back the slots of its permits, and then asks for them again.
+  const paths = claims?.permits.map(({ path }) => path) ?? [];
+  return [...new Set([...ownPaths(state.rules(), metadata), ...paths].flatMap(levelsOf))];
 }
 
 function openCallsOf(

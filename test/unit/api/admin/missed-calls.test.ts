@@ -23,7 +23,7 @@ test.each<[Texts, Texts, string | undefined]>([
   [{ rate: "1/1s" }, { concurrency: "2" }, undefined],
   [{ cost: "tokens=1, images=1" }, { cost: "images=1,tokens=1", used: "tokens=2" }, undefined],
   [{}, { limit: "openai/{scope}" }, "stet.limit"],
-  [{ rate: "1/1s" }, { limit: "openai" }, "stet.limit"],
+  [{ rate: "1/1s" }, { limit: "openai" }, undefined],
   [{ limit: "openai" }, { rate: "1/1s" }, "stet.limit"],
   [{ limit: "openai/{$.a}" }, { limit: "openai/{$.b}" }, "stet.limit"],
   [{ limit: "openai" }, {}, "stet.limit"],
