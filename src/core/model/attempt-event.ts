@@ -1,6 +1,6 @@
 import type { JournalCommand } from "./command.ts";
 import type { Failure, InvocationResult } from "./failure.ts";
-import type { FailureNote } from "./flow.ts";
+import type { FailureNote, Rejection } from "./flow.ts";
 import type { Future } from "./future.ts";
 import type { DeploymentId } from "./ids.ts";
 
@@ -43,6 +43,8 @@ export type AttemptEvent =
       readonly result: InvocationResult;
       /** Answer with ProposeRunCompletionAck instead of the full notification (v7). */
       readonly ackOnly: boolean;
+      /** The step has failed for good, with an error on which a limit backs off. */
+      readonly rejection?: Rejection | undefined;
     }
   | { readonly kind: "suspend"; readonly future: Future; readonly recordEvent: boolean }
   | ({ readonly kind: "end" } & EndNote)

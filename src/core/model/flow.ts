@@ -102,6 +102,13 @@ export interface LimitGrant {
   readonly backOffOn: readonly string[];
 }
 
+/** An error on which a limit backs off. */
+export interface Rejection {
+  readonly word: string;
+  /** For how long, if the error says that. */
+  readonly delayMs?: number | undefined;
+}
+
 /** What limits are told of a failed attempt, whose error may be encrypted. */
 export interface FailureNote {
   /** The retry is so far away that others may have its slots. */

@@ -71,6 +71,7 @@ export {
   PRIORITY_HEADER,
   type Rate,
   RETRY_AFTER,
+  type Rejection,
   UNREADABLE_COST,
   type Units,
   type ZoneOffset,

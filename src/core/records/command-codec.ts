@@ -67,7 +67,7 @@ import {
   scheduleTurnCodec,
 } from "./schedule-codec.ts";
 import { streamBatchFields, streamRequestCodec } from "./stream-codec.ts";
-import { failureNoteCodec, permitCodec } from "./ticket-codec.ts";
+import { failureNoteCodec, permitCodec, rejectionCodec } from "./ticket-codec.ts";
 
 const commandEvent = {
   type: field(1, uint),
@@ -88,6 +88,7 @@ const storedEventCodec = union<AttemptEvent | LeanEvent>({
     completionId: field(1, uint),
     result: field(2, invocationResultCodec),
     ackOnly: field(3, bool),
+    rejection: optional(4, rejectionCodec),
   }),
   suspend: variant(4, { future: field(1, futureCodec), recordEvent: field(2, bool) }),
   end: variant(5, { notesCancel: optional(1, bool) }),

@@ -14,7 +14,7 @@ import {
   variant,
   word,
 } from "#base/wire-codec";
-import type { FailureNote } from "#core/model/index";
+import type { FailureNote, Rejection } from "#core/model/index";
 import type { BackOff } from "#core/state-machine/flow-control/home/back-off";
 import type { BudgetUse, Meter, RateUse } from "#core/state-machine/flow-control/home/meter";
 import type {
@@ -62,6 +62,11 @@ export const failureNoteCodec = message<FailureNote>({
   neverStarted: field(2, bool),
   word: optional(3, string),
   delayMs: optional(4, uint),
+});
+
+export const rejectionCodec = message<Rejection>({
+  word: field(1, string),
+  delayMs: optional(2, uint),
 });
 
 const ticketCodec = message<Ticket>({

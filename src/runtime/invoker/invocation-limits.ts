@@ -1,6 +1,6 @@
 /** The invoker asks limits before retries, and reports starts and rejections to them. */
 import type { Random } from "#base/random";
-import type { FailureNote, LimitGrant } from "#core/model/index";
+import type { AttemptEvent, FailureNote, LimitGrant, Rejection } from "#core/model/index";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
 import { findRetryAfter } from "./retry-after.ts";
@@ -112,6 +112,15 @@ export class InvocationLimits implements Deadline {
     return { word, delayMs: Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX) || undefined };
   }
 
+  /** The SDK records the last failure of a step as its result, and the attempt does not fail. */
+  markRejectedSteps(events: AttemptEvent[], nowMs: number): void {
+    for (const [index, event] of events.entries()) {
+      if (event.kind !== "run-completion" || event.result.kind !== "failure") continue;
+      const rejection = this.findRejection(event.result.failure.message, nowMs);
+      if (rejection !== undefined && this.countRejection()) events[index] = { ...event, rejection };
+    }
+  }
+
   /** Counts a rejection; false if it is one too many in a row to close a limit. */
   countRejection(): boolean {
     const sinceMs = this.#active.failingSinceMs;
@@ -121,8 +130,6 @@ export class InvocationLimits implements Deadline {
     return ++this.#rejections.count <= REJECTIONS_MAX;
   }
 }
-
-export type Rejection = Pick<FailureNote, "word" | "delayMs">;
 
 /** What the limits of an invocation are told of its failed attempt. */
 export function failureNoteOf(

@@ -432,6 +432,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   ): void {
     if (active.stream !== stream || active.phase !== "running") return;
     active.noteEvents(events);
+    active.limits?.markRejectedSteps(events, this.#options.clock.nowMs());
     if (outcome === undefined) {
       this.#noteRecovery(active, stream);
       active.report(events);

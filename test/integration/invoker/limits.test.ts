@@ -116,6 +116,7 @@ describe.concurrent("a provider that answers 429", () => {
     ["date", "ask", 5, { status: 429, headers: { "retry-after": inAnHour } }],
     ["milliseconds", "ask", 5, { status: 429, headers: { "retry-after-ms": "3600000" } }],
     ["permit", "askWithPermit", 5, ofAiSdk],
+    ["last-attempt", "ask", 1, ofAiSdk],
   ])(
     "gets one request, and then the quiet that it asks for: %s",
     async (limit, handler, attempts, error) => {

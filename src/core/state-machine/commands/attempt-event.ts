@@ -12,7 +12,7 @@ import { complete } from "../completion.ts";
 import { applyJournalCommand } from "../entries/journal-command.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { applyAskLimits, applyFailure } from "../flow-control/attempts.ts";
-import { reportStarts } from "../flow-control/returns.ts";
+import { reportRejection, reportStarts } from "../flow-control/returns.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { resume } from "../notifications.ts";
 import { completeWithOutput, endedByCancel } from "../output.ts";
@@ -87,6 +87,9 @@ function applyEvent(
       const { completionId, result, ackOnly } = event;
       const ack = ackOnly ? "short" : "full";
       draft.appendCompletion(NOTIFICATION_TYPES.run, completionId, result, ack);
+      if (event.rejection !== undefined && progress.status.metadata.hasClaims === true) {
+        reportRejection(turn, id, event.rejection);
+      }
       return "goes-on";
     }
     case "fail-attempt": {

@@ -1,5 +1,5 @@
 /** The side of an invocation: reporting starts, and giving tickets back. */
-import type { FailureNote, InvocationId, Units } from "#core/model/index";
+import type { FailureNote, InvocationId, Rejection, Units } from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { answerSenders, type Claimant, changeClaims, claimsOf, deleteClaims } from "./claims.ts";
@@ -78,6 +78,13 @@ export function reportStarts(turn: Turn, id: InvocationId, upTo: number): void {
   const selects = ({ state, grantedIndex, ticket }: HeldTicket): boolean =>
     state === "granted" && grantedIndex <= upTo && ticket.charge.length > 0;
   giveBack(turn, id, { selects, ends: () => false, hasStarted: true });
+}
+
+/** A step was rejected and has no retry left. Its limits back off, and the attempt goes on. */
+export function reportRejection(turn: Turn, id: InvocationId, { word, delayMs }: Rejection): void {
+  const selects = (held: HeldTicket): boolean => isGranted(held) && held.purpose !== "kept";
+  const outcome = { kind: "rejected", word, delayMs } as const;
+  giveBack(turn, id, { selects, ends: () => false, hasStarted: true, outcome });
 }
 
 /** A suspended invocation gives back its slots. It keeps its permits and its reservations. */

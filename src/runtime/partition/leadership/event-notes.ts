@@ -9,7 +9,8 @@ export function withNotes(
   reported: readonly AttemptEvent[],
   format: number,
 ): readonly AttemptEvent[] {
-  const events = allows(format, "trace-contexts") ? reported : reported.map(withoutTrace);
+  const traced = allows(format, "trace-contexts") ? reported : reported.map(withoutTrace);
+  const events = allows(format, "waits") ? traced : traced.map(withoutRejection);
   const last = events.at(-1);
   if (last === undefined || !allows(format, "event-notes")) return events;
   if (last.kind === "fail-attempt") return events.with(-1, { ...last, isOwnEvent: true });
@@ -21,4 +22,9 @@ function withoutTrace(event: AttemptEvent): AttemptEvent {
   if (event.kind !== "command" || !("call" in event.command)) return event;
   const { traceParent, ...call } = event.command.call;
   return traceParent === undefined ? event : { ...event, command: { ...event.command, call } };
+}
+
+function withoutRejection(event: AttemptEvent): AttemptEvent {
+  if (event.kind !== "run-completion" || event.rejection === undefined) return event;
+  return { ...event, rejection: undefined };
 }

@@ -183,7 +183,12 @@ const attemptEvent = union<AttemptEvent>({
     requiresAck: fc.boolean(),
     command: journalCommand,
   },
-  "run-completion": { completionId: uint, result, ackOnly: fc.boolean() },
+  "run-completion": {
+    completionId: uint,
+    result,
+    ackOnly: fc.boolean(),
+    rejection: optional(fc.record({ word: text, delayMs: optional(uint) })),
+  },
   suspend: { future, recordEvent: fc.boolean() },
   end: {},
   "fail-attempt": {
