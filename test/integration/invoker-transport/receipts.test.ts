@@ -62,6 +62,20 @@ test("once the header has worked, an error does not end the receipts", async () 
   expect(await ask()).toEqual(["receipt", 200]);
 });
 
+test.each([
+  [{ server: "hypercorn-h11" }, ["receipt", 200]],
+  [{ server: "nginx/1.22.1" }, [200]],
+  [{ via: "1.1 google" }, [200]],
+])("after a response with %j, the next request hears %j", async (headers, heard) => {
+  const ask = await connect((_, response) => {
+    response.writeContinue();
+    response.writeHead(200, headers).end();
+  });
+  await ask();
+
+  expect(await ask()).toEqual(heard);
+});
+
 test("a request with a receipt is not sent again when its kept connection closes", async () => {
   let count = 0;
   const ask = await connect((request, response) => {

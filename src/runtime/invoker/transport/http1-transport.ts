@@ -100,8 +100,8 @@ export class Http1Transport implements Transport {
         ? request.onReceived
         : undefined;
       const sent = this.#send(request, onReceived !== undefined);
-      sent.on("response", ({ statusCode = 0 }) => {
-        this.#continues.noteResponse(onReceived !== undefined, statusCode, performance.now());
+      sent.on("response", (response) => {
+        this.#continues.noteResponse(onReceived !== undefined, response, performance.now());
       });
       if (onReceived !== undefined) stream.awaitContinue(sent, onReceived);
       stream.start(sent, this.#options.connectTimeoutMs);
