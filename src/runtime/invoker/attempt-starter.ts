@@ -151,6 +151,7 @@ export class AttemptStarter {
     const { invocationId } = active;
     const parts = { owner, attempt, invocationId, inactivityTimeoutMs, mode };
     const stream = new AttemptStream(parts, environment);
+    stream.isLimited = active.limits !== undefined;
     active.stream = stream;
     active.phase = "running";
     active.lastAwaitingOn = undefined;

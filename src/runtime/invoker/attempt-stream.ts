@@ -132,6 +132,8 @@ export class AttemptStream
    * becomes false when the response ends or the handler has had its time; then `onGone` is called.
    */
   isDeparting = false;
+  /** Its invocation had a grant of its limits when it began. */
+  isLimited = false;
   /** The deployment has confirmed that it has the request, before the head of its response. */
   isReceived = false;
   /** No connection to the deployment could be opened. */

@@ -12,6 +12,8 @@ const LOOK_MS = 50;
 const CONNECTING_LOOKS_MAX = 4;
 /** The same while connections have free slots, so that the deployment is only slow to answer. */
 const FREE_SLOTS_LOOKS_MAX = 40;
+/** Looks for which a queue has to stand before handlers under a limit suspend for it. */
+const LIMITED_LOOKS_MIN = 100;
 /** A wait that is younger may be over before the handler has suspended. */
 export const WAIT_MS_MIN = 100;
 /** Silence after which a handler counts as waiting though it does not say so. */
@@ -29,6 +31,9 @@ export function onlyWaits({ isAwaiting, silentMs }: AttemptStream): boolean {
  *
  * Waiting costs a slot here and a stream at the deployment only as long as no other handler needs
  * them. A suspended handler runs again from its journal when there is something to do for it.
+ *
+ * Handlers under a limit come last, and never suspend for the reserve: each would give its slot in
+ * the limit to a further call.
  */
 export class SlotRelief implements Deadline {
   readonly #quota: Quota;
@@ -74,7 +79,8 @@ export class SlotRelief implements Deadline {
 
   #look(): void {
     this.#forgetUnwilling();
-    this.#ask(this.#missingSlots() - this.#asked.count);
+    this.#ask(this.#missingSlots(), (stream) => !stream.isLimited);
+    this.#ask(this.#quota.waitingCount, () => true);
     for (const [transport, looks] of this.#transports) {
       const { streamsQueued, connecting, hasFreeSlots } = transport.stats();
       if (streamsQueued === 0) {
@@ -85,7 +91,9 @@ export class SlotRelief implements Deadline {
       // If another connection opens soon, no invocation has to suspend.
       if (connecting > 0 && looks < CONNECTING_LOOKS_MAX) continue;
       if (hasFreeSlots === true && looks < FREE_SLOTS_LOOKS_MAX) continue;
-      this.#ask(streamsQueued - this.#asked.count, transport);
+      this.#ask(streamsQueued, (stream) => stream.transport === transport && !stream.isLimited);
+      if (looks < LIMITED_LOOKS_MIN) continue;
+      this.#ask(streamsQueued, (stream) => stream.transport === transport);
     }
     if (this.#missingSlots() > 0 || this.#transports.size > 0) {
       this.#deadlines.schedule(this, LOOK_MS);
@@ -97,13 +105,13 @@ export class SlotRelief implements Deadline {
     return Math.max(0, waitingCount + this.#reserveCount - freeCount);
   }
 
-  /** Asks up to `count` handlers, of one deployment or of all. */
-  #ask(count: number, transport?: Transport): void {
-    let left = count;
+  /** Asks handlers until `count` are about to suspend. */
+  #ask(count: number, selects: (stream: AttemptStream) => boolean): void {
+    let left = count - this.#asked.count;
     let stream = this.#silent.first;
     while (left > 0 && stream !== undefined && stream.silentMs >= WAIT_MS_MIN) {
       const next = stream.behind;
-      if (onlyWaits(stream) && (transport === undefined || stream.transport === transport)) {
+      if (selects(stream) && onlyWaits(stream)) {
         stream.askToSuspend();
         this.#asked.join(stream);
         left--;

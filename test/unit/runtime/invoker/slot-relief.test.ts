@@ -1,7 +1,7 @@
 /** Handlers that only wait make room for others. */
 import { describe, expect, test } from "vitest";
 import { encodeSignal, NOTIFICATION_TYPES } from "#core/model/index";
-import { entryOf, FakeNode, type FakeStream } from "./fake-node.ts";
+import { entryOf, FakeNode, type FakeStream, SERVICE } from "./fake-node.ts";
 import { awaiting, run, sleep, suspension } from "./messages.ts";
 
 const SUSPENSION = suspension({ awaitingOn: { waitingSignals: [17] } });
@@ -132,4 +132,44 @@ test("streams that wait beside free slots of a connection make others suspend on
   expect(askedOf(node)).toEqual([]);
   node.pass(1_000);
   expect(askedOf(node)).toEqual([0]);
+});
+
+describe("a handler under a limit", () => {
+  /** It waits for longest. One other handler waits too, and six are in a step. */
+  function limitedNode(slotCount: number): FakeNode {
+    const node = new FakeNode({ limits: { concurrentAttemptsMax: slotCount } });
+    const invocationId = node.invoke();
+    node.streams.length = 0;
+    const grant = { index: 1, atMs: 0, askNumber: undefined, owesReport: false, backOffOn: [] };
+    node.invoker.invoke(node, { invocationId, token: 2, target: SERVICE, grant });
+    for (let i = 0; i < 8; i++) {
+      if (i > 0) node.invoke();
+      node.stream.head();
+      node.stream.send(i < 2 ? awaiting(17) : run(1));
+    }
+    node.pass(200);
+    return node;
+  }
+
+  test("suspends after the others, and only for an invocation that waits for a slot", () => {
+    const node = limitedNode(8);
+    node.invoke();
+    expect(askedOf(node)).toEqual([1]);
+
+    node.invoke();
+    node.pass(100);
+
+    expect(askedOf(node)).toEqual([0, 1]);
+  });
+
+  test("suspends for streams without a connection only after a long time", () => {
+    const node = limitedNode(100);
+    node.streamsQueued = 2;
+    node.invoke();
+
+    node.pass(4_000);
+    expect(askedOf(node)).toEqual([1]);
+    node.pass(2_000);
+    expect(askedOf(node)).toEqual([0, 1]);
+  });
 });
