@@ -1,4 +1,4 @@
-/** Counts the unfinished calls that a change of `stet.limit`, `stet.cost` or `stet.priority` misses. */
+/** Counts the unfinished calls that a change of a limit, cost or priority misses. */
 import type { ServiceReport } from "#core/api-types/registry";
 import { findFlowChanges, type SchemaSnapshot } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
@@ -50,7 +50,8 @@ async function countUnfinished(
   const quoted = names.map((name) => `'${name.replaceAll("'", "''")}'`).join(", ");
   const query =
     "SELECT target_service_name AS service, target_handler_name AS handler, count(*) AS count " +
-    `FROM sys_invocation_status WHERE status <> 'completed' AND target_service_name IN (${quoted}) ` +
+    "FROM sys_invocation_status WHERE status <> 'completed' " +
+    `AND target_service_name IN (${quoted}) ` +
     `AND created_at <= '${new Date(clock.nowMs()).toISOString()}' GROUP BY service, handler`;
   try {
     const rows = await askThrough(introspection, AbortSignal.timeout(COUNT_MS_MAX))<Count>(query);

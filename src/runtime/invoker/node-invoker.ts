@@ -20,7 +20,7 @@ export interface NodeInvoker extends Invoker {
   busyHandlers(partitionId: number): readonly InvocationId[];
   /**
    * Asks the handlers that are at work, or under a rate or budget, to suspend. Resolves when they
-   * have, or after the time that a handler gets to end. What they finish is not done again elsewhere.
+   * have, or after the time that a handler gets to end. What they finish is not done again.
    */
   windDown(): Promise<void>;
   /**

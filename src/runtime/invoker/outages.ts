@@ -35,7 +35,7 @@ interface Outage {
   reachedAtMs: number;
   /** The invocation whose retry was last made as a probe. */
   probe: ActiveInvocation | undefined;
-  /** A proxy may fail for one service and not for another, so each has its own failures and probes. */
+  /** A proxy may fail for one service alone, so each has its own failures and probes. */
   readonly services: Map<string, { failedAtMs: number; probedAtMs: number }>;
   isLarge: boolean;
   startedCount: number;

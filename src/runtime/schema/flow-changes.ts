@@ -34,7 +34,7 @@ type Values = ReturnType<typeof valuesOf>;
 function valuesOf(service: StoredService, handler: StoredHandler) {
   const { limit, cost = [], priority } = handlerFlowOf(service, handler) ?? {};
   const places = flowPlacesOf({ ...service, handlers: [handler] });
-  // Otherwise `stet.concurrency` or `stet.rate` has given the limit, and a change of those reaches all.
+  // Otherwise `stet.concurrency` or `stet.rate` names the limit, and those reach all calls.
   const isNamed = places.some(({ texts }) => texts.limit !== undefined);
   return {
     named: isNamed ? limit : undefined,

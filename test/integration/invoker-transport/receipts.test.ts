@@ -1,4 +1,4 @@
-// Method: requests that want a receipt go over HTTP/1.1 to servers that answer, ignore or refuse it.
+// Method: requests that want a receipt go to servers that answer, ignore or refuse the header.
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";

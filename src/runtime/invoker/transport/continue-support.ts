@@ -14,7 +14,7 @@ const HANDLER_SERVER = /^(hypercorn|uvicorn|daphne|granian|jetty)/i;
  * responses show a proxy.
  *
  * Other proxies refuse it, and not all of them with 417. So until one such request has succeeded,
- * any error status pauses the header. If the next request fails without it too, it was not at fault.
+ * any error status pauses the header. If the next request fails without it too, the pause ends.
  */
 export class ContinueSupport {
   #hasWorked = false;

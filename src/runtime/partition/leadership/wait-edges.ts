@@ -20,7 +20,7 @@ import { completionsOf, type OpenCall, OpenCallSearch } from "../lost-waits/open
 export interface EdgesRequest {
   /** Of invocations or groups. */
   readonly ids: readonly InvocationId[];
-  /** A random number. It chooses the part of a list that is too long, so that all get their turn. */
+  /** This random number chooses a part of each list that is too long. */
   readonly offset: number;
 }
 

@@ -1,4 +1,4 @@
-/** Which waiting handlers have to give up their slots early. Partitions are asked outside the log. */
+/** Finds the holders that have to suspend early. It asks other partitions outside the log. */
 import type { InvocationId } from "#core/model/index";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
 import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";

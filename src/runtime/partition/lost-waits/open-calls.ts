@@ -1,4 +1,4 @@
-/** Finds the calls and attaches of a journal that have no result. Their payloads may be encrypted. */
+/** Finds the calls and attaches of a journal that have no result. Payloads may be encrypted. */
 import { traitsOf } from "#core/journal/index";
 import {
   decodeNotification,

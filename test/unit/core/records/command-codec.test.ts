@@ -175,6 +175,13 @@ const cause: fc.Arbitrary<AttemptFailure> = fc.record({
   relatedCommandName: optional(text),
   relatedCommandType: optional(text),
 });
+const rejection = optional(fc.record({ word: text, delayMs: optional(uint) }));
+const failureNote = fc.record({
+  freesSlots: fc.boolean(),
+  neverStarted: fc.boolean(),
+  word: optional(text),
+  delayMs: optional(uint),
+});
 const attemptEvent = union<AttemptEvent>({
   pin: { deploymentId, protocolVersion: fc.nat() },
   command: {
@@ -183,25 +190,10 @@ const attemptEvent = union<AttemptEvent>({
     requiresAck: fc.boolean(),
     command: journalCommand,
   },
-  "run-completion": {
-    completionId: uint,
-    result,
-    ackOnly: fc.boolean(),
-    rejection: optional(fc.record({ word: text, delayMs: optional(uint) })),
-  },
+  "run-completion": { completionId: uint, result, ackOnly: fc.boolean(), rejection },
   suspend: { future, recordEvent: fc.boolean() },
   end: {},
-  "fail-attempt": {
-    cause,
-    limits: optional(
-      fc.record({
-        freesSlots: fc.boolean(),
-        neverStarted: fc.boolean(),
-        word: optional(text),
-        delayMs: optional(uint),
-      }),
-    ),
-  },
+  "fail-attempt": { cause, limits: optional(failureNote) },
   started: { upTo: uint },
   "ask-limits": { number: uint },
   pause: { cause: optional(cause), isAskedFor: optional(fc.boolean()) },
