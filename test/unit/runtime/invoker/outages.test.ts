@@ -218,7 +218,8 @@ test("a proxy's error of an hour ago does not count towards the five seconds", (
 });
 
 test("a call makes every retry while the outage of another service is shared", () => {
-  const outage = new Outage(200);
+  // Its retries are due half way between two probes of the others.
+  const outage = new Outage(150);
   outage.node.invoke(OBJECT);
 
   outage.stayDown(3_100);
