@@ -2,6 +2,7 @@
  * The spans that follow from the tables: start and end of an invocation, and its waits. Their ids
  * and times come from stored rows, so any leader can finish what another one began.
  */
+
 import { describeEntry } from "#core/journal/index";
 import {
   COMMAND_TYPES,
@@ -12,6 +13,7 @@ import {
   type JournalEntry,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
+import { queueOf } from "#core/state-machine/index";
 import type { RecordTrace } from "#runtime/partition/partition-tracer";
 import { deriveSpanId } from "./ids.ts";
 import { messageOf, type Recorder } from "./recorder.ts";
@@ -124,16 +126,18 @@ function startSpan(traced: TracedInvocation, timeMs: number): Span {
   });
 }
 
+const QUEUES = { key: "key", group: "group", tickets: "limit", arrival: "limit" } as const;
+
 /** The time since the row last changed, in which the invocation did not run. */
 function waitSpan(traced: TracedInvocation, status: InvocationStatus, endMs: number): Span {
-  const queue = status.kind === "inboxed" ? status.queue.kind : undefined;
+  const queue = queueOf(status);
   return spanOf(traced, {
     scope: "stet",
     name: `invocation-${queue === undefined ? status.kind : "queued"} ${traced.title}`,
     spanId: deriveSpanId(`${traced.startId} wait`, status.modifiedAtMs),
     startMs: status.modifiedAtMs,
     endMs,
-    attributes: queue === undefined ? {} : { "stet.queue": queue === "inbox" ? "key" : queue },
+    attributes: queue === undefined ? {} : { "stet.queue": QUEUES[queue] },
   });
 }
 

@@ -4,7 +4,7 @@
  * It does not speak HTTP, and it does not know how a deployment is reached; it is given an invoker.
  */
 
-export { findPause, type PartitionState } from "#core/state-machine/index";
+export { type PartitionState, type Wait, waitOf } from "#core/state-machine/index";
 export { Admission } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
 export { type Caller, callerOf } from "./caller.ts";
@@ -41,7 +41,6 @@ export type {
   ProgressState,
 } from "./following/progress.ts";
 export { markOf } from "./following/progress.ts";
-export { findFullLimit } from "./inspection/full-limit.ts";
 export type {
   InspectedPartition,
   InspectionRequest,

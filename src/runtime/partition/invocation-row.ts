@@ -1,6 +1,6 @@
 import { originalStatusOf, stateOf } from "#core/journal/index";
 import type { InvocationId, InvocationMetadata, InvocationStatus } from "#core/model/index";
-import { waitsWithTickets } from "#core/state-machine/flow-control/tickets";
+import { queueOf } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InvocationRow } from "./client.ts";
 
@@ -22,6 +22,7 @@ export function invocationRow(
   const { metadata } = status;
   const visible = originalStatusOf(status, attempt);
   const facts = visible === "pending" ? pendingFacts(status) : startedFacts(status);
+  const queue = queueOf(status);
   const isScheduledStart = metadata.executionTimeMs !== undefined;
   const ended = status.kind === "completed" ? status : undefined;
   return {
@@ -53,16 +54,19 @@ export function invocationRow(
     journalSize: facts.journalSize,
     journalCommandsSize: facts.commandCount,
     awaiting: status.kind === "suspended" ? status.awaiting : undefined,
-    waitsFor: visible === "pending" ? causeOf(status) : undefined,
-    ...(waitsWithTickets(status) && { hasTicket: true }),
+    waitsFor: visible === "pending" ? CAUSES[queue ?? "invoker"] : undefined,
+    ...(queue === "tickets" && { hasTicket: true }),
     attempt: visible === "pending" ? undefined : attempt,
   };
 }
 
-function causeOf(status: InvocationStatus): InvocationRow["waitsFor"] {
-  if (status.kind !== "inboxed") return "slot";
-  return status.queue.kind === "inbox" ? "lock" : status.queue.kind;
-}
+const CAUSES = {
+  key: "lock",
+  group: "group",
+  tickets: "limit",
+  arrival: "limit",
+  invoker: "slot",
+} as const;
 
 function startedFacts(status: InvocationStatus) {
   switch (status.kind) {

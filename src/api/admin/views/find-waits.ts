@@ -7,19 +7,17 @@ import {
   CANCEL_SIGNAL,
   type Future,
   formatTime,
-  type InboxedStatus,
   type InvocationId,
   type InvocationStatus,
-  instanceOf,
   isInvocationless,
   queueIdOf,
   streamIdOf,
 } from "#core/model/index";
 import { nameInScope } from "#runtime/calls/inherited-scope";
-import { findFullLimit, findPause, type PartitionState } from "#runtime/partition/index";
+import { type PartitionState, type Wait, waitOf } from "#runtime/partition/index";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueue, positionIn } from "./key-queue.ts";
-import { attemptWaitOf, type Places, permitWaitsOf } from "./limit-waits.ts";
+import { limitWaitOf, type Places } from "./limit-waits.ts";
 
 /** All that is missing, and whether one of it is enough. */
 export interface Waits {
@@ -44,57 +42,49 @@ const AWAITING_VERSION = 7;
 const WAITS_MAX = 100;
 
 export function findWaits(inspected: Inspected): Waits {
-  const { id, status, attemptOf } = inspected;
-  const since = formatTime(status.kind === "completed" ? 0 : status.modifiedAtMs);
-  const one = (wait: object): Waits => ({
-    waitingFor: [{ since, step_index: null, ...wait } as WaitingFor],
+  const { id, status, state, attemptOf, places } = inspected;
+  const wait = waitOf(state, id);
+  if (wait === undefined) return NOTHING;
+  const one = (facts: object): Waits => ({
+    waitingFor: [{ since: formatTime(wait.sinceMs), step_index: null, ...facts } as WaitingFor],
     needs: "all",
   });
-  const limit = attemptWaitOf(inspected);
-  if (limit !== undefined) return one(limit);
-  switch (status.kind) {
-    case "scheduled": {
-      const { executionTimeMs = status.modifiedAtMs } = status.metadata;
-      return one({ kind: "start", until: formatTime(executionTimeMs) });
+  const { reason } = wait;
+  switch (reason.kind) {
+    case "delay":
+      return one({ kind: "start", until: formatTime(reason.untilMs) });
+    case "key": {
+      const holder = reason.holder && linkTo(state, reason.holder, { attemptOf });
+      const position = positionIn(inspected.keyQueue, reason.sequence);
+      return one({ kind: "lock", holder: holder ?? null, position });
     }
-    case "inboxed":
-      return one({ ...queueOf(inspected, status), since: formatTime(status.inboxedAtMs) });
+    case "group":
+      return one({ kind: "group", mode: reason.mode });
+    case "paused-queue":
+      return one({ kind: "queue", queue: queueIdOf({ id, ...status.metadata }) });
+    case "ticket":
+      return one(limitWaitOf(reason.ticket, places));
+    case "scope":
+      return one({ kind: "limit", path: reason.path, limit: reason.concurrency ?? null });
     case "paused":
       return one({ kind: "resume" });
     case "suspended":
-      return awaited(inspected, status.awaiting);
+      return awaited(inspected, wait, reason.awaiting);
     case "invoked":
-      return duringAttempt(inspected, attemptOf(id)) ?? one({ kind: "slot" });
-    case "completed":
-      return NOTHING;
+      return duringAttempt(inspected, wait, attemptOf(id)) ?? one({ kind: "slot" });
   }
 }
 
 const NOTHING: Waits = { waitingFor: [], needs: "all" };
 
-function queueOf(inspected: Inspected, status: InboxedStatus): object {
-  const { id, state, attemptOf } = inspected;
-  const { queue, metadata } = status;
-  if (queue.kind === "group") return { kind: "group", mode: metadata.flow?.group?.mode };
-  if (queue.kind === "limit" && findPause(state, id, metadata) !== undefined) {
-    return { kind: "queue", queue: queueIdOf({ id, ...metadata }) };
-  }
-  if (queue.kind === "limit") {
-    const limit = findFullLimit(state, status);
-    const path = limit?.path ?? metadata.target.scope ?? "";
-    return { kind: "limit", path, limit: limit?.concurrency ?? null };
-  }
-  const instance = instanceOf(metadata.target);
-  const owner = state.objects.lock(instance);
-  const position = positionIn(inspected.keyQueue, queue.sequence);
-  const holder = owner === undefined ? undefined : linkTo(state, owner, { attemptOf });
-  return { kind: "lock", holder: holder ?? null, position };
-}
-
 /** Undefined: no attempt has begun. */
-function duringAttempt(inspected: Inspected, attempt: Attempt | undefined): Waits | undefined {
+function duringAttempt(
+  inspected: Inspected,
+  wait: Wait,
+  attempt: Attempt | undefined,
+): Waits | undefined {
   if (attempt === undefined || attempt.phase === "ready") return undefined;
-  if (attempt.phase === "running") return awaited(inspected, attempt.lastAwaitingOn);
+  if (attempt.phase === "running") return awaited(inspected, wait, attempt.lastAwaitingOn);
   const { nextRetryAtMs, lastFailure } = attempt;
   const until = formatTime(Math.floor(nextRetryAtMs ?? inspected.status.modifiedAtMs));
   const { id, state } = inspected;
@@ -108,9 +98,8 @@ function duringAttempt(inspected: Inspected, attempt: Attempt | undefined): Wait
  * What has not come of a future. Without one, it is the handler's own step, if one is at work; of
  * handlers that do not say what they await, it is what they have asked for.
  */
-function awaited(inspected: Inspected, future: Future | undefined): Waits {
-  const { id, status, state } = inspected;
-  const permits = permitWaitsOf(inspected);
+function awaited(inspected: Inspected, { permits }: Wait, future: Future | undefined): Waits {
+  const { id, status, state, places } = inspected;
   const { entries, notifications } = state.journals.view(id);
   const reader = stepsIn(id, entries);
   const steps: Step[] = [];
@@ -136,7 +125,9 @@ function awaited(inspected: Inspected, future: Future | undefined): Waits {
   for (const step of steps.slice(0, WAITS_MAX - waitingFor.length)) {
     const permit = permits.find(({ completionId }) => reader.waitingFor(completionId) === step);
     const facts = { since: formatTime(step.startMs), step_index: step.index };
-    waitingFor.push(permit ? { ...facts, ...permit.wait } : waitForStep(step, inspected));
+    waitingFor.push(
+      permit ? { ...facts, ...limitWaitOf(permit.ticket, places) } : waitForStep(step, inspected),
+    );
   }
   return { waitingFor, needs: future !== undefined && needsOne(future) ? "one" : "all" };
 }

@@ -16,8 +16,16 @@ test("what an invocation waits for is told without reading its journal again", (
     appendedAtMs: 1,
   });
   const entries = Array.from({ length: 1_000 }, entry);
-  const status = { kind: "suspended", modifiedAtMs: 1, awaiting: undefined, metadata: {} };
-  const state = { journals: { view: () => ({ entries, notifications: new Map() }) } };
+  const status = {
+    kind: "suspended",
+    modifiedAtMs: 1,
+    awaiting: undefined,
+    metadata: { target: {} },
+  };
+  const state = {
+    invocations: { get: () => status },
+    journals: { view: () => ({ entries, notifications: new Map() }) },
+  };
   const inspected = { id: ID, status, state, attemptOf: () => undefined } as unknown as Inspected;
   const look = () => {
     reads = 0;
@@ -40,8 +48,11 @@ test.each([
   (combinator, needs) => {
     const node = { combinator, completions: [], signals: [17, 18], namedSignals: [], nested: [] };
     const awaiting = { ...node, combinator: "first-completed", signals: [1], nested: [node] };
-    const status = { kind: "suspended", modifiedAtMs: 1, awaiting, metadata: {} };
-    const state = { journals: { view: () => ({ entries: [], notifications: new Map() }) } };
+    const status = { kind: "suspended", modifiedAtMs: 1, awaiting, metadata: { target: {} } };
+    const state = {
+      invocations: { get: () => status },
+      journals: { view: () => ({ entries: [], notifications: new Map() }) },
+    };
     const inspected = { id: ID, status, state, attemptOf: () => undefined } as unknown as Inspected;
 
     expect(findWaits(inspected)).toMatchObject({ needs, waitingFor: [{}, {}] });

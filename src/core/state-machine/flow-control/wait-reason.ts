@@ -1,0 +1,149 @@
+/**
+ * Why a call waits, since when, and what it holds meanwhile. Views, SQL, traces and the search for
+ * stalled limits all read it here. It is derived from the rows, and nothing stores a copy.
+ */
+import {
+  type CallGroup,
+  type Future,
+  type InboxedStatus,
+  type InvocationId,
+  type InvocationStatus,
+  instanceOf,
+} from "#core/model/index";
+import type { PartitionState } from "../partition-state.ts";
+import { limitPaths, matchingRule } from "./limits.ts";
+import { findPause } from "./paused-queues.ts";
+import {
+  type Claims,
+  type HeldTicket,
+  hasLevel,
+  levelsOf,
+  type Ticket,
+  WITH_TICKETS,
+} from "./tickets.ts";
+
+export type WaitReason =
+  | { readonly kind: "delay"; readonly untilMs: number }
+  | { readonly kind: "key"; readonly holder: InvocationId | undefined; readonly sequence: number }
+  | { readonly kind: "group"; readonly homeId: InvocationId; readonly mode: CallGroup["mode"] }
+  | { readonly kind: "paused-queue" }
+  /** A start, a resume or a retry. Only the home of the ticket knows what its limit lacks. */
+  | { readonly kind: "ticket"; readonly ticket: Ticket }
+  /** It waits without a ticket. `concurrency` is undefined if a slot has just become free. */
+  | { readonly kind: "scope"; readonly path: string; readonly concurrency: number | undefined }
+  | { readonly kind: "paused" }
+  | { readonly kind: "suspended"; readonly awaiting: Future }
+  /** The invoker has it. Only that knows whether it runs, waits, or backs off. */
+  | { readonly kind: "invoked" };
+
+/** Slots that a call has under one limit. */
+export interface Holding {
+  readonly kind: "slot" | "until-end" | "permit";
+  readonly path: string;
+  /** The levels of the path on which it has a slot. */
+  readonly levels: readonly string[];
+  /** Of its ticket; undefined if the call began without one, before its scope had a rule. */
+  readonly number: number | undefined;
+  /** Set if it is only a lease: the slots go back then, unless the call has started. */
+  readonly leaseUntilMs: number | undefined;
+}
+
+export interface Wait {
+  readonly reason: WaitReason;
+  readonly sinceMs: number;
+  readonly holdsKey: boolean;
+  readonly holds: readonly Holding[];
+  /** The permits that its handler has asked for, and that are not granted. */
+  readonly permits: readonly { readonly completionId: number; readonly ticket: Ticket }[];
+}
+
+/**
+ * The queue of a call, for readers that have only its status. `arrival` is the queue in order of
+ * arrival: for a paused queue, or for a scope while rules have no turns.
+ */
+export function queueOf(status: InvocationStatus) {
+  if (status.kind !== "inboxed") return undefined;
+  const { kind, sequence } = status.queue;
+  if (kind === "limit") return sequence === WITH_TICKETS ? "tickets" : "arrival";
+  return kind === "inbox" ? "key" : kind;
+}
+
+/** Undefined if the call has ended, or does not exist. */
+export function waitOf(state: PartitionState, id: InvocationId): Wait | undefined {
+  const status = state.invocations.get(id);
+  if (status === undefined || status.kind === "completed") return undefined;
+  const { target, hasClaims } = status.metadata;
+  const claims = hasClaims === true ? state.limits.claims.get(id) : undefined;
+  const asked = claims?.tickets.filter((held) => held.state === "asked") ?? [];
+  const awaited = asked.find(({ ticket }) => ticket.number === claims?.awaited);
+  const byPermit = new Map(asked.map(({ permit, ticket }) => [permit, ticket]));
+  return {
+    reason: awaited ? { kind: "ticket", ticket: awaited.ticket } : reasonOf(state, id, status),
+    sinceMs: status.kind === "inboxed" ? status.inboxedAtMs : status.modifiedAtMs,
+    holdsKey: target.key !== undefined && state.objects.lock(instanceOf(target)) === id,
+    holds: [...directSlotsOf(status, claims), ...(claims?.tickets.flatMap(holdingOf) ?? [])],
+    permits: (claims?.permits ?? []).flatMap(({ name, completionId }) => {
+      const ticket = byPermit.get(name);
+      return completionId === undefined || ticket === undefined ? [] : { completionId, ticket };
+    }),
+  };
+}
+
+function reasonOf(
+  state: PartitionState,
+  id: InvocationId,
+  status: Exclude<InvocationStatus, { readonly kind: "completed" }>,
+): WaitReason {
+  switch (status.kind) {
+    case "scheduled":
+      return { kind: "delay", untilMs: status.metadata.executionTimeMs ?? status.modifiedAtMs };
+    case "inboxed":
+      return reasonInQueue(state, id, status);
+    case "suspended":
+      return { kind: "suspended", awaiting: status.awaiting };
+    default:
+      return { kind: status.kind };
+  }
+}
+
+function reasonInQueue(state: PartitionState, id: InvocationId, status: InboxedStatus): WaitReason {
+  const { metadata } = status;
+  const queue = queueOf(status);
+  const group = metadata.flow?.group;
+  if (queue === "group" && group !== undefined) {
+    return { kind: "group", homeId: metadata.seat?.homeId ?? group.id, mode: group.mode };
+  }
+  if (queue === "key") {
+    const holder = state.objects.lock(instanceOf(metadata.target));
+    return { kind: "key", holder, sequence: status.queue.sequence };
+  }
+  if (findPause(state, id, metadata) !== undefined) return { kind: "paused-queue" };
+  for (const path of limitPaths(metadata)) {
+    const concurrency = matchingRule(state.rules(), path)?.concurrency;
+    if (concurrency !== undefined && state.flow.slotsInUse(path) >= concurrency) {
+      return { kind: "scope", path, concurrency };
+    }
+  }
+  return { kind: "scope", path: metadata.target.scope ?? "", concurrency: undefined };
+}
+
+function directSlotsOf(status: InvocationStatus, claims: Claims | undefined): readonly Holding[] {
+  const levels = limitPaths(status.metadata);
+  const path = levels.at(-1);
+  if (path === undefined || !(claims?.holdsSlots ?? status.kind === "invoked")) return [];
+  return [{ kind: "slot", path, levels, number: undefined, leaseUntilMs: undefined }];
+}
+
+const KINDS: Partial<Record<HeldTicket["purpose"], Holding["kind"]>> = {
+  run: "slot",
+  kept: "until-end",
+  permit: "permit",
+};
+
+function holdingOf({ ticket, purpose, state }: HeldTicket): readonly Holding[] {
+  const { path, slotLevels, number } = ticket;
+  const kind = KINDS[purpose];
+  if (kind === undefined || state === "asked") return [];
+  const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
+  return [{ kind, path, levels, number, leaseUntilMs: undefined }];
+}
