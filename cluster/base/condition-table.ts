@@ -262,6 +262,16 @@ export const CONDITION_KINDS = {
       "wait. The limit opens by itself once a call succeeds",
     alertAfter: "1m",
   },
+  LIMIT_STALLED: {
+    component: "partition",
+    severity: "warning",
+    meaning: "Calls wait for a limit or in a group, and nothing has moved for five minutes",
+    action:
+      'Look at the holders with "stet invocations describe", and resume, cancel or kill them. ' +
+      'If they wait for each other, raising the limit with "stet rules set" also ends it',
+    lastsMs: 15_000,
+    alertAfter: "1m",
+  },
   ...SERVICE_NOTICES,
   CLOCKS_DIFFER: {
     component: "cluster",

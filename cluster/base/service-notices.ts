@@ -20,6 +20,12 @@ export const SERVICE_NOTICES = {
     meaning: "Rules and handlers do not name the same limit or unit, so it limits nothing",
     action: 'Correct the rule with "stet rules set", or the metadata of the handler',
   },
+  BUDGET_SPENT: {
+    component: "partition",
+    severity: "notice",
+    meaning: "Calls wait for the next period of a budget",
+    action: 'They continue by themselves then. To let them go now, raise it with "stet rules set"',
+  },
   VALUE_UNREADABLE: {
     component: "invoker",
     severity: "notice",

@@ -170,6 +170,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: A limit has been backing off for ten minutes: every call that it lets try is rejected"
           description: 'Check the quota and the state of what these calls use; "stet rules usage" shows how many wait. The limit opens by itself once a call succeeds'
+      - alert: StetLimitStalled
+        expr: max by (cluster_name, node_name) (stet_condition{code="LIMIT_STALLED"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: Calls wait for a limit or in a group, and nothing has moved for five minutes"
+          description: 'Look at the holders with "stet invocations describe", and resume, cancel or kill them. If they wait for each other, raising the limit with "stet rules set" also ends it'
       - alert: StetClocksDiffer
         expr: max by (cluster_name, node_name) (stet_condition{code="CLOCKS_DIFFER"}) > 0
         for: 5m

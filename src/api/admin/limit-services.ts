@@ -122,9 +122,9 @@ function limitInspection(
     partitionOf: (id) => inspection.partitionOf(id),
     partitionOfKey: (key) => inspection.partitionOfKey(key),
     async inspect(whole) {
-      // The place of a call under a limit counts the calls of others.
+      // The place of a call under a limit counts the calls of others, who may hold its slots.
       const isPlaced = whole.name === "console.invocation" || whole.name === "console.lines";
-      const request = { ...(whole.request as Named), hidesPlaces: true };
+      const request = { ...(whole.request as Named), hidesPlaces: true, limits };
       const asked = isPlaced ? { ...whole, request } : whole;
       const { id, ids = [], service = "", key, scope } = asked.request as Named;
       switch (asked.name as keyof Questions) {

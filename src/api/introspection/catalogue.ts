@@ -10,7 +10,12 @@ import { sysInvocationStatus } from "./tables/sys-invocation-status.ts";
 import { sysJournal } from "./tables/sys-journal.ts";
 import { sysJournalEvents } from "./tables/sys-journal-events.ts";
 import { sysKeyedServiceStatus } from "./tables/sys-keyed-service-status.ts";
-import { sysLimitAmounts, sysLimitLevels, sysLimitWaits } from "./tables/sys-limits.ts";
+import {
+  sysLimitAmounts,
+  sysLimitHolders,
+  sysLimitLevels,
+  sysLimitWaits,
+} from "./tables/sys-limits.ts";
 import { sysPromise } from "./tables/sys-promise.ts";
 import { sysRuleLimits, sysRules } from "./tables/sys-rules.ts";
 import { sysSchedule } from "./tables/sys-schedule.ts";
@@ -36,6 +41,7 @@ export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
     sysLimitLevels,
     sysLimitAmounts,
     sysLimitWaits,
+    sysLimitHolders,
     sysSchedule,
     sysStreams,
     sysStreamMessages,

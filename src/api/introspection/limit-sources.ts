@@ -59,6 +59,7 @@ function inScopes(scanner: PartitionScanner, scopes?: readonly string[]): Partit
     schedules: (filter) => scanner.schedules(filter),
     limitLevels: () => scanner.limitLevels(),
     limitWaits: () => scanner.limitWaits(),
+    limitHolders: () => scanner.limitHolders(),
     audit: () => scanner.audit(),
   };
 }
@@ -96,6 +97,7 @@ function limitScanner(
         yield page.map((row) => ({ ...row, position: null, expected_at: null }));
       }
     },
+    limitHolders: () => filtered(scanner.limitHolders(), ({ call }) => within(call)),
     // It tells of everybody.
     async *audit() {},
     state: (filter) => filtered(scanner.state(filter), ownsState),

@@ -37,13 +37,13 @@ function listCommand(): Command {
   return runs(watchedCommand("list", description).alias("ls"), async (run) => {
     const { summary, outlook, lines } = await readCauses(run);
     const { sentence, causes, indexing } = summary;
-    const { failing_schedules, changes } = outlook;
+    const { failing_schedules, stalls = [], changes } = outlook;
     const rows = lines.map(({ fingerprint, state, count, target, trend, since, why, known }) => [
       ...[fingerprint, state, count, target, trend, run.times.at(since)],
       known === undefined ? why : `(known: ${known.note}) ${why}`,
     ]);
     const changed = changes.slice(0, CHANGES_SHOWN).map(({ at, text }) => [run.times.at(at), text]);
-    run.report({ sentence, indexing, causes, failing_schedules, changes }, () =>
+    run.report({ sentence, indexing, causes, stalls, failing_schedules, changes }, () =>
       [
         sentence,
         rows.length === 0
@@ -95,15 +95,18 @@ async function readCauses(run: Run) {
     askIndex<Summary>(run, "/stet/summary"),
     run.client.call<Outlook>("/stet/outlook"),
   ]);
-  const lines = [...summary.causes.map(lineOf), ...outlook.failing_schedules.map(scheduleLineOf)];
+  const causes = [...(outlook.stalls ?? []), ...summary.causes];
+  const lines = [...causes.map(lineOf), ...outlook.failing_schedules.map(scheduleLineOf)];
   return { summary, outlook, lines };
 }
 
 function lineOf(cause: Cause): Line {
   const { service, key, handler, step, message, held_by } = cause;
-  const why = held_by === null ? [step, message] : [`behind ${handler} ${held_by}`];
+  const why =
+    held_by === null || cause.stalled ? [step, message] : [`behind ${handler} ${held_by}`];
   const target = inScope(`${service}/${key ?? handler}`, cause.scope);
-  return { ...cause, target, why: why.filter(Boolean).join(": ") };
+  const state = cause.stalled ? "stalled" : cause.state;
+  return { ...cause, state, target, why: why.filter(Boolean).join(": ") };
 }
 
 function scheduleLineOf(schedule: FailingSchedule): Line {

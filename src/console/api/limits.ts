@@ -5,6 +5,7 @@ import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
 import type { PausedQueues } from "#core/api-types/server";
 import { unhashPath } from "#core/model/rule-pattern";
 import { Refusal, request, runSql } from "./client.ts";
+import { listInvocations } from "./invocations.ts";
 
 export interface Rule extends FlowSettings {
   readonly pattern: string;
@@ -25,19 +26,24 @@ export interface Usage {
   readonly name?: string;
   readonly running: number;
   readonly waiting: number;
+  /** Those that wait for this rule, and not for another on their path. Missing if all do. */
+  readonly held?: number;
 }
 
+/** The calls of one service, key, scope and limit key that wait to start. */
 export interface Queue {
   readonly id: string;
+  /** How many queues it stands for: a plain service has many. Only a single one can be paused. */
+  readonly queue_count?: number;
+  /** The call that has waited longest, and why it waits. */
+  readonly first?: string;
+  readonly reason?: string | undefined;
   readonly service?: string;
   readonly key?: string;
   readonly scope?: string;
   readonly limit_key?: string;
   readonly waiting: number;
   readonly oldest?: string;
-  readonly blocked_on?: string;
-  /** JSON, with the rule that it waits for. */
-  readonly blocked_by?: string;
   /** Calls that wait in all queues. */
   readonly total?: number;
   readonly isPaused: boolean;
@@ -64,35 +70,45 @@ const USAGES = `WITH used AS (
 SELECT pattern, name, running, waiting, place FROM used WHERE place <= ${USAGES_SHOWN}
 UNION ALL SELECT pattern, NULL, max(running), sum(waiting), 0 FROM used GROUP BY pattern
 ORDER BY place`;
-const QUEUES = `WITH queue AS (
-  SELECT vqueue_id AS id, min(target_service_name) AS service, min(target_service_key) AS key,
-    min(scope) AS scope, min(limit_key) AS limit_key, count(*) AS waiting, min(created_at) AS oldest
-  FROM sys_invocation WHERE status = 'pending' GROUP BY vqueue_id)
-SELECT queue.*, blocked_on, blocked_on_json AS blocked_by, sum(waiting) OVER () AS total
-FROM queue LEFT JOIN sys_scheduler ON sys_scheduler.id = queue.id
-ORDER BY waiting DESC, queue.id LIMIT ${QUEUES_SHOWN}`;
+const HOLDERS_SHOWN = "3";
+
+/** A paused queue keeps a row of its own, so that it can be resumed. */
+function queuesSql(paused: readonly string[]): string {
+  return `SELECT min(vqueue_id) AS id, count(DISTINCT vqueue_id) AS queue_count,
+  target_service_name AS service, target_service_key AS key, scope, limit_key, count(*) AS waiting,
+  min(created_at) AS oldest, min_by(id, created_at) AS first, sum(count(*)) OVER () AS total
+FROM sys_invocation WHERE status = 'pending' GROUP BY service, key, scope, limit_key,
+  CASE WHEN vqueue_id IN ('${paused.join("','")}') THEN vqueue_id END
+ORDER BY waiting DESC, 1 LIMIT ${QUEUES_SHOWN}`;
+}
 
 export async function getLimits(signal: AbortSignal): Promise<Limits> {
   const startMs = performance.now();
   const ask = async <T>(sql: string) => (await runSql(sql, signal)).rows as unknown as readonly T[];
-  const [rules, waiting, paused, usage] = await Promise.all([
+  const paused = await listPaused(signal);
+  const query = { holders: HOLDERS_SHOWN };
+  const [rules, waiting, usage] = await Promise.all([
     ask<Rule>(RULES),
-    ask<Queue>(QUEUES),
-    listPaused(signal),
-    request<LimitUsage>(["stet", "limits", "usage"], { signal }),
+    ask<Queue>(queuesSql(paused)),
+    request<LimitUsage>(["stet", "limits", "usage"], { query, signal }),
   ]);
+  const show = `id:${waiting.map(({ first }) => first).join()}`;
+  const firsts = waiting[0] && (await listInvocations({ show, limit: QUEUES_SHOWN }, signal));
   // Until an upgrade is finished, only SQL knows who waits.
   const isCounted = usage.rules.length > 0 || rules.length === 0;
   const usages = isCounted ? usage.rules.flatMap(usagesOf) : await ask<Usage>(USAGES);
   // A paused queue has to be found again, also if nothing waits in it.
   const others = paused.filter((id) => !waiting.some((queue) => queue.id === id));
-  const queues = [...waiting, ...others.map((id) => ({ id, waiting: 0 }))].map((queue) => {
-    return { ...queue, isPaused: paused.includes(queue.id) };
-  });
+  const queues = [...waiting, ...others.map((id) => ({ id, waiting: 0 }))].map(
+    (queue: Omit<Queue, "isPaused">) => {
+      const reason = firsts?.invocations.find(({ id }) => id === queue.first)?.sentence;
+      return { ...queue, reason, isPaused: paused.includes(queue.id) };
+    },
+  );
   return { rules, usages, usage, queues, tookMs: performance.now() - startMs };
 }
 
-function usagesOf({ pattern, written, running, held, levels }: RuleUse): readonly Usage[] {
+function usagesOf({ pattern, written, running, waiting, held, levels }: RuleUse): readonly Usage[] {
   const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
   const named = limited.map((level) => ({
     pattern,
@@ -100,7 +116,7 @@ function usagesOf({ pattern, written, running, held, levels }: RuleUse): readonl
     running: level.running,
     waiting: level.waiting,
   }));
-  return [{ pattern, running, waiting: held }, ...named];
+  return [{ pattern, running, waiting, held }, ...named];
 }
 
 async function listPaused(signal: AbortSignal): Promise<readonly string[]> {

@@ -57,7 +57,8 @@ export function headlineOf(
   isRestWell = true,
 ): Headline {
   const loud = troubles.filter((each) => !isQuiet(each));
-  const of = (state: string) => loud.filter(isCause).filter((cause) => cause.state === state);
+  const of = (state: string) =>
+    loud.filter(isCause).filter((cause) => (cause.stalled ? "stalled" : cause.state) === state);
   const total = (state: string) => sum(of(state).map(({ count }) => count));
   // Once there is news, the count has to agree with the chart, which has causes that are over too.
   const unknown = troubles.filter(isCause).filter((each) => each.state === "failed" && !each.known);
@@ -66,6 +67,7 @@ export function headlineOf(
   const reasons = of("failing").length;
   const clauses = (
     [
+      ["failing", total("stalled"), "call", "is stalled", "are stalled"],
       ["failing", total("failing"), "run", "keeps failing", "keep failing"],
       ["paused", total("paused"), "run", "is paused", "are paused"],
       ["failing", total("waiting"), "run", "has lost its deployment", "have lost their deployment"],
@@ -106,7 +108,7 @@ export function headlineOf(
     .filter(Boolean)
     .join(" ");
   if (first !== undefined) {
-    const why = reasons > 1 ? ` for ${reasons} reasons` : "";
+    const why = reasons > 1 && total("stalled") === 0 ? ` for ${reasons} reasons` : "";
     const rest = `${why}${second === undefined ? "" : `, and ${second.text}`}.`;
     return { strong: first.text, rest, state: first.state, lead };
   }

@@ -18,6 +18,23 @@ export interface LimitPlace {
   readonly expected_at: string | null;
 }
 
+/** `until-end` is a slot that its call keeps while it is suspended or paused. */
+export type HoldKind = "slot" | "until-end" | "permit";
+
+/** A call that holds a slot of a level. */
+export interface SlotHolder {
+  readonly id: string;
+  /** `Service/handler`, or `Service/key/handler`. */
+  readonly target: string;
+  readonly kind: HoldKind;
+  /** Null if the call began before its scope had a rule. */
+  readonly since: string | null;
+  /** Set for a lease: the slot goes back then, unless the call has started. */
+  readonly lease_until: string | null;
+  /** Such as `runs`, `is paused` or `waits for a permit of openai`. */
+  readonly doing: string;
+}
+
 /** A rate or a budget of a level. */
 export interface AmountUse {
   readonly kind: "rate" | "budget";
@@ -42,6 +59,10 @@ export interface LevelUse {
   readonly oldest_at: string | null;
   /** What this level itself lacks for a waiting call. */
   readonly cause: LimitCause | null;
+  /** While calls wait for a budget of this level: when it begins its next period. */
+  readonly resets_at?: string | null;
+  /** Some of those that hold its slots, if the request has asked for them. */
+  readonly holders?: readonly SlotHolder[] | undefined;
   readonly amounts: readonly AmountUse[];
   /** From a rejection until a call succeeds. The next call may try at `until`. */
   readonly back_off: { readonly since: string; readonly until: string } | null;
@@ -73,7 +94,7 @@ export interface RuleHistory {
   readonly used: Readonly<Record<string, readonly number[]>>;
 }
 
-/** `GET /stet/limits/usage?rule=&levels=` */
+/** `GET /stet/limits/usage?rule=&levels=&holders=` */
 export interface LimitUsage {
   readonly as_of: string;
   /** Only those that are in use. */

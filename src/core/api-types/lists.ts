@@ -102,6 +102,11 @@ export interface Cause {
    * for something else while their deployment was removed.
    */
   readonly state: "failing" | "paused" | "failed" | "queued" | "waiting";
+  /**
+   * Set for the `stalls` of the outlook. They are named after their oldest call, `message` says who
+   * holds what, `history` is empty, and `show` lists only that call and the first holders.
+   */
+  readonly stalled?: "limit" | "group";
   /** The same for the same problem, also tomorrow. */
   readonly fingerprint: string;
   readonly count: number;

@@ -1,5 +1,5 @@
 /** What the routes answer that are made for the console. Types only: pages import them. */
-import type { Indexing, KnownNote, OverTime, StateCounts } from "./lists.ts";
+import type { Cause, Indexing, KnownNote, OverTime, StateCounts } from "./lists.ts";
 
 /** `GET /stet/outlook`: what the index of invocations does not know. */
 export interface Outlook {
@@ -14,6 +14,8 @@ export interface Outlook {
   readonly next_schedules: readonly NextSchedule[];
   /** Schedules whose last call failed, at most 20; those that failed most often first. */
   readonly failing_schedules: readonly FailingSchedule[];
+  /** Limits and groups at which calls stand still, at most 50. Earlier builds leave it out. */
+  readonly stalls?: readonly Cause[];
   /** Of the last 7 days, the newest first; at most 50. */
   readonly changes: readonly Change[];
   /** Those rolled back in the last day, then those that are running; at most 5. */

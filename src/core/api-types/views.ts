@@ -26,7 +26,7 @@
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
 import type { ObjectExpiry } from "./expiry.ts";
-import type { LimitPlace } from "./limits.ts";
+import type { HoldKind, LimitPlace, SlotHolder } from "./limits.ts";
 import type { UsualRun } from "./lists.ts";
 
 /** Text that is to be read as one sentence: join all `text`. */
@@ -70,6 +70,8 @@ export interface InvocationView extends TargetView {
   readonly needs: "one" | "all";
   /** How many wait for the key that it holds. Earlier builds leave it out. */
   readonly behind?: number;
+  /** Its key, its permits, and its slots where a rule limits them. Earlier builds leave it out. */
+  readonly holds?: readonly HoldView[];
   readonly created_at: string;
   /** When it is to start, if that was said. */
   readonly start_at: string | null;
@@ -104,6 +106,14 @@ export interface InvocationView extends TargetView {
    * the index of all invocations is not built, or busy.
    */
   readonly usual?: UsualRun | null;
+}
+
+export interface HoldView {
+  readonly kind: HoldKind | "key";
+  /** The key, or the path of the limit. */
+  readonly name: string;
+  /** Set for a lease: it goes back then, unless the call has started. */
+  readonly lease_until: string | null;
 }
 
 /** Why an invocation may find no code to go on with. */
@@ -162,12 +172,20 @@ export type WaitingFor = {
       readonly kind: "limit";
       readonly path: string;
       readonly limit: number | null;
+      /** Some of the calls that hold these slots. Lists leave them out. */
+      readonly holders?: readonly SlotHolder[];
     } & Partial<LimitPlace>)
   /** Its group: another call's result, or its own turn. `mode` is how the group combines calls. */
   | {
       readonly kind: "group";
       readonly mode: "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
+      /** The call that runs for it or before it, or that will; it may be this one. */
+      readonly runner?: string | null;
+      /** When a debounce or batch runs, unless more calls come. */
+      readonly until?: string | null;
     }
+  /** The release of its service, in a cluster that is paused since a restore or an import. */
+  | { readonly kind: "release" }
   /** Its queue, which an operator has paused. */
   | { readonly kind: "queue"; readonly queue: string }
   /** A place to run at the node: many others run. */

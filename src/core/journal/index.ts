@@ -4,6 +4,7 @@ export { printCommand, traitsOf } from "./commands.ts";
 export type { EntryDetails } from "./describe-entry.ts";
 export { describeEntry, payloadOf } from "./describe-entry.ts";
 export type { EntryPrinter } from "./entry-printer.ts";
+export { flattenFuture } from "./flatten-future.ts";
 export type { OriginalStatus } from "./invocation-state.ts";
 export { originalStatusOf, stateOf } from "./invocation-state.ts";
 export { nameOfSignal } from "./outcome.ts";

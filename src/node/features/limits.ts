@@ -1,24 +1,77 @@
+import { sleep } from "#async/sleep";
 import { errorMessage } from "#base/error-message";
-import { LimitWatch, limitInspectors, scanLevels } from "#runtime/partition/index";
+import {
+  describeStall,
+  holderInspectors,
+  LimitWatch,
+  limitInspectors,
+  StallWatch,
+  scanLevels,
+} from "#runtime/partition/index";
+import type { SchemaView } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
-import { observeLimits } from "../metrics/limit-metrics.ts";
+import { observeGroups, observeLimits } from "../metrics/limit-metrics.ts";
 
-/** Shows what limits have in use: in the admin API, in metrics and as a condition. */
-export function openLimits({ host, world, metrics, conditions, logger }: NodeParts) {
+/** The condition of one partition describes this many stalls; `stet causes list` has more. */
+const DESCRIBED_MAX = 3;
+
+/** Shows what limits and groups have in use: in the admin API, in metrics and as conditions. */
+export function openLimits(parts: NodeParts) {
+  const { host, world, metrics, conditions, logger, registry } = parts;
   const watch = new LimitWatch(host, world.clock);
+  const stalls = new StallWatch(host, world.clock, () => hasGroups(registry.view()));
   observeLimits(metrics, world.clock, () => watch.uses);
+  observeGroups(metrics, () => stalls.groups);
+  const calls = {
+    isHeld: (service: string) => parts.released()?.has(service) === false,
+    pause: () => sleep(world.scheduler, 0),
+  };
+  const named = (texts: readonly string[]) =>
+    texts.length > 0 ? [{ detail: texts.join(", ") }] : [];
   return {
     routeServices: {
-      limitUsage: { levels: () => scanLevels(host), history: () => watch.history() },
+      limitUsage: {
+        levels: () => scanLevels(host),
+        history: () => watch.history(),
+        stalls: () => stalls.all(),
+        homes: host,
+      },
     },
-    inspectors: { ...limitInspectors(world.clock), ...watch.inspectors },
+    inspectors: {
+      ...limitInspectors(world.clock),
+      ...holderInspectors(calls),
+      ...watch.inspectors,
+      ...stalls.inspectors,
+    },
     reportConditions(): void {
-      const detail = watch.stuck.join(", ");
-      conditions.replace("LIMIT_BACKING_OFF", detail === "" ? [] : [{ detail }]);
-      // A partition may close while it is read. The next sample leaves it out.
-      watch.look().catch((error: unknown) => {
-        logger.debug("The limits could not be sampled", { error: errorMessage(error) });
-      });
+      conditions.replace("LIMIT_BACKING_OFF", named(watch.stuck));
+      conditions.replace("BUDGET_SPENT", named(watch.spent));
+      conditions.replace(
+        "LIMIT_STALLED",
+        stalls.stalls.map(([partition, all]) => {
+          const more = all.length > DESCRIBED_MAX ? "; and more" : "";
+          return {
+            partition,
+            detail: all.slice(0, DESCRIBED_MAX).map(describeStall).join("; ") + more,
+          };
+        }),
+      );
+      for (const each of [watch, stalls]) {
+        // A partition may close while it is read. The next sample leaves it out.
+        each.look().catch((error: unknown) => {
+          logger.debug("The limits could not be sampled", { error: errorMessage(error) });
+        });
+      }
     },
   };
+}
+
+function hasGroups(schema: SchemaView): boolean {
+  return schema
+    .serviceNames()
+    .some((service) =>
+      schema
+        .handlerNames(service)
+        .some((name) => schema.resolveHandler(service, name)?.flow?.group),
+    );
 }

@@ -3,7 +3,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { RuleUse } from "#core/api-types/limits";
 import type { Metrics } from "#platform/telemetry/index";
-import type { PartitionMetrics } from "#runtime/partition/index";
+import type { GroupUse, PartitionMetrics } from "#runtime/partition/index";
 
 const LOG_EVERY_MS = 10_000;
 const LOGGED_MAX = 1_000;
@@ -35,6 +35,7 @@ export function recordRefusals(
 
 export function observeLimits({ limits }: Metrics, clock: Clock, uses: () => readonly RuleUse[]) {
   limits.waiting.from(() => uses().map(({ pattern, waiting }) => [[pattern], waiting]));
+  limits.slots.from(() => uses().map(({ pattern, running }) => [[pattern], running]));
   limits.oldestWait.from(() =>
     uses().map(({ pattern, oldest_at: since }) => {
       const waitMs = since === null ? 0 : Math.max(0, clock.nowMs() - Date.parse(since));
@@ -46,4 +47,9 @@ export function observeLimits({ limits }: Metrics, clock: Clock, uses: () => rea
       amounts.map(({ kind, name, used, count }) => [[pattern, kind, name], used / count] as const),
     ),
   );
+}
+
+export function observeGroups({ limits }: Metrics, uses: () => ReadonlyMap<string, GroupUse>) {
+  limits.groups.from(() => Array.from(uses(), ([service, use]) => [[service], use.groups]));
+  limits.groupWaiting.from(() => Array.from(uses(), ([service, use]) => [[service], use.waiting]));
 }

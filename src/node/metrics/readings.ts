@@ -108,6 +108,11 @@ function observePartitions({ partition }: Metrics, { host, cluster }: ObservedNo
       retained === undefined ? [] : [[[`${id}`], retained] as const],
     ),
   );
+  partition.pausedInvocations.from(() =>
+    [...host.leaderStatistics()].flatMap(([id, { paused }]) =>
+      paused === undefined ? [] : [[[`${id}`], paused] as const],
+    ),
+  );
   const replicas = (): ReplicaStatus[] => cluster.groups().filter(({ group }) => group > 0);
   partition.appliedLag.from(() =>
     quantilesOf(replicas().map(({ commit, applied }) => Math.max(0, commit - applied))),

@@ -47,7 +47,10 @@ export async function openAdmin(
   const { world, logger, configuration, version, host, registry, cluster } = parts;
   const { discover, post } = parts.deployments;
   const [{ createAdmin, createInspectors }] = await loadAdmin();
-  const inspectors = createInspectors(world.clock, () => registry.view(), traceFinder(parts), host);
+  const inspectors = createInspectors(world.clock, () => registry.view(), traceFinder(parts), {
+    homes: host,
+    isHeld: (service) => parts.released()?.has(service) === false,
+  });
   for (const [name, inspector] of inspectors) host.addInspector(name, inspector);
   const { node, features, admin } = configuration;
   const versionInfo = {

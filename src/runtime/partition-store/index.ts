@@ -26,7 +26,7 @@ export {
 export { PartitionStore } from "./partition-store.ts";
 export { keepsJournal } from "./payload-rows.ts";
 export { restorePartition } from "./restore-partition.ts";
-export { countRetained } from "./retained-count.ts";
+export { countPaused, countRetained } from "./retained-count.ts";
 export type { RowFollower, WrittenRow } from "./row-table.ts";
 export type { InstanceRow, StoredInvocation } from "./scans.ts";
 export { type ContentReader, PartitionTables } from "./scans.ts";

@@ -4,7 +4,7 @@ import type { InvocationTable } from "#core/state-machine/index";
 import type { CurrentFacts } from "./current-facts.ts";
 import { invocationFormat } from "./formats.ts";
 import { JournalRows } from "./journal-rows.ts";
-import { RetainedCount } from "./retained-count.ts";
+import { StatusCount } from "./retained-count.ts";
 import { RowTable } from "./row-table.ts";
 import type { PartitionStoreOptions } from "./store-options.ts";
 import type { TableContext } from "./table-registry.ts";
@@ -13,7 +13,8 @@ import type { RecordObservers } from "./table-watcher.ts";
 /** The statuses of invocations, and an index of the running ones for a new leader. */
 export class InvocationRows implements InvocationTable {
   readonly journals: JournalRows;
-  readonly retained = new RetainedCount();
+  readonly retained = new StatusCount("completed");
+  readonly paused = new StatusCount("paused");
   readonly #statuses: RowTable<InvocationStatus>;
   readonly #facts: CurrentFacts;
   readonly #observers: RecordObservers;
@@ -49,6 +50,7 @@ export class InvocationRows implements InvocationTable {
   put(id: InvocationId, status: InvocationStatus): void {
     const before = this.#statuses.get(id);
     this.retained.note(before?.kind, status.kind);
+    this.paused.note(before?.kind, status.kind);
     this.#observers.watcher?.onPut(id, before, status);
     this.#statuses.put(id, status);
     this.#observers.changedIds?.add(id);
@@ -60,6 +62,7 @@ export class InvocationRows implements InvocationTable {
   delete(id: InvocationId, result?: InvocationResult): void {
     const before = this.#statuses.get(id);
     this.retained.note(before?.kind, undefined);
+    this.paused.note(before?.kind, undefined);
     this.#observers.watcher?.onDelete(id, before, result);
     this.#statuses.delete(id);
     this.#observers.changedIds?.add(id);

@@ -151,6 +151,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#assert(index > this.appliedIndex, "records are applied once and in their order", index);
     this.#undo.clear();
     this.invocations.retained.commitRecord();
+    this.invocations.paused.commitRecord();
     const hasLoaded = this.#isRecordWaiting;
     this.#isRecordWaiting = false;
     this.#setAppliedIndex(index);
@@ -187,6 +188,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.appendedTypes.length = 0;
     this.#undo.rollBack();
     this.invocations.retained.rollBackRecord();
+    this.invocations.paused.rollBackRecord();
     this.#isRecordWaiting = true;
   }
 

@@ -27,6 +27,7 @@ import type { InvokerStatus } from "#runtime/invoker/index";
 import type { StoredRun } from "#runtime/partition-store/index";
 import type { Caller } from "./caller.ts";
 import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
+import type { LimitHolderRow } from "./limit-usage/holder-questions.ts";
 import type { LimitWaitRow } from "./limit-usage/limit-questions.ts";
 
 export type { OperationRefusal, PartitionReply, ScheduleRefusal };
@@ -327,6 +328,7 @@ export interface PartitionScanner {
   /** The levels of limits that are in use. There is no page unless rules have turns. */
   limitLevels(): AsyncIterable<readonly LevelUse[]>;
   limitWaits(): AsyncIterable<readonly LimitWaitRow[]>;
+  limitHolders(): AsyncIterable<readonly LimitHolderRow[]>;
   /** Lines of the audit log, oldest first. */
   audit(): AsyncIterable<readonly string[]>;
 }

@@ -47,6 +47,14 @@ export type {
   Inspector,
   PartitionInspection,
 } from "./inspection/inspectors.ts";
+export type { GroupPlace } from "./limit-usage/group-place.ts";
+export {
+  askCalls,
+  askGroupPlaces,
+  askHolders,
+  holderInspectors,
+  type LimitHolderRow,
+} from "./limit-usage/holder-questions.ts";
 export {
   askPlaces,
   type LimitWaitRow,
@@ -55,6 +63,8 @@ export {
 } from "./limit-usage/limit-questions.ts";
 export { HISTORY_STEP_MS, LimitWatch } from "./limit-usage/limit-watch.ts";
 export { RuleUses } from "./limit-usage/rule-use.ts";
+export type { GroupUse, Stall } from "./limit-usage/stall-search.ts";
+export { describeStall, StallWatch } from "./limit-usage/stall-watch.ts";
 export { limitClient, outsideLimits } from "./limited-client.ts";
 export type {
   DigestReport,

@@ -2,7 +2,7 @@ import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { KeyValueEngine } from "#engine";
-import { countRetained, type PartitionStore } from "#runtime/partition-store/index";
+import { countPaused, countRetained, type PartitionStore } from "#runtime/partition-store/index";
 
 export interface RetainedCounterOptions {
   readonly engine: KeyValueEngine;
@@ -14,8 +14,8 @@ export interface RetainedCounterOptions {
 const PAUSE_MS = 20;
 
 /**
- * Counts in the background, one partition at a time, which invocations were kept when the stores of
- * a node were opened. The stores follow what comes then.
+ * Counts in the background, one partition at a time, which invocations were kept or paused when the
+ * stores of a node were opened. The stores follow what comes then.
  */
 export class RetainedCounter {
   readonly #options: RetainedCounterOptions;
@@ -35,6 +35,8 @@ export class RetainedCounter {
     this.#last = this.#last
       .then(() => countRetained(snapshot, partitionId, () => this.#pause()))
       .then((count) => store.invocations.retained.begin(count))
+      .then(() => countPaused(snapshot, partitionId, () => this.#pause()))
+      .then((count) => store.invocations.paused.begin(count))
       .catch((error: unknown) => {
         if (this.#isClosed) return;
         logger.warn("No count of retained invocations", { partition: partitionId, error });

@@ -26,6 +26,7 @@ import type {
 } from "./client.ts";
 import { eventJson } from "./event-json.ts";
 import { invocationRow } from "./invocation-row.ts";
+import { scanHolders } from "./limit-usage/holder-questions.ts";
 import { scanLevels, scanWaits } from "./limit-usage/limit-questions.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
 import { streamMessageRows, streamRows } from "./scan-streams.ts";
@@ -53,6 +54,7 @@ export function createScanner(host: PartitionHost): PartitionScanner {
     streamMessages: (filter) => pages(streamMessageRows(host, filter), (row) => row.message.length),
     limitLevels: () => scanLevels(host),
     limitWaits: () => scanWaits(host),
+    limitHolders: () => scanHolders(host),
     audit: () => pages(openAuditStore(host).lines(0)),
   };
 }

@@ -272,7 +272,12 @@ export async function startAdmin(
     ...(options.audit && { audit: options.audit }),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
-    limitUsage: { async *levels() {}, history: async () => [] },
+    limitUsage: {
+      async *levels() {},
+      history: async () => [],
+      stalls: async () => [],
+      homes: undefined as never,
+    },
     awaitLimits: async () => options.rules?.behind ?? [],
     documents,
     format: () => 4,

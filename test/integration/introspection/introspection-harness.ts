@@ -104,6 +104,7 @@ export class FakeScanner implements PartitionScanner {
   lockRows: readonly LockRow[] = [];
   async *limitLevels() {}
   async *limitWaits() {}
+  async *limitHolders() {}
   async *streams() {}
   async *streamMessages() {}
   /** Runs before each page. */

@@ -52,6 +52,7 @@ const model = restate.service({
       async (_: restate.Context, { name }: Input) => name,
     ),
     hold,
+    slow: restate.handlers.handler({ metadata: { "stet.limit": "slow" } }, hold),
   },
 });
 
@@ -256,4 +257,28 @@ test("nothing takes an answer for a scope whose key is destroyed", async () => {
     await cluster.admin("/stet/streams/tokens", { scope: "doomed", name: "chat" }),
   );
   expect(answers.map(({ status }) => status)).toEqual(Array(15).fill(410));
+});
+
+test("a token sees who holds a shared slot only if that call is its own", async () => {
+  const rules = [{ pattern: "slow", limits: { concurrency: 2 } }];
+  await exchange("PUT", `${cluster.node.admin}/limits/rules`, rules, cluster.as());
+  const send = async (scope: string, name: string): Promise<string> =>
+    (await call("root", `/restate/scope/${scope}/send/Model/slow`, { page: "slow", name })).json
+      .invocationId;
+  const [other, own] = [await send("beta", "other"), await send("acme", "own")];
+  const inSql = async (who: Who) =>
+    (await sql(who, "SELECT id FROM sys_limit_holders WHERE level = 'slow'")).map(({ id }) => id);
+  await expect.poll(() => inSql("root"), PATIENTLY).toHaveLength(2);
+  const waiting = await send("acme", "waiting");
+  const inView = async (who: Who) => {
+    const { json } = await cluster.admin(
+      `/stet/invocations/${waiting}`,
+      undefined,
+      tokens.get(who),
+    );
+    return [own, other].filter((id) => JSON.stringify(json).includes(id));
+  };
+
+  await expect.poll(() => inView("root"), PATIENTLY).toEqual([own, other]);
+  expect([await inView("acme"), await inSql("acme")]).toEqual([[own], [own]]);
 });

@@ -25,6 +25,10 @@ const model = restate.service({
       await context.genericCall({ service: "stet.limits", method: "acquire", parameter, ...json });
       await context.sleep({ days: 30 });
     },
+    index: restate.handlers.handler(
+      { metadata: { "stet.debounce": "quiet=30s" } },
+      async (context: restate.Context) => context.sleep({ days: 30 }),
+    ),
     fail: async () => {
       throw new Error("429, retry-after=400");
     },
@@ -139,8 +143,8 @@ test("a spent budget tells when it returns, and refusals reach the log once", as
   expect(log.match(/A limit has refused a call/g)).toHaveLength(1);
 });
 
-test("a permit that waits for a slot has a place, and no time is guessed", async () => {
-  await send("send/Model/permit");
+test("a permit that waits for a slot has a place and no time, and all views name the holder", async () => {
+  const holder = await send("send/Model/permit");
   await server.time.settle();
   const id = await send("send/Model/permit");
   await server.time.settle();
@@ -148,7 +152,30 @@ test("a permit that waits for a slot has a place, and no time is guessed", async
   expect((await view(id)).waiting_for).toMatchObject([
     { kind: "limit", path: "steps", limit: 1, position: 1, expected_at: null },
   ]);
-  expect(await sentence(id)).toContain("A permit waits for a slot of “steps”");
+  expect(await sentence(id)).toMatch(
+    /^A permit waits for a slot of “steps”.* Held by Model\/permit \(sleeps until /,
+  );
+  const line = new RegExp(`^steps +${holder} +Model/permit +permit .* sleeps until `, "m");
+  expect((await stet(`invocations describe ${id}`)).printed).toMatch(line);
+  expect((await stet("rules usage steps")).printed).toMatch(line);
+  expect((await stet(`invocations describe ${holder}`)).printed).toMatch(
+    /^holds +permit of steps/m,
+  );
+  expect(await sql("SELECT level, id, kind FROM sys_limit_holders")).toEqual([
+    { level: "steps", id: holder, kind: "permit" },
+  ]);
+});
+
+test("a debounced call names its time and the call that runs, before and after that begins", async () => {
+  const first = await send("send/Model/index");
+  const last = await send("send/Model/index");
+  const until = new Date(server.time.now().getTime() + 30_000).toISOString();
+
+  expect((await view(first)).waiting_for).toMatchObject([{ kind: "group", runner: last, until }]);
+  expect(await sentence(first)).toMatch(new RegExp(`last call ${last}, .* That runs in 30 s`));
+  expect(await sentence(last)).toMatch(/as the last call, .* It runs in 30 s/);
+  await server.time.advance("31s");
+  expect((await view(first)).waiting_for).toMatchObject([{ runner: last, until: null }]);
 });
 
 test("a call that backs off holds no slot in the table of the original", async () => {
@@ -183,4 +210,12 @@ test("a call tells of the back-off, which becomes a condition after ten minutes"
 
   await server.time.advance("6m");
   await expect.poll(() => log, PATIENCE).toContain("LIMIT_BACKING_OFF");
+});
+
+test("the permit that has been held through all this is a cause", async () => {
+  const causes = async () => (await stet("causes list")).printed;
+
+  await expect
+    .poll(causes, PATIENCE)
+    .toMatch(/stalled +1 +Model\/permit .* for the limit steps, held by Model\/permit inv_/);
 });

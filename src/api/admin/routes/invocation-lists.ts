@@ -9,10 +9,12 @@ import { viewOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { queryNumber } from "../request-body.ts";
-import { route } from "../route.ts";
+import { route, routeWith } from "../route.ts";
 import { printFilter } from "../route-facts.ts";
 import { addAbout } from "../views/add-about.ts";
 import { describeList, explainCauses, removedIn } from "../views/describe-listed.ts";
+import { causesOfStalls } from "../views/stall-causes.ts";
+import type { LimitUsageServices } from "./limit-usage.ts";
 import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
 
 const LIMIT_DEFAULT = 100;
@@ -58,18 +60,27 @@ const getSummary = route({
   },
 });
 
-const getOutlook = route({
+const getOutlook = routeWith<AdminServices & LimitUsageServices>()({
   ...about,
   path: "/stet/outlook",
   operationId: "get_outlook",
   summary: "See which timers and schedules are due, and what has changed lately",
-  replies: { 200: "Sleeps and calls of schedules by minute, failing schedules, and changes" },
+  replies: {
+    200: "Sleeps and calls of schedules by minute, failing schedules, stalls, and changes",
+  },
   records: "nothing",
 
   async handle({ identity }, services) {
     const outlook = await services.outlook.answer(services, viewOf(identity));
     const failing_schedules = await withNotes(outlook.failing_schedules, identity, services);
-    return { status: 200, json: { ...outlook, failing_schedules } };
+    const { limits } = viewOf(identity);
+    const found = causesOfStalls(
+      await services.limitUsage.stalls(),
+      limits,
+      services.registry.view(),
+    );
+    const stalls = await withNotes(found, identity, services);
+    return { status: 200, json: { ...outlook, failing_schedules, stalls } };
   },
 });
 

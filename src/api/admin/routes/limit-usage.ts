@@ -1,22 +1,36 @@
 import { z } from "zod";
-import type { LevelUse, LimitUsage, RuleHistory } from "#core/api-types/limits";
+import type { LevelUse, LimitUsage, RuleHistory, RuleUse } from "#core/api-types/limits";
 import { formatTime } from "#core/model/index";
 import { hashPattern } from "#core/model/rule-pattern";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
-import { HISTORY_STEP_MS, RuleUses } from "#runtime/partition/index";
+import {
+  askHolders,
+  HISTORY_STEP_MS,
+  type PartitionInspection,
+  RuleUses,
+  type Stall,
+} from "#runtime/partition/index";
+import { isWithin } from "#security/permissions/limits";
 import { seesLimit } from "#security/permissions/rule-limits";
 import { viewOf } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { routeWith } from "../route.ts";
+import { unlessSilent } from "../views/limit-waits.ts";
 
 export interface LimitUsageServices {
   readonly limitUsage: {
     levels(): AsyncIterable<readonly LevelUse[]>;
     history(): Promise<readonly RuleHistory[]>;
+    stalls(): Promise<readonly Stall[]>;
+    /** Not limited to what the client may see. */
+    readonly homes: PartitionInspection;
   };
 }
 
 const LEVELS_MAX = 1_000;
+const HOLDERS_MAX = 20;
+/** Levels of one answer whose holders are looked for. */
+const HELD_LEVELS_MAX = 20;
 
 export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
   method: "GET",
@@ -36,6 +50,15 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
       .max(LEVELS_MAX)
       .default(10)
       .describe("How many of the busiest levels of each rule to list"),
+    holders: z.coerce
+      .number()
+      .int()
+      .min(0)
+      .max(HOLDERS_MAX)
+      .default(0)
+      .describe(
+        `How many holders of slots to list, for each of the ${HELD_LEVELS_MAX} fullest levels`,
+      ),
   }),
   replies: { 200: "The rules that are in use, with their last 15 minutes" },
   errors: [400, 503],
@@ -52,16 +75,34 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
       if (signal.aborted) break;
       uses.add(page.filter(({ rule, path }) => isAsked(rule) && isSeen(path)));
     }
+    const asking = { levels: fullestLevels(uses.all), grantsMax: query.holders };
+    const holders =
+      query.holders > 0
+        ? await unlessSilent(askHolders(limitUsage.homes, asking, (call) => isWithin(limits, call)))
+        : undefined;
     const history = await limitUsage.history();
     // The texts name users, who may belong to another tenant than a token with limits does.
     const named = limits === undefined ? rules.view().rules : [];
     const texts = new Map(named.map(({ pattern, written }) => [pattern, written]));
     const usage: LimitUsage = {
       as_of: formatTime(Math.floor(clock.nowMs())),
-      rules: uses.all.map((use) => ({ ...use, written: texts.get(use.pattern) })),
+      rules: uses.all.map((use) => ({
+        ...use,
+        written: texts.get(use.pattern),
+        levels: use.levels.map((level) => ({ ...level, holders: holders?.get(level.path) })),
+      })),
       history: history.filter(({ pattern }) => isAsked(pattern) && isSeen(pattern)),
       history_step_ms: HISTORY_STEP_MS,
     };
     return { status: 200, json: usage };
   },
 });
+
+function fullestLevels(uses: readonly RuleUse[]): readonly string[] {
+  const lacking = ({ cause, waiting }: LevelUse) => (cause === "concurrency" ? waiting : 0);
+  return uses
+    .flatMap(({ levels }) => levels.filter(({ concurrency, running }) => concurrency && running))
+    .sort((a, b) => lacking(b) - lacking(a) || b.running - a.running)
+    .slice(0, HELD_LEVELS_MAX)
+    .map(({ path }) => path);
+}

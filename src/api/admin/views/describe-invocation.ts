@@ -1,6 +1,8 @@
 /** What an invocation is doing, in a sentence: pages, commands and lists say the same. */
 import { formatElapsed } from "#base/elapsed";
 import type { InvocationView, SentencePart, WaitingFor } from "#core/api-types/views";
+import { describeGroupWait } from "./describe-group-wait.ts";
+import { describeHolds } from "./describe-holds.ts";
 import { describeLimitWait, nameOfLimit } from "./describe-limit-wait.ts";
 import { describeMissing } from "./missing-code.ts";
 import { counted, ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
@@ -8,6 +10,7 @@ import { counted, ordinal, plain, quoted, since, strong, until } from "./sentenc
 /** What a sentence is made of. */
 export type DescribedInvocation = Pick<
   InvocationView,
+  | "id"
   | "state"
   | "created_at"
   | "started_at"
@@ -18,6 +21,7 @@ export type DescribedInvocation = Pick<
   | "waiting_for"
   | "needs"
   | "behind"
+  | "holds"
   | "step_count"
   | "missing_code"
   | "is_being_cancelled"
@@ -39,6 +43,7 @@ export function describeInvocation(invocation: DescribedInvocation, around: Arou
     ...(isCancelled ? [strong("Being cancelled"), plain(". ")] : []),
     ...describeState(invocation, around),
     ...describeBehind(invocation),
+    ...describeHolds(invocation.holds ?? []),
   ];
   if (!missing || missing.is_running) return doing;
   return [...describeMissing(missing, state), plain(" "), ...doing];
@@ -77,7 +82,7 @@ function describeState(invocation: DescribedInvocation, { nowMs, holder }: Aroun
         plain("."),
       ];
     case "queued":
-      return describeQueue(first, nowMs, holder);
+      return describeQueue(invocation, { nowMs, holder });
     case "waiting":
       return describeWaits(invocation, nowMs);
     case "running":
@@ -122,29 +127,16 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
   ];
 }
 
-const GROUP_WAITS = {
-  debounce: "for the run of the last call",
-  batch: "for its batch",
-  join: "for the result of the unfinished call",
-  refuse: "for the decision whether it may run",
-  replace: "for the end of the call that it replaces",
-  next: "for the next run",
-} as const;
-
 function describeQueue(
-  wait: WaitingFor | undefined,
-  nowMs: number,
-  holder: DescribedInvocation | undefined,
+  { id, waiting_for: [wait] }: DescribedInvocation,
+  { nowMs, holder }: Around,
 ): Parts {
   const for_ = wait?.since ? [plain(" since "), since(timeOf(wait.since), nowMs)] : [];
   if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
-  if (wait?.kind === "group") {
-    return [
-      strong("Waits in its group"),
-      plain(` ${GROUP_WAITS[wait.mode]},`),
-      ...for_,
-      plain("."),
-    ];
+  if (wait?.kind === "group") return describeGroupWait(wait, id, nowMs);
+  if (wait?.kind === "release") {
+    const end = plain(": the cluster is paused until an operator releases that.");
+    return [strong("Waits for the release of its service"), end];
   }
   if (wait?.kind === "queue") {
     const end = plain(": it goes on when an operator resumes that.");
@@ -155,11 +147,10 @@ function describeQueue(
   }
   const place = [strong(`${ordinal(wait.position)} in line`)];
   if (wait.holder === null) return [...place, ...for_, plain(".")];
-  const { id, handler: text } = wait.holder;
   return [
     ...place,
     plain(" behind "),
-    { text, is: "invocation", id },
+    { text: wait.holder.handler, is: "invocation", id: wait.holder.id },
     ...(holder === undefined ? [] : [plain(", which "), ...doing(holder, nowMs)]),
     plain("."),
   ];
@@ -176,6 +167,7 @@ function doing(invocation: DescribedInvocation, nowMs: number): Parts {
   if (invocation.state === "queued" && first?.kind === "queue") {
     return [plain("waits until its queue is resumed")];
   }
+  if (first?.kind === "release") return [plain("waits for the release of its service")];
   if (first?.kind === "limit") return [plain("waits for "), ...nameOfLimit(first)];
   if (invocation.state !== "waiting" || first === undefined) return [plain("is running")];
   if (first.kind === "timer")

@@ -3,6 +3,8 @@ import type { SentencePart } from "#core/api-types/views";
 import type { LimitWait } from "./limit-waits.ts";
 import { ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
 
+const NAMED_HOLDERS_MAX = 2;
+
 /** `the rate 500/1m of “openai”` */
 export function nameOfLimit(wait: LimitWait): readonly SentencePart[] {
   return [plain(`${lackOf(wait)} “`), quoted(wait.path), plain("”")];
@@ -30,7 +32,20 @@ export function describeLimitWait(wait: LimitWait, nowMs: number): readonly Sent
       ? [plain(", and may go in about "), until(Date.parse(expected), nowMs)]
       : []),
     ...(position ? [plain(".")] : []),
+    ...describeHolders(wait),
   ];
+}
+
+function describeHolders({ holders = [], limit }: LimitWait): readonly SentencePart[] {
+  const named = holders
+    .slice(0, NAMED_HOLDERS_MAX)
+    .flatMap(({ id, target, doing }, index) => [
+      plain(index === 0 ? " Held by " : " and "),
+      { ...quoted(target), is: "invocation", id } as const,
+      plain(` (${doing})`),
+    ]);
+  const hasMore = (limit ?? 0) > Math.min(holders.length, NAMED_HOLDERS_MAX);
+  return named.length === 0 ? [] : [...named, plain(hasMore ? ", among others." : ".")];
 }
 
 function placeOf(position: number): string {

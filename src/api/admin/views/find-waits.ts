@@ -2,7 +2,7 @@
 
 import type { WaitingFor } from "#core/api-types/views";
 import { calledStream } from "#core/journal/called-stream";
-import { nameOfSignal, type Step, stepsIn } from "#core/journal/index";
+import { flattenFuture, nameOfSignal, type Step, stepsIn } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type Future,
@@ -34,6 +34,7 @@ export interface Inspected {
   /** Those that wait for its key. */
   readonly keyQueue: KeyQueue;
   readonly places?: Places | undefined;
+  readonly isHeld?: ((service: string) => boolean) | undefined;
 }
 
 /** From this version of the protocol on, handlers say what they await. */
@@ -50,6 +51,8 @@ export function findWaits(inspected: Inspected): Waits {
     needs: "all",
   });
   const { reason } = wait;
+  const isNext = ["invoked", "paused-queue", "scope"].includes(reason.kind);
+  if (isNext && inspected.isHeld?.(status.metadata.target.service)) return one({ kind: "release" });
   switch (reason.kind) {
     case "delay":
       return one({ kind: "start", until: formatTime(reason.untilMs) });
@@ -58,8 +61,11 @@ export function findWaits(inspected: Inspected): Waits {
       const position = positionIn(inspected.keyQueue, reason.sequence);
       return one({ kind: "lock", holder: holder ?? null, position });
     }
-    case "group":
-      return one({ kind: "group", mode: reason.mode });
+    case "group": {
+      const { runner = null, dueMs } = places?.groups?.get(id) ?? {};
+      const until = dueMs === undefined ? null : formatTime(dueMs);
+      return one({ kind: "group", mode: reason.mode, runner, until });
+    }
     case "paused-queue":
       return one({ kind: "queue", queue: queueIdOf({ id, ...status.metadata }) });
     case "ticket":
@@ -110,7 +116,7 @@ function awaited(inspected: Inspected, { permits }: Wait, future: Future | undef
     const saysAwaits = "pin" in status && (status.pin?.protocolVersion ?? 0) >= AWAITING_VERSION;
     steps.push(...(own.length > 0 || saysAwaits ? own : open));
   } else {
-    const { completions, signals } = flatten(future);
+    const { completions, signals } = flattenFuture(future);
     for (const completion of completions) {
       const step = reader.waitingFor(completion);
       if (step !== undefined) steps.push(step);
@@ -146,21 +152,6 @@ function needsOne({ combinator, completions, signals, namedSignals, nested }: Fu
   const [only] = nested;
   if (own.length === 0 && only !== undefined && nested.length === 1) return needsOne(only);
   return !combinator.startsWith("all-");
-}
-
-function flatten(future: Future): {
-  readonly completions: readonly number[];
-  readonly signals: readonly (number | string)[];
-} {
-  const nested = future.nested.map(flatten);
-  return {
-    completions: [...future.completions, ...nested.flatMap(({ completions }) => completions)],
-    signals: [
-      ...future.signals,
-      ...future.namedSignals,
-      ...nested.flatMap(({ signals }) => signals),
-    ],
-  };
 }
 
 function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {

@@ -94,7 +94,7 @@ export function createInspectors(
   clock: Clock,
   schema: () => SchemaSnapshot,
   traceOf?: Moment["traceOf"],
-  homes?: PartitionInspection,
+  cluster?: Pick<Moment, "homes" | "isHeld">,
 ): ReadonlyMap<string, Inspector> {
   const answers = Object.entries(ANSWERS) as [string, Answers[keyof Answers]][];
   const queues = new KeyQueues(clock);
@@ -103,8 +103,8 @@ export function createInspectors(
       name,
       async (partition, question) => {
         const moment = { nowMs: Math.floor(clock.nowMs()), schema: schema(), queues, traceOf };
-        const { hidesPlaces } = question as Pick<Moment, "hidesPlaces">;
-        return answer(partition, question as never, { ...moment, homes, hidesPlaces });
+        const { hidesPlaces, limits } = question as Pick<Moment, "hidesPlaces" | "limits">;
+        return answer(partition, question as never, { ...moment, ...cluster, hidesPlaces, limits });
       },
     ]),
   );

@@ -15,18 +15,21 @@ import {
   type Pin,
   resultExpiresAtMs,
 } from "#core/model/index";
-import type {
-  InspectedPartition,
-  PartitionInspection,
-  PartitionState,
+import {
+  type InspectedPartition,
+  type PartitionInspection,
+  type PartitionState,
+  waitOf,
 } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
+import type { TokenRestrictions } from "#security/permissions/limits";
+import { findHolds } from "./describe-holds.ts";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findWaits, type Inspected } from "./find-waits.ts";
 import { stepsInTurns } from "./in-turns.ts";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
-import { findPlaces, type Places } from "./limit-waits.ts";
+import { findPlaces, type Places, withHolders } from "./limit-waits.ts";
 import { findMissingCode } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
@@ -39,6 +42,10 @@ export interface Moment {
   readonly homes?: PartitionInspection | undefined;
   /** The client may not learn how many calls of others wait. */
   readonly hidesPlaces?: boolean | undefined;
+  /** The limits of the client's token. It must not learn the ids of calls outside them. */
+  readonly limits?: TokenRestrictions | undefined;
+  /** Whether the cluster is paused, and has not released a service. */
+  readonly isHeld?: Inspected["isHeld"];
   /** Set if the homes were asked for many invocations at once. */
   readonly places?: Places | undefined;
   readonly traceOf?:
@@ -60,7 +67,8 @@ export async function viewInvocation(
   const keyQueue =
     target?.key === undefined ? NO_QUEUE : await moment.queues.read(partition, instanceOf(target));
   if (before !== undefined) await readAhead(partition, id);
-  const places = moment.places ?? (await findPlaces(partition, [id], moment));
+  const places =
+    moment.places ?? (await withHolders(await findPlaces(partition, [id], moment), moment));
   const known = { attemptOf, keyQueue, ...moment, places };
   return partition.read((state) => {
     const view = factsOf(state, id, known);
@@ -82,9 +90,8 @@ export async function viewInvocation(
 /** Reads the steps of what an invocation's view is about: its own, or those of its key's holder. */
 async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
   const journal = await partition.read((state) => {
-    const status = state.invocations.get(id);
-    const isBehind = status?.kind === "inboxed" && status.queue.kind === "inbox";
-    const atWork = isBehind ? state.objects.lock(instanceOf(status.metadata.target)) : id;
+    const reason = waitOf(state, id)?.reason;
+    const atWork = reason?.kind === "key" ? reason.holder : id;
     const kind = atWork && state.invocations.get(atWork)?.kind;
     if (atWork === undefined || (kind !== "invoked" && kind !== "suspended")) return undefined;
     return { id: atWork, entries: state.journals.view(atWork).entries };
@@ -105,17 +112,26 @@ type Known = Moment & Pick<Inspected, "attemptOf" | "keyQueue">;
 function factsOf(
   state: PartitionState,
   id: InvocationId,
-  { attemptOf, keyQueue, nowMs, schema, traceOf, places }: Known,
+  { attemptOf, keyQueue, nowMs, schema, traceOf, places, isHeld }: Known,
 ): Facts | undefined {
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
   const attempt = status.kind === "invoked" ? attemptOf(id) : undefined;
-  const { waitingFor, needs } = findWaits({ id, status, state, attemptOf, keyQueue, places });
+  const { waitingFor, needs } = findWaits({
+    id,
+    status,
+    state,
+    attemptOf,
+    keyQueue,
+    places,
+    isHeld,
+  });
   const { metadata } = status;
   const { invokedBy, restartedFrom } = metadata;
   const target = targetOf(metadata.target);
   const isIdle = waitingFor.some(({ kind }) => kind !== "run");
   const { serviceType: service_type } = metadata.target;
+  const holds = findHolds(state, id, metadata);
   const trace = traceOf?.(id, metadata);
   return {
     as_of: formatTime(nowMs),
@@ -125,7 +141,8 @@ function factsOf(
     service_type,
     waiting_for: waitingFor,
     needs,
-    behind: holdsKey(state, id, status) ? keyQueue.length : 0,
+    behind: holds.some(({ kind }) => kind === "key") ? keyQueue.length : 0,
+    holds,
     ...timesOf(status),
     ...attemptFacts(attempt),
     failure: failureIn(status, attempt, () => stepsIn(id, state.journals.view(id).entries)),
@@ -162,12 +179,6 @@ function timeOrNull(timeMs: number | undefined): string | null {
 export function startedAtOf(status: InvocationStatus): number | undefined {
   const started = status.kind === "inboxed" ? status.resumed : status;
   return (started && "runningAtMs" in started && started.runningAtMs) || undefined;
-}
-
-function holdsKey(state: PartitionState, id: InvocationId, status: InvocationStatus): boolean {
-  const { target } = status.metadata;
-  if (status.kind === "completed" || target.key === undefined) return false;
-  return state.objects.lock(instanceOf(target)) === id;
 }
 
 function timesOf(status: InvocationStatus) {

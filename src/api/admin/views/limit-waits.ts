@@ -1,42 +1,103 @@
-/** The tickets for which an invocation waits, with the places that their homes tell. */
+/** What the homes of limits and groups tell about invocations that wait for them. */
+import type { SlotHolder } from "#core/api-types/limits";
 import type { WaitingFor } from "#core/api-types/views";
+import { ServerError } from "#core/errors/index";
 import { formatTime, type InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import {
+  askCalls,
+  askGroupPlaces,
+  askHolders,
   askPlaces,
+  type GroupPlace,
   type InspectedPartition,
   type LimitWaitRow,
+  type PartitionInspection,
   type Wait,
   waitOf,
 } from "#runtime/partition/index";
+import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
 import type { Moment } from "./invocation-view.ts";
 
-/** By the names of tickets. */
-export type Places = ReadonlyMap<string, LimitWaitRow>;
+export interface Places {
+  /** By the names of tickets. */
+  readonly tickets?: ReadonlyMap<string, LimitWaitRow>;
+  /** By the ids of the calls that wait in groups. */
+  readonly groups?: ReadonlyMap<InvocationId, GroupPlace> | undefined;
+  /** By level. */
+  readonly holders?: ReadonlyMap<string, readonly SlotHolder[]> | undefined;
+}
 
 export type LimitWait = Extract<WaitingFor, { readonly kind: "limit" }>;
+type Seat = Parameters<typeof askGroupPlaces>[1][number];
 type TicketWait = Omit<LimitWait, "since" | "step_index"> & { readonly since?: string };
 
 /** Tickets of one invocation that get a place; a handler may wait for a thousand permits. */
 const TICKETS_MAX = 10;
 
-/** Asks nobody unless one of the invocations waits for a limit. */
+const HOLDERS_MAX = 5;
+
+/** Asks nobody unless one of the invocations waits for a limit or in a group. */
 export async function findPlaces(
   partition: InspectedPartition,
   ids: readonly InvocationId[],
-  { homes, hidesPlaces }: Moment,
+  { homes, hidesPlaces, limits }: Moment,
 ): Promise<Places> {
-  if (homes === undefined) return new Map();
+  if (homes === undefined) return {};
   const tickets: Ticket[] = [];
+  const seats: Seat[] = [];
   for (const id of ids) {
     const wait = await partition.read((state) => waitOf(state, id));
+    if (wait?.reason.kind === "group") seats.push({ id, homeId: wait.reason.homeId });
     if (wait !== undefined) tickets.push(...ticketsOf(wait).slice(0, TICKETS_MAX));
   }
   const places = await askPlaces(homes, tickets);
-  if (hidesPlaces !== true) return places;
+  // A node of an earlier build says only that the client has limits, and not which.
+  const mayName = hidesPlaces !== true || limits !== undefined;
+  const groups = mayName ? await unlessSilent(findRunners(homes, seats, limits)) : undefined;
+  if (hidesPlaces !== true) return { tickets: places, groups };
   const hidden = { position: null, expected_at: null };
-  return new Map(Array.from(places, ([name, place]) => [name, { ...place, ...hidden }]));
+  const own = Array.from(places, ([name, place]) => [name, { ...place, ...hidden }] as const);
+  return { tickets: new Map(own), groups };
+}
+
+/** Adds who holds the slots that the tickets lack. Lists do without, since homes must search. */
+export async function withHolders(
+  places: Places,
+  { homes, hidesPlaces, limits }: Moment,
+): Promise<Places> {
+  const full = [...(places.tickets?.values() ?? [])].filter(({ cause }) => cause === "concurrency");
+  if (homes === undefined || (hidesPlaces === true && limits === undefined)) return places;
+  const query = { levels: [...new Set(full.map(({ path }) => path))], grantsMax: HOLDERS_MAX };
+  const holders = askHolders(homes, query, (target) => isWithin(limits, target));
+  return { ...places, holders: await unlessSilent(holders) };
+}
+
+/** A group may span keys, and a token for some of them must not learn the ids of the others. */
+async function findRunners(
+  homes: PartitionInspection,
+  seats: readonly Seat[],
+  limits: TokenRestrictions | undefined,
+): Promise<ReadonlyMap<InvocationId, GroupPlace>> {
+  const places = await askGroupPlaces(homes, seats);
+  if (limits === undefined) return places;
+  const ids = [...places.values()].flatMap(({ runner }) => runner ?? []);
+  const calls = await askCalls(homes, { ids, isBrief: true });
+  return new Map(
+    Array.from(places, ([id, place]) => {
+      const call = place.runner && calls.get(place.runner);
+      return [id, call && isWithin(limits, call.target) ? place : { ...place, runner: undefined }];
+    }),
+  );
+}
+
+/** A view does not wait for another partition, and says less without it. */
+export function unlessSilent<T>(answer: Promise<T>): Promise<T | undefined> {
+  return answer.catch((error: unknown) => {
+    if (error instanceof ServerError) return undefined;
+    throw error;
+  });
 }
 
 function ticketsOf({ reason, permits }: Wait): readonly Ticket[] {
@@ -44,10 +105,17 @@ function ticketsOf({ reason, permits }: Wait): readonly Ticket[] {
 }
 
 export function limitWaitOf(ticket: Ticket, places: Places | undefined): TicketWait {
-  const found = places?.get(ticketName(ticket));
+  const found = places?.tickets?.get(ticketName(ticket));
   if (found === undefined) return { kind: "limit", path: ticket.path, limit: null };
   const { path, rule, cause, allows, position, expected_at, sinceMs } = found;
   const limit = cause === "concurrency" ? Number(allows) : null;
   const place = { path, rule, cause, allows, position, expected_at };
-  return { kind: "limit", limit, ...place, since: formatTime(sinceMs) };
+  const holders = limit === null ? undefined : places?.holders?.get(path);
+  return {
+    kind: "limit",
+    limit,
+    ...place,
+    ...(holders && { holders }),
+    since: formatTime(sinceMs),
+  };
 }

@@ -1,6 +1,6 @@
-/** What limits have in use, and who waits for them. */
+/** What limits have in use, who holds their slots, and who waits for them. */
 import type { AmountUse, LevelUse } from "#core/api-types/limits";
-import type { LimitWaitRow } from "#runtime/partition/index";
+import type { LimitHolderRow, LimitWaitRow } from "#runtime/partition/index";
 import { type ColumnLine, columnsOf, table } from "../table.ts";
 
 function timeOf(text: string | null | undefined): number | undefined {
@@ -89,6 +89,30 @@ export const sysLimitWaits = table<LimitWaitRow>({
   ]),
   pushed: {},
   scan: ({ scanner }) => scanner.limitWaits(),
+});
+
+export const sysLimitHolders = table<LimitHolderRow>({
+  name: "sys_limit_holders",
+  description: "One row for each slot that a call or permit holds, on each level of its limit",
+  columns: columnsOf<LimitHolderRow>([
+    ["text level", "Limit, or scope and limit key, such as openai/acme", "level"],
+    ["text rule", "Pattern of the rule that applies to it", "rule"],
+    ["text id", "Id of the invocation", "id"],
+    ["text target", "Its service, key and handler", "target"],
+    ["text kind", "slot, until-end (it keeps the slot while it is suspended) or permit", "kind"],
+    [
+      "timestamp held_since",
+      "When it was granted; null if the call began before its scope had a rule",
+      (row) => timeOf(row.since),
+    ],
+    [
+      "timestamp lease_until",
+      "When it goes back unless the call has started; null if it is no lease",
+      (row) => timeOf(row.lease_until),
+    ],
+  ]),
+  pushed: {},
+  scan: ({ scanner }) => scanner.limitHolders(),
 });
 
 type Slots = Pick<LevelUse, "path" | "running" | "cause" | "rule">;

@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { InvocationView } from "#core/api-types/views";
+import type { HoldView, InvocationView } from "#core/api-types/views";
 import { type Run, runs, watchedCommand } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { payloadFields, printPayload } from "../calls/payloads.ts";
+import { printHolders } from "../rules/print-holders.ts";
 import {
   adviceOnScopes,
   andScope,
@@ -39,19 +40,30 @@ export function describeInvocationCommand(): Command {
     .option("--payloads", "show its input and its result as well; --json has them anyway")
     .option("--no-payloads", "leave them out of --json");
   return runs<ScopeOptions & { readonly payloads?: boolean }>(withScope(command), async (run) => {
-    const row = await withExpiry(run, await findInvocation(run));
+    const found = await findInvocation(run);
+    const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
+    // SQL says `ingress` of a handler that runs because its object expires.
+    const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
+    const { holds = [], waiting_for = [] } = view ?? {};
+    const holders = waiting_for.flatMap((wait) =>
+      wait.kind === "limit" ? (wait.holders ?? []).map((each) => [wait.path, each] as const) : [],
+    );
     const steps = await readJournal(run, row.id, STEPS_SHOWN);
     const { state = stateOfStatus(row.status), reason } =
       (await explainAll([row], run)).get(row.id) ?? {};
     const payloads = run.options.payloads ? await readPayloads(run.client, row.id) : [];
     const fields = payloads.map(([name, bytes]) => payloadFields(name, bytes));
-    const described = Object.assign({ ...row, state, reason, journal: steps }, ...fields);
+    const described = Object.assign(
+      { ...row, state, reason, holds, waiting_for, journal: steps },
+      ...fields,
+    );
     const [json] = run.options.payloads ? [described] : await withPayloads(run, [described]);
     run.report(json, () =>
       [
         `${inScope(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
         "",
-        run.table(["FIELD", "VALUE"], fieldsOf(row, run)),
+        run.table(["FIELD", "VALUE"], fieldsOf(row, holds, run)),
+        ...printHolders(holders, run),
         "",
         printSteps(steps, run),
         ...payloads.flatMap(([name, bytes]) => ["", `The ${name}:`, printPayload(bytes)]),
@@ -116,13 +128,6 @@ function placeOf({ scope }: InvocationRow): string {
   return scope === undefined ? "outside scopes" : `in the scope ${scope}`;
 }
 
-/** SQL says `ingress` of a handler that runs because its object expires. */
-async function withExpiry({ client }: Run, row: InvocationRow): Promise<InvocationRow> {
-  if (row.invoked_by !== "ingress" || row.target_service_key === undefined) return row;
-  const view = await client.find<InvocationView>(urlPath`/stet/invocations/${row.id}`);
-  return view?.came_by === "expiry" ? { ...row, invoked_by: "expiry" } : row;
-}
-
 async function readJournal(
   { client }: Run,
   id: string,
@@ -147,7 +152,11 @@ function printSteps(steps: readonly JournalRow[], { table, times }: Run): string
   );
 }
 
-function fieldsOf(row: InvocationRow, { times }: Run): [string, string | number][] {
+function fieldsOf(
+  row: InvocationRow,
+  holds: readonly HoldView[],
+  { times }: Run,
+): [string, string | number][] {
   const caller = row.invoked_by_target ?? row.invoked_by;
   const deployment = row.pinned_deployment_id ?? row.last_attempt_deployment_id;
   const fields = {
@@ -157,6 +166,7 @@ function fieldsOf(row: InvocationRow, { times }: Run): [string, string | number]
     "idempotency key": row.idempotency_key,
     scope: row.scope,
     "limit key": row.limit_key,
+    holds: holds.map(describeHold).join(", ") || undefined,
     deployment: row.pinned_deployment_id === undefined ? deployment : `${deployment}, to its end`,
     SDK: row.last_attempt_server,
     tries: row.retry_count,
@@ -166,4 +176,15 @@ function fieldsOf(row: InvocationRow, { times }: Run): [string, string | number]
   };
   const all = Object.entries(fields);
   return all.filter((field): field is [string, string | number] => field[1] !== undefined);
+}
+
+const HOLDS = { key: "key", slot: "slot of", "until-end": "slot of", permit: "permit of" } as const;
+
+function describeHold({ kind, name, lease_until }: HoldView): string {
+  const term = lease_until
+    ? ` (leased until ${lease_until})`
+    : kind === "until-end"
+      ? " (until its end)"
+      : "";
+  return `${HOLDS[kind]} ${name}${term}`;
 }

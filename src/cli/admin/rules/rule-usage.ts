@@ -3,15 +3,21 @@ import type { AmountUse, LevelUse, LimitUsage } from "#core/api-types/limits";
 import { unhashPath } from "#core/model/rule-pattern";
 import { runs, watchedCommand } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
+import { printHolders } from "./print-holders.ts";
+
+const HOLDERS_SHOWN = 5;
 
 export function usageCommand(): Command {
-  const command = watchedCommand("usage", "show the slots, rates and budgets in use, and who waits")
+  const command = watchedCommand(
+    "usage",
+    "show the slots, rates and budgets in use, and who holds them",
+  )
     .argument("[pattern]", "only the levels of this rule")
     .option("--limit <count>", "the busiest levels of each rule", "10");
   return runs<{ readonly limit: string }>(command, async (run) => {
     const levels = parseCount(run.options.limit, { min: 1, name: "limit" });
     const [rule] = run.parameters;
-    const query = { levels, ...(rule && { rule }) };
+    const query = { levels, holders: HOLDERS_SHOWN, ...(rule && { rule }) };
     const { rules } = await run.client.call<LimitUsage>("/stet/limits/usage", { query });
     const shown = rules.flatMap(({ levels, written }) =>
       levels.map((level) => ({
@@ -20,20 +26,28 @@ export function usageCommand(): Command {
         rule: written ?? level.rule,
       })),
     );
-    run.report({ rules }, () =>
-      run.table(
-        ["LEVEL", "RULE", "RUNNING", "WAITING", "OLDEST", "LACKS", "USED"],
-        shown.map((level) => [
-          level.path,
-          level.rule ?? undefined,
-          level.concurrency === null ? level.running : `${level.running} of ${level.concurrency}`,
-          level.waiting,
-          run.times.at(level.oldest_at ?? undefined),
-          lackOf(level),
-          level.amounts.map(describeAmount).join(", ") || undefined,
-        ]),
-      ),
+    const holders = shown.flatMap(({ path, holders = [] }) =>
+      holders.map((each) => [path, each] as const),
     );
+    run.report({ rules }, () =>
+      [
+        run.table(
+          ["LEVEL", "RULE", "RUNNING", "WAITING", "OLDEST", "LACKS", "USED"],
+          shown.map((level) => [
+            level.path,
+            level.rule ?? undefined,
+            level.concurrency === null ? level.running : `${level.running} of ${level.concurrency}`,
+            level.waiting,
+            run.times.at(level.oldest_at ?? undefined),
+            lackOf(level),
+            level.amounts.map(describeAmount).join(", ") || undefined,
+          ]),
+        ),
+        ...printHolders(holders, run),
+      ].join("\n"),
+    );
+    if (shown.some((level) => level.concurrency && level.running > (level.holders?.length ?? 0)))
+      run.note("Not all holders are shown: query sys_limit_holders");
     const hidden = rules.reduce((sum, each) => sum + each.level_count, 0) - shown.length;
     if (hidden > 0)
       run.note(`Levels not shown: ${hidden}. Raise --limit, or query sys_limit_levels`);
@@ -43,7 +57,8 @@ export function usageCommand(): Command {
   });
 }
 
-function lackOf({ cause, back_off }: LevelUse): string | undefined {
+function lackOf({ cause, back_off, resets_at }: LevelUse): string | undefined {
+  if (back_off === null && resets_at) return `budget, until ${resets_at}`;
   return back_off === null ? (cause ?? undefined) : "back-off";
 }
 

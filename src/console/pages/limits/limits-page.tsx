@@ -11,7 +11,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
 import { QueueTable } from "./queue-table.tsx";
 import { RulePanel, UsageMeter } from "./rule-panel.tsx";
-import { RuleUsage } from "./rule-usage.tsx";
+import { AmountMeter, RuleUsage } from "./rule-usage.tsx";
 
 const EVERY_MS = 2_000;
 /** Queries that take long are repeated less often. */
@@ -62,17 +62,21 @@ export function LimitsPage() {
               label="Rules"
               rows={rules}
               keyOf={({ pattern }) => pattern}
-              stateOf={(rule) => (usageOf(rule, value).waiting > 0 ? "failing" : undefined)}
+              stateOf={(rule) => (usageOf(rule, value).held > 0 ? "failing" : undefined)}
               chosen={chosen}
               choose={({ pattern }) => show({ rule: pattern, new: undefined })}
               columns={columnsOf(value)}
             />
           )}
-          {chosen && <RuleUsage usage={value.usage} pattern={chosen.pattern} />}
+          {chosen && <RuleUsage usage={value.usage} rule={chosen} />}
           <h2 class="caption">
             {queues.length < QUEUES_SHOWN ? "Queues" : `The ${QUEUES_SHOWN} longest queues`}
           </h2>
-          <QueueTable queues={queues} onChange={refresh} />
+          <QueueTable
+            queues={queues}
+            isLimited={usages.some(({ waiting }) => waiting > 0)}
+            onChange={refresh}
+          />
         </div>
         {(chosen !== undefined || query.has("new")) && (
           <RulePanel key={chosen?.pattern} rule={chosen} usages={usages} onChange={onChange} />
@@ -96,19 +100,43 @@ function columnsOf(limits: Limits): readonly Column<Rule>[] {
       ),
       "grows",
     ],
-    ["Running (busiest key)", (rule) => <UsageMeter rule={rule} {...usageOf(rule, limits)} />],
+    ["In use (busiest key)", (rule) => <InUse rule={rule} limits={limits} />],
     ["Waiting", (rule) => formatCount(usageOf(rule, limits).waiting), "number extra"],
   ];
 }
 
+/** The slots of a rule, and each of its rates and budgets. */
+function InUse({ rule, limits }: { readonly rule: Rule; readonly limits: Limits }) {
+  const { pattern, disabled, concurrency, rates = [], budgets = [] } = rule;
+  const names = disabled ? [] : [...rates, ...budgets];
+  const amounts = limits.usage.rules.find((use) => use.pattern === pattern)?.amounts;
+  const { running, held } = usageOf(rule, limits);
+  return (
+    <>
+      {(concurrency !== undefined || names.length === 0) && (
+        <UsageMeter rule={rule} running={running} waiting={held} />
+      )}
+      {names.map((name) => {
+        const { used = 0, count = 1 } = amounts?.find((each) => each.name === name) ?? {};
+        return (
+          <div key={name}>
+            <AmountMeter used={used} count={count} of={name} />
+          </div>
+        );
+      })}
+    </>
+  );
+}
+
 function usageOf({ pattern }: Rule, { usages }: Limits) {
   const all = usages.find((usage) => usage.pattern === pattern && usage.name === undefined);
-  return { running: all?.running ?? 0, waiting: Number(all?.waiting ?? 0) };
+  const waiting = Number(all?.waiting ?? 0);
+  return { running: all?.running ?? 0, waiting, held: all?.held ?? waiting };
 }
 
 /** The rule for which most calls wait, if any do. */
 function fullest(limits: Limits): Rule | undefined {
-  const waitingFor = (rule: Rule) => usageOf(rule, limits).waiting;
+  const waitingFor = (rule: Rule) => usageOf(rule, limits).held;
   const reached = limits.rules.filter((rule) => waitingFor(rule) > 0);
   return reached.sort((left, right) => waitingFor(right) - waitingFor(left))[0];
 }
@@ -120,11 +148,11 @@ function describe(limits: Limits): Sentence & { readonly lead: string } {
   const rule = fullest(limits);
   const lead = [
     `${counted(rules.filter(({ disabled }) => !disabled).length, "rule")} in force.`,
-    total > 0 ? `${counted(total, "call waits", "calls wait")} in all.` : "",
+    total > 0 ? `${counted(total, "call waits", "calls wait")} to start, in all queues.` : "",
     paused > 0 ? `${counted(paused, "queue is", "queues are")} paused.` : "",
   ].join(" ");
   if (rule !== undefined) {
-    const strong = counted(usageOf(rule, limits).waiting, "call waits", "calls wait");
+    const strong = counted(usageOf(rule, limits).held, "call waits", "calls wait");
     return {
       strong,
       rest: ` for the limit of ${oneLine(rule.written ?? rule.pattern)}.`,

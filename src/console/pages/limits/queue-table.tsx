@@ -8,12 +8,19 @@ import { Ago } from "../../parts/time.tsx";
 
 interface QueueTableProps {
   readonly queues: readonly Queue[];
+  /** Whether anything waits for a limit, which may also be a permit or a retry. */
+  readonly isLimited: boolean;
   readonly onChange: () => void;
 }
 
 /** Where calls wait, the longest queue first, and why. */
-export function QueueTable({ queues, onChange }: QueueTableProps) {
-  if (queues.length === 0) return <p class="sheet empty">Every call starts at once.</p>;
+export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
+  if (queues.length === 0) {
+    const text = isLimited
+      ? "Only permits and retries wait: see the levels above."
+      : "No call waits to start.";
+    return <p class="sheet empty">{text}</p>;
+  }
   const longest = queues[0]?.waiting ?? 1;
   const stateOf = ({ isPaused }: Queue) => (isPaused ? "paused" : "queued");
   return (
@@ -23,8 +30,16 @@ export function QueueTable({ queues, onChange }: QueueTableProps) {
       keyOf={({ id }) => id}
       stateOf={stateOf}
       columns={[
-        ["Calls of", (queue) => <Name {...queue} />, "grows"],
-        ["Wait for", (queue) => <Reason {...queue} />, "extra"],
+        [
+          "Calls of",
+          (queue) => (
+            <>
+              <Name {...queue} />
+              <Reason {...queue} />
+            </>
+          ),
+          "grows",
+        ],
         [
           "Waiting",
           (queue) => (
@@ -36,12 +51,13 @@ export function QueueTable({ queues, onChange }: QueueTableProps) {
         ["Oldest", ({ oldest }) => oldest && <Ago at={oldest} />, "number extra soft"],
         [
           "",
-          ({ id, isPaused }) => (
-            <Deed
-              name={isPaused ? "Resume" : "Pause"}
-              run={() => switchQueue(id, isPaused ? "resume" : "pause").then(onChange)}
-            />
-          ),
+          ({ id, isPaused, queue_count = 1 }) =>
+            queue_count === 1 && (
+              <Deed
+                name={isPaused ? "Resume" : "Pause"}
+                run={() => switchQueue(id, isPaused ? "resume" : "pause").then(onChange)}
+              />
+            ),
           "number",
         ],
       ]}
@@ -65,14 +81,11 @@ function Name({ id, service, key, scope, limit_key: limitKey }: Queue) {
   );
 }
 
-function Reason({ service = "", key = "", scope, isPaused, blocked_on, blocked_by }: Queue) {
-  if (isPaused) return <span class="toned">an operator to resume it</span>;
-  if (blocked_on === "lock") {
-    return <a href={to(["objects", service, key], { scope })}>the holder of the key</a>;
-  }
-  if (blocked_on === "group") return <>their group</>;
-  const { blocked_rule: rule } = JSON.parse(blocked_by ?? "{}") as { blocked_rule?: string };
-  if (rule) return <a href={to(["limits"], { rule })}>the limit of {rule}</a>;
-  if (blocked_on === "limit-key-concurrency") return <>their turn at a limit</>;
-  return <>{blocked_on === "invoker-concurrency" ? "a free slot on the node" : "their turn"}</>;
+function Reason({ first, reason }: Queue) {
+  if (first === undefined || reason === undefined) return null;
+  return (
+    <a class="soft small users under" href={to(["invocations", first])}>
+      Oldest call: {oneLine(reason)}
+    </a>
+  );
 }

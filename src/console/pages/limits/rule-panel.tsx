@@ -102,9 +102,10 @@ function effectOf({ pattern, concurrency, disabled, rates = [], budgets = [] }: 
   if (disabled) return "This rule is disabled, and limits nothing.";
   const kind = pattern.includes("/") ? "limit key" : "scope";
   const whose = pattern.includes("*") ? `Each matching ${kind}` : `This ${kind}`;
-  const many = concurrency === undefined ? "any number" : formatCount(concurrency);
   const amounts = [...rates, ...budgets].join(" and ");
-  return `${whose} may run ${many} at a time${amounts === "" ? "" : `, within ${amounts}`}.`;
+  const within = amounts && `within ${amounts}`;
+  if (concurrency === undefined) return `${whose} may start calls ${within || "without a limit"}.`;
+  return `${whose} may run ${formatCount(concurrency)} at a time${within && `, ${within}`}.`;
 }
 
 interface UsageProps extends Pick<Usage, "running" | "waiting"> {

@@ -1,16 +1,19 @@
 import type { AmountUse, LevelUse, LimitUsage } from "#core/api-types/limits";
-import { formatCount } from "../../model/format.ts";
+import { unhashPath } from "#core/model/rule-pattern";
+import type { Rule } from "../../api/limits.ts";
+import { to } from "../../frame/place.ts";
+import { formatCount, oneLine, shortenIds } from "../../model/format.ts";
 import { Sparkline } from "../../parts/sparkline.tsx";
 import { type Column, Meter, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 interface UsageProps {
   readonly usage: LimitUsage;
-  readonly pattern: string;
+  readonly rule: Rule;
 }
 
 /** What a rule has in use: over the last minutes, and at each of its busiest levels. */
-export function RuleUsage({ usage, pattern }: UsageProps) {
+export function RuleUsage({ usage, rule: { pattern, written } }: UsageProps) {
   const use = usage.rules.find((each) => each.pattern === pattern);
   const history = usage.history.find((each) => each.pattern === pattern);
   if (use === undefined) return null;
@@ -19,7 +22,7 @@ export function RuleUsage({ usage, pattern }: UsageProps) {
   return (
     <>
       <h2 class="caption">
-        Use of {pattern}
+        Use of {oneLine(written ?? pattern)}
         {history && `, now and in the last ${minutes} minutes`}
       </h2>
       <dl class="sheet limit-use">
@@ -57,7 +60,16 @@ export function RuleUsage({ usage, pattern }: UsageProps) {
         keyOf={({ path }) => path}
         stateOf={({ cause }) => (cause === null ? undefined : "failing")}
         columns={[
-          ["Level", (level) => <LevelName {...level} />, "grows"],
+          [
+            "Level",
+            (level) => <LevelName {...level} path={unhashPath(level.path, written)} />,
+            "grows",
+          ],
+          [
+            "Slots",
+            ({ running, concurrency }) => `${running}${concurrency ? ` of ${concurrency}` : ""}`,
+            "number extra",
+          ],
           ...use.amounts.slice(0, AMOUNT_COLUMNS_MAX).map(amountColumn),
           ["Waiting", ({ waiting }) => formatCount(waiting), "number"],
           ["Oldest", ({ oldest_at: at }) => at && <Ago at={at} />, "number extra soft"],
@@ -71,15 +83,29 @@ const AMOUNT_COLUMNS_MAX = 2;
 const LACKS = {
   concurrency: "no free slot",
   rate: "at its rate",
-  budget: "budget spent",
+  budget: "lacks budget",
   "back-off": "backing off",
 } as const;
 
-function LevelName({ path, cause, back_off }: LevelUse) {
+function LevelName({ path, cause, back_off, resets_at, running, holders = [] }: LevelUse) {
   const lack = back_off === null ? cause : "back-off";
   return (
     <>
       <b class="users">{path}</b> {lack && <span class="tag">{LACKS[lack]}</span>}
+      {resets_at && (
+        <span class="soft small under">
+          resets <Ago at={resets_at} />
+        </span>
+      )}
+      {holders.map(({ id, target, kind, lease_until, doing }) => (
+        <a key={id} class="soft small users under" href={to(["invocations", id])}>
+          {lease_until ? "leased to" : kind === "permit" ? "permit of" : "held by"}{" "}
+          {oneLine(target)}, which {shortenIds(doing)}
+        </a>
+      ))}
+      {holders.length > 0 && running > holders.length && (
+        <span class="soft small under">and {formatCount(running - holders.length)} more</span>
+      )}
     </>
   );
 }
@@ -96,10 +122,15 @@ function nameOf({ kind, name }: AmountUse): string {
   return `${kind === "rate" ? "Rate" : "Budget"} ${name}`;
 }
 
-function AmountMeter({ used, count }: AmountUse) {
+/** @param of names the rate or budget, where no heading does */
+export function AmountMeter({
+  used,
+  count,
+  of,
+}: Pick<AmountUse, "used" | "count"> & { readonly of?: string }) {
   return (
     <Meter value={used} of={count} state={used < count ? "running" : "failing"}>
-      {formatCount(used)} of {formatCount(count)}
+      {formatCount(used)} of {of ?? formatCount(count)}
     </Meter>
   );
 }

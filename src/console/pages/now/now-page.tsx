@@ -34,7 +34,8 @@ export function NowPage() {
   const { handlers, indexing } = value;
   const { query } = place.value;
   const operation = query.get("operation");
-  const troubles = listTroubles({ causes: value.causes, as_of }, outlook?.failing_schedules ?? []);
+  const causes = [...(outlook?.stalls ?? []), ...value.causes];
+  const troubles = listTroubles({ causes, as_of }, outlook?.failing_schedules ?? []);
   const chosen = troubles.find(({ fingerprint }) => fingerprint === query.get("cause"));
   const shown = chosen ?? troubles[0];
   const notices = (

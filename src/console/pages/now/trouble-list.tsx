@@ -92,7 +92,9 @@ function Row({ trouble, isChosen }: { readonly trouble: Trouble; readonly isChos
         {known !== undefined && <span class="tag">known: {oneLine(known.note, 40)}</span>}{" "}
         <Why trouble={trouble} />
       </span>
-      {isCause(trouble) && <TrendLine counts={trouble.history} label={describeTrend(trouble)} />}
+      {isCause(trouble) && !trouble.stalled && (
+        <TrendLine counts={trouble.history} label={describeTrend(trouble)} />
+      )}
       <span class="remedy">{!isQuiet(trouble) && <Remedy trouble={trouble} />}</span>
     </li>
   );
@@ -108,7 +110,7 @@ function Why({ trouble }: { readonly trouble: Trouble }) {
     );
   }
   const { state, step, message, handler } = trouble;
-  if (state === "queued") {
+  if (state === "queued" && !trouble.stalled) {
     return (
       <>
         queued behind <b>{oneLine(handler ?? "another call")}</b>, which holds the key
@@ -118,6 +120,7 @@ function Why({ trouble }: { readonly trouble: Trouble }) {
   return (
     <>
       {step !== null && <b>{oneLine(step, 60)}: </b>}
+      {trouble.stalled && <b>stalled: </b>}
       {oneLine(message ?? (state === "paused" ? "continues when it is resumed" : ""))}
     </>
   );

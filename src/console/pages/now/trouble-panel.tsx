@@ -31,8 +31,13 @@ const DOES = {
   paused: ["is paused", "are paused"],
   failed: ["failed in the last 24 hours", "failed in the last 24 hours"],
   queued: ["is queued for this key", "are queued for this key"],
+  stalled: ["is stalled", "are stalled"],
   waiting: ["has lost its deployment", "have lost their deployment"],
 };
+
+function doingOf({ stalled, state, count }: Cause) {
+  return DOES[stalled ? "stalled" : state][Number(count > 1)];
+}
 
 /** The chosen cause: since when, after which change, who is affected, and what can be done. */
 export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
@@ -51,7 +56,7 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
         </h3>
         <p class="soft users">
           {isCause(trouble)
-            ? `${counted(trouble.count, "run")} ${DOES[trouble.state][Number(trouble.count > 1)]}`
+            ? `${counted(trouble.count, "run")} ${doingOf(trouble)}`
             : `${counted(trouble.failures_in_row, "call")} failed in a row`}
           {typeof cause?.step === "string" && (
             <>
@@ -91,7 +96,7 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
               {oneLine(change.text)}
             </dd>
           )}
-          {cause !== undefined && (
+          {cause !== undefined && !cause.stalled && (
             <>
               <dt>Affects</dt>
               <Affected cause={cause} />

@@ -13,10 +13,25 @@ export function limitFamilies(registry: Registry) {
       "How long the oldest of them has waited.",
       ["rule"],
     ),
+    slots: registry.readGauge(
+      "stet_limit_slots_in_use",
+      "Slots that calls and permits hold, at the level of the rule that has the most.",
+      ["rule"],
+    ),
     used: registry.readGauge(
       "stet_limit_used_ratio",
       "Share of a rate or budget that is in use, at the level of the rule that has used the most.",
       ["rule", "kind", "amount"],
+    ),
+    groups: registry.readGauge(
+      "stet_groups",
+      "Debounces, batches and singletons that have an unfinished call.",
+      ["service"],
+    ),
+    groupWaiting: registry.readGauge(
+      "stet_group_waiting_calls",
+      "Calls that wait in them for a run, or for the result of one.",
+      ["service"],
     ),
     refusals: registry.counter(
       "stet_limit_refusals_total",

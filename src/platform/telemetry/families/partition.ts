@@ -88,6 +88,12 @@ function leaderFamilies(registry: Registry) {
         "Missing until those are counted that were there when the node started.",
       ["partition"],
     ),
+    pausedInvocations: registry.readGauge(
+      "stet_paused_invocations",
+      "Invocations that are paused, in the partitions led here. Missing until those are counted " +
+        "that were there when the node started; that count misses those that an import has paused.",
+      ["partition"],
+    ),
     requestsPending: registry.readGauge(
       "stet_partition_requests_pending",
       "Requests that wait for their answer at the leaders of this node.",

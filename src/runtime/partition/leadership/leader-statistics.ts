@@ -18,4 +18,6 @@ export interface LeaderStatistics {
   readonly outboxWaiting: number;
   /** Invocations that have ended and are kept; undefined until they are counted. */
   readonly retained: number | undefined;
+  /** Invocations that are paused; undefined until they are counted. */
+  readonly paused: number | undefined;
 }

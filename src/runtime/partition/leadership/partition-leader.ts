@@ -170,6 +170,7 @@ export class PartitionLeader implements InvokerHost {
       outboxInFlight: this.#outbox.inFlightCount,
       outboxWaiting: this.#outbox.waitingCount,
       retained: this.#options.store.invocations.retained.value,
+      paused: this.#options.store.invocations.paused.value,
     };
   }
 

@@ -87,7 +87,8 @@ function listingFor(state: PartitionState, after: string, nowMs: number): Listin
   return listing;
 }
 
-function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
+/** Since when the oldest ticket waits at or below each level. */
+export function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
   const oldest = new Map<string, number>();
   for (const [name, { lane }] of limits.nodes.rows) {
     if (lane === undefined) continue;
@@ -108,6 +109,7 @@ function levelUse(
   const waiting = limits.order.waitingAt(path);
   const block =
     limits.blocks.get(blockName(path, "units")) ?? limits.blocks.get(blockName(path, "slots"));
+  const isSpent = block?.cause === "budget" && waiting > 0;
   const backOff = backOffOf(reading);
   return {
     path,
@@ -117,6 +119,7 @@ function levelUse(
     waiting,
     oldest_at: oldestMs === undefined || waiting === 0 ? null : formatTime(oldestMs),
     cause: block === undefined || block.cause === "work" || waiting === 0 ? null : block.cause,
+    resets_at: isSpent && block.untilMs !== undefined ? formatTime(block.untilMs) : null,
     amounts: amountsOf(reading),
     back_off:
       backOff?.width === 1

@@ -102,7 +102,7 @@ export function homesIn(homes: Homes): readonly number[] {
   return [...new Set(roots.map((root) => homes.partitionOf(homeOf(root))))];
 }
 
-async function* askPages<Row>(
+export async function* askPages<Row>(
   homes: Homes,
   name: string,
   partitionIds: readonly number[],

@@ -4,9 +4,10 @@ import { decodeJson } from "#base/json-bytes";
 import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limits";
 import type { Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
-import { type Page, type ReadHome, readLevels } from "./level-use.ts";
+import { type Page, readLevels } from "./level-use.ts";
 import { homesIn } from "./limit-questions.ts";
 import { RuleUses } from "./rule-use.ts";
+import { ledHome, Sampler } from "./sampler.ts";
 
 export const HISTORY_STEP_MS = 10_000;
 const HISTORY_STEPS = 90;
@@ -14,11 +15,11 @@ const HISTORY_STEPS = 90;
 export const HISTORY_RULES_MAX = 100;
 const HISTORY = "limits.history";
 /** Sampling many levels takes a fiftieth of the time, or starts once a minute. */
-const REST_FACTOR = 50;
-const REST_MS_MAX = 60_000;
+const PACE = { restMsMin: HISTORY_STEP_MS / 2, restFactor: 50, restMsMax: 60_000 };
 /** A level that has been backing off for this long is a problem for operators. */
 const BACK_OFF_MS_MAX = 600_000;
-const STUCK_MAX = 5;
+/** Levels that one condition names. */
+const NAMED_MAX = 5;
 
 interface Sample {
   readonly step: number;
@@ -30,13 +31,13 @@ export class LimitWatch {
   readonly #clock: Clock;
   /** By partition, oldest first. A new leader begins without any. */
   #samples = new Map<number, readonly Sample[]>();
-  #sampledAtMs = 0;
-  /** Infinite while a sample is being taken. */
-  #restMs = 0;
+  readonly #sampler: Sampler;
   /** All levels that this node decides for, as of the last sample. */
   uses: readonly RuleUse[] = [];
   /** Some of the levels that have been backing off for too long. */
   stuck: readonly string[] = [];
+  /** Some of the levels at which calls wait for a budget, each with its time of reset. */
+  spent: readonly string[] = [];
 
   readonly inspectors: Readonly<Record<string, Inspector>> = {
     [HISTORY]: async ({ partitionId }) => this.#samples.get(partitionId) ?? [],
@@ -45,22 +46,12 @@ export class LimitWatch {
   constructor(host: PartitionHost, clock: Clock) {
     this.#host = host;
     this.#clock = clock;
+    this.#sampler = new Sampler(clock, PACE, (nowMs) => this.#sample(nowMs));
   }
 
   /** Takes a sample if one is due. */
-  async look(): Promise<void> {
-    const nowMs = Math.floor(this.#clock.nowMs());
-    // The clock may have been set back.
-    if (Math.abs(nowMs - this.#sampledAtMs) < this.#restMs) return;
-    const startMs = this.#clock.monotonicMs();
-    this.#sampledAtMs = nowMs;
-    this.#restMs = Number.POSITIVE_INFINITY;
-    try {
-      await this.#sample(nowMs);
-    } finally {
-      const restMs = Math.min(REST_FACTOR * (this.#clock.monotonicMs() - startMs), REST_MS_MAX);
-      this.#restMs = Math.max(HISTORY_STEP_MS / 2, restMs);
-    }
+  look(): Promise<void> {
+    return this.#sampler.look();
   }
 
   async #sample(nowMs: number): Promise<void> {
@@ -68,19 +59,20 @@ export class LimitWatch {
     const samples = new Map<number, readonly Sample[]>();
     const all = new RuleUses(0);
     const stuck: string[] = [];
+    const spent: string[] = [];
     for (const partitionId of homesIn(this.#host)) {
-      const { store, tables } = this.#host.view(partitionId);
-      if (store === undefined) continue;
-      const home: ReadHome = {
-        read: async (question) => store.read(question),
-        tables: () => this.#host.flush().then(() => tables),
-      };
+      const home = ledHome(this.#host, partitionId);
+      if (home === undefined) continue;
       const own = new RuleUses(0);
       for (let after: string | null = ""; after !== null; ) {
         const { rows, next }: Page<LevelUse> = await readLevels(home, after, nowMs);
         for (const uses of [own, all]) uses.add(rows);
         const found = rows.filter((level) => isStuck(level, nowMs));
-        stuck.push(...found.slice(0, STUCK_MAX - stuck.length).map(({ path }) => path));
+        stuck.push(...found.slice(0, NAMED_MAX - stuck.length).map(({ path }) => path));
+        const waiting = rows
+          .filter(({ resets_at }) => resets_at)
+          .slice(0, NAMED_MAX - spent.length);
+        spent.push(...waiting.map(({ path, resets_at }) => `${path} resets at ${resets_at}`));
         after = next;
       }
       const kept = (this.#samples.get(partitionId) ?? []).filter(
@@ -91,6 +83,7 @@ export class LimitWatch {
     this.#samples = samples;
     this.uses = all.all;
     this.stuck = stuck;
+    this.spent = spent;
   }
 
   /** Joins the samples of all homes. It leaves out those that have no leader. */

@@ -60,6 +60,7 @@ function say(pin: RunsOn["pin"], isRunning = false): string {
   const missing = findMissingCode(registry.view(), { target, pin });
   const at = "2026-12-22T08:30:00.000Z";
   const invocation = {
+    id: "inv_1",
     state: pin === undefined ? "scheduled" : "waiting",
     created_at: at,
     started_at: at,

@@ -1,0 +1,40 @@
+/** A wait in a group, in words. */
+import type { SentencePart, WaitingFor } from "#core/api-types/views";
+import { plain, since, strong, until } from "./sentence-parts.ts";
+
+const WAITS = {
+  debounce: "for the run of the last call",
+  batch: "for its batch",
+  join: "for the result of the unfinished call",
+  refuse: "for the decision whether it may run",
+  replace: "for the end of the call that it replaces",
+  next: "for the next run",
+} as const;
+
+/** @param id of the call that waits */
+export function describeGroupWait(
+  wait: Extract<WaitingFor, { readonly kind: "group" }>,
+  id: string,
+  nowMs: number,
+): readonly SentencePart[] {
+  const { mode, runner, until: dueAt } = wait;
+  const isLast = runner === id;
+  const before = plain(mode === "next" ? " after " : " ");
+  const link =
+    runner && !isLast ? [before, { text: runner, is: "invocation", id: runner } as const] : [];
+  const unless = mode === "batch" ? ", or when it is full." : ", unless a newer call comes.";
+  return [
+    strong("Waits in its group"),
+    plain(isLast ? " as the last call" : ` ${WAITS[mode]}`),
+    ...link,
+    ...(wait.since ? [plain(", since "), since(Date.parse(wait.since), nowMs)] : []),
+    plain("."),
+    ...(dueAt
+      ? [
+          plain(` ${isLast ? "It" : "That"} runs in `),
+          until(Date.parse(dueAt), nowMs),
+          plain(unless),
+        ]
+      : []),
+  ];
+}

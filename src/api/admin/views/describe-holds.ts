@@ -1,0 +1,46 @@
+/** What an invocation holds, as facts and in words. */
+import type { HoldView, SentencePart } from "#core/api-types/views";
+import {
+  ANY_CONCURRENCY,
+  formatTime,
+  type InvocationId,
+  type InvocationMetadata,
+} from "#core/model/index";
+import { matchingRule } from "#core/state-machine/index";
+import { type PartitionState, waitOf } from "#runtime/partition/index";
+import { plain, quoted } from "./sentence-parts.ts";
+
+/** A handler may hold a thousand permits. */
+const HOLDS_MAX = 100;
+const NAMED_MAX = 3;
+
+/** It leaves out the slots that no rule limits, since nobody can wait for those. */
+export function findHolds(
+  state: PartitionState,
+  id: InvocationId,
+  { target }: InvocationMetadata,
+): readonly HoldView[] {
+  const { holds = [], holdsKey = false } = waitOf(state, id) ?? {};
+  const isLimited = (level: string) =>
+    (matchingRule(state.rules(), level)?.concurrency ?? ANY_CONCURRENCY) !== ANY_CONCURRENCY;
+  const slots = holds.slice(0, HOLDS_MAX).flatMap(({ kind, path, levels, leaseUntilMs }) => {
+    const name = kind === "permit" ? path : levels.findLast(isLimited);
+    const lease_until = leaseUntilMs === undefined ? null : formatTime(leaseUntilMs);
+    return name === undefined ? [] : { kind, name, lease_until };
+  });
+  return holdsKey ? [{ kind: "key", name: target.key ?? "", lease_until: null }, ...slots] : slots;
+}
+
+/** The key has a sentence of its own, once others wait for it. */
+export function describeHolds(holds: readonly HoldView[]): readonly SentencePart[] {
+  const slots = holds.filter(({ kind }) => kind !== "key");
+  if (slots.length === 0) return [];
+  const named = slots
+    .slice(0, NAMED_MAX)
+    .flatMap(({ kind, name, lease_until }, index) => [
+      plain(`${index === 0 ? " It holds" : " and"} a ${kind === "permit" ? kind : "slot"} of “`),
+      quoted(name),
+      plain(lease_until ? "” as a lease" : kind === "until-end" ? "” until its end" : "”"),
+    ]);
+  return [...named, plain(slots.length > NAMED_MAX ? ", and more." : ".")];
+}

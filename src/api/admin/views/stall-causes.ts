@@ -1,0 +1,48 @@
+/** Stalled limits and groups as causes, for the first page of the console and `stet causes`. */
+import { createHash } from "node:crypto";
+import type { Cause } from "#core/api-types/lists";
+import { formatTime } from "#core/model/index";
+import { findSharedLimits } from "#runtime/calls/shared-limits";
+import { describeStall, type Stall } from "#runtime/partition/index";
+import type { SchemaView } from "#runtime/schema/index";
+import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
+import { seesLimit } from "#security/permissions/rule-limits";
+
+const CAUSES_MAX = 50;
+const FINGERPRINT_CHARACTERS = 12;
+
+/** A token must be allowed to see the counters of the level, and every call that a cause names. */
+export function causesOfStalls(
+  stalls: readonly Stall[],
+  limits: TokenRestrictions | undefined,
+  schema: SchemaView,
+): readonly Cause[] {
+  const isShared = limits && findSharedLimits(schema);
+  const isSeen = ({ kind, name, oldest, holders }: Stall) =>
+    (kind === "group" || isShared === undefined || seesLimit(limits, name, isShared)) &&
+    [oldest, ...holders.flatMap(({ call, awaited }) => (awaited ? [call, awaited] : [call]))].every(
+      (call) => (call === undefined ? limits === undefined : isWithin(limits, call.target)),
+    );
+  const longestFirst = stalls.filter(isSeen).sort((a, b) => b.waiting - a.waiting);
+  return longestFirst.slice(0, CAUSES_MAX).map(causeOf);
+}
+
+function causeOf(stall: Stall): Cause {
+  const { kind, name, waiting, oldest, holders } = stall;
+  const { service, handler, scope } = oldest.target;
+  const since = formatTime(stall.sinceMs);
+  const hash = createHash("sha256").update(`stalled ${kind} ${name}`).digest("hex");
+  return {
+    state: "queued",
+    stalled: kind,
+    fingerprint: hash.slice(0, FINGERPRINT_CHARACTERS),
+    count: waiting,
+    ...{ service, handler, key: null, ...(scope !== undefined && { scope }) },
+    ...{ lost_deployment: null, step: null, next_try_at: null },
+    held_by: holders[0]?.id ?? null,
+    message: describeStall(stall),
+    ...{ since, first_at: since, last_at: since, history: [], trend: "steady" },
+    ids: [oldest.id],
+    show: `id:${[oldest, ...holders].map(({ id }) => id).join()}`,
+  };
+}

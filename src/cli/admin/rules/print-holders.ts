@@ -1,0 +1,15 @@
+import type { SlotHolder } from "#core/api-types/limits";
+import type { Run } from "../../command.ts";
+
+/** Lines that follow other output: a table of who holds the slots of levels, or nothing. */
+export function printHolders(
+  holders: readonly (readonly [level: string, holder: SlotHolder])[],
+  { table, times }: Pick<Run, "table" | "times">,
+): readonly string[] {
+  const rows = holders.map(([level, { id, target, kind, since, lease_until, doing }]) => [
+    ...[level, id, target, lease_until === null ? kind : `${kind}, leased`],
+    ...[times.at(since ?? undefined), doing],
+  ]);
+  const head = ["LEVEL", "HELD BY", "TARGET", "AS", "SINCE", "WHICH"];
+  return rows.length === 0 ? [] : ["", table(head, rows)];
+}

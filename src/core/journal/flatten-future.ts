@@ -1,0 +1,17 @@
+import type { Future } from "#core/model/index";
+
+/** Everything that a future names, however it combines them. */
+export function flattenFuture(future: Future): {
+  readonly completions: readonly number[];
+  readonly signals: readonly (number | string)[];
+} {
+  const nested = future.nested.map(flattenFuture);
+  return {
+    completions: [...future.completions, ...nested.flatMap(({ completions }) => completions)],
+    signals: [
+      ...future.signals,
+      ...future.namedSignals,
+      ...nested.flatMap(({ signals }) => signals),
+    ],
+  };
+}

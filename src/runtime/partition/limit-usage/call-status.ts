@@ -1,0 +1,187 @@
+/** What a call does, as the search for stalls and the lists of holders need it. */
+import { calledStream } from "#core/journal/called-stream";
+import { flattenFuture, type Step, type StepReader, stepsIn } from "#core/journal/index";
+import {
+  CANCEL_SIGNAL,
+  type Future,
+  formatTime,
+  type InvocationId,
+  type InvocationStatus,
+  type InvocationTarget,
+  isInvocationless,
+} from "#core/model/index";
+import type { Ticket } from "#core/state-machine/flow-control/tickets";
+import { type Holding, type Wait, waitOf } from "#core/state-machine/index";
+import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InspectedPartition } from "../inspection/inspectors.ts";
+
+/** Something in the cluster without which a call cannot go on. */
+export type Need =
+  | { readonly kind: "call"; readonly id: InvocationId }
+  | { readonly kind: "ticket"; readonly ticket: Ticket }
+  | { readonly kind: "group"; readonly id: InvocationId; readonly homeId: InvocationId };
+
+/** A call that does not move and has no needs waits for an operator, a client or its timer. */
+interface Activity {
+  /** Completes "The call …". Health shows it without a token, so it has no texts of users. */
+  readonly doing: string;
+  /** It works, or the invoker is about to run it. */
+  readonly moves?: boolean;
+  readonly needs?: readonly Need[];
+  /** The first of its timers. */
+  readonly wakesAtMs?: number;
+}
+
+export interface CallStatus extends Partial<Activity> {
+  readonly id: InvocationId;
+  readonly target: InvocationTarget;
+  readonly sinceMs: number;
+  /** When its journal last grew. */
+  readonly progressMs?: number;
+  readonly holds: readonly Holding[];
+}
+
+export interface CallQuery {
+  readonly ids: readonly InvocationId[];
+  /** Leaves out what they do, which takes their journals. */
+  readonly isBrief: boolean;
+}
+
+export interface CallContext {
+  /** The cluster is paused, and this service is not released. */
+  isHeld(service: string): boolean;
+  /** Lets other work run. */
+  pause(): Promise<void>;
+}
+
+/** One failure says nothing, and the attempt after it may take as long as a step takes. */
+const FAILING_ATTEMPTS = 3;
+const NEEDS_MAX = 20;
+/** Entries of a journal that are read in one turn of the event loop. */
+const TURN_ENTRIES = 1_000;
+
+/** It leaves out the calls that have ended. */
+export async function readCalls(
+  partition: InspectedPartition,
+  { ids, isBrief }: CallQuery,
+  context: CallContext,
+): Promise<readonly CallStatus[]> {
+  const calls: CallStatus[] = [];
+  for (const id of ids) {
+    const { status, wait } = await partition.read((state) => ({
+      status: state.invocations.get(id),
+      wait: waitOf(state, id),
+    }));
+    if (status === undefined || wait === undefined) continue;
+    const { target } = status.metadata;
+    const brief = { id, target, sinceMs: wait.sinceMs, holds: wait.holds };
+    if (isBrief) {
+      calls.push(brief);
+    } else if (context.isHeld(target.service)) {
+      calls.push({ ...brief, doing: "waits for the release of its service" });
+    } else {
+      const { steps, progressMs } = await readSteps(partition, id, context);
+      const call = { id, status, wait, steps, attempt: partition.attemptOf(id) };
+      calls.push({ ...brief, progressMs, ...activityOf(call) });
+    }
+  }
+  return calls;
+}
+
+async function readSteps(partition: InspectedPartition, id: InvocationId, context: CallContext) {
+  const entries = await partition.read((state) =>
+    waitOf(state, id) === undefined ? [] : state.journals.view(id).entries,
+  );
+  const steps = stepsIn(id, entries, TURN_ENTRIES);
+  while (steps.length < entries.length) {
+    await context.pause();
+    steps.readOn(entries, TURN_ENTRIES);
+  }
+  return { steps, progressMs: entries.at(-1)?.appendedAtMs ?? 0 };
+}
+
+interface Call {
+  readonly id: InvocationId;
+  readonly status: InvocationStatus;
+  readonly wait: Wait;
+  readonly steps: StepReader;
+  readonly attempt: InvokerStatus | undefined;
+}
+
+const RUNS: Activity = { doing: "runs", moves: true };
+
+function activityOf(call: Call): Activity {
+  const { reason } = call.wait;
+  switch (reason.kind) {
+    case "delay":
+      return { doing: `starts at ${formatTime(reason.untilMs)}`, wakesAtMs: reason.untilMs };
+    case "key": {
+      const { holder: id } = reason;
+      if (id === undefined) return RUNS;
+      return { doing: `waits for its key behind ${id}`, needs: [{ kind: "call", id }] };
+    }
+    case "group":
+      return { doing: "waits in its group", needs: [{ ...reason, id: call.id }] };
+    case "ticket":
+      return { doing: `waits for the limit ${reason.ticket.path}`, needs: [reason] };
+    case "scope":
+      return { doing: `waits for the limit ${reason.path}`, moves: true };
+    case "paused-queue":
+      return { doing: "is in a paused queue" };
+    case "paused":
+      return { doing: "is paused" };
+    case "suspended":
+      return awaiting(call, reason.awaiting);
+    case "invoked":
+      return attempting(call);
+  }
+}
+
+function attempting(call: Call): Activity {
+  const { phase, isFailing, retryCount = 0, lastAwaitingOn } = call.attempt ?? {};
+  if (phase === "backing-off" || (isFailing === true && retryCount >= FAILING_ATTEMPTS)) {
+    return { doing: "keeps failing" };
+  }
+  // A handler that does not say what it awaits suspends when it has been silent for a while.
+  return lastAwaitingOn === undefined ? RUNS : awaiting(call, lastAwaitingOn);
+}
+
+function awaiting(call: Call, future: Future): Activity {
+  const { steps, status } = call;
+  if (status.kind === "invoked" && [...steps.open].some(({ kind }) => kind === "run")) return RUNS;
+  const { completions, signals } = flattenFuture(future);
+  const parts = completions.flatMap((id) => {
+    const step = steps.waitingFor(id);
+    return step === undefined ? [] : activityOfStep(call, step);
+  });
+  const signal = signals.find((each) => each !== CANCEL_SIGNAL);
+  if (signal !== undefined) {
+    parts.push({ doing: `waits for ${typeof signal === "string" ? "a signal" : "an awakeable"}` });
+  }
+  const named = parts.find(({ needs }) => needs) ?? parts.find((each) => !each.wakesAtMs);
+  const [wakesAtMs] = parts.flatMap((each) => each.wakesAtMs ?? []).sort((a, b) => a - b);
+  const first = named ?? parts.find((each) => each.wakesAtMs === wakesAtMs);
+  if (first === undefined) return RUNS;
+  const needs = parts.flatMap((each) => each.needs ?? []).slice(0, NEEDS_MAX);
+  return { doing: first.doing, needs, ...(wakesAtMs && { wakesAtMs }) };
+}
+
+function activityOfStep({ wait, steps }: Call, step: Step): Activity {
+  const { kind, untilMs, called } = step;
+  if (kind === "sleep" && untilMs !== undefined) {
+    return { doing: `sleeps until ${formatTime(untilMs)}`, wakesAtMs: untilMs };
+  }
+  const permit = wait.permits.find(({ completionId }) => steps.waitingFor(completionId) === step);
+  if (permit !== undefined) {
+    const { ticket } = permit;
+    return { doing: `waits for a permit of ${ticket.path}`, needs: [{ kind: "ticket", ticket }] };
+  }
+  const { id = null, target = null } = called ?? {};
+  if (target !== null && isInvocationless(target.service)) {
+    return {
+      doing: `waits for ${calledStream(target) === undefined ? target.service : "a stream"}`,
+    };
+  }
+  if (id === null) return { doing: `waits for ${kind === "get-promise" ? "a promise" : "a call"}` };
+  return { doing: `waits for the call ${id}`, needs: [{ kind: "call", id: id as InvocationId }] };
+}

@@ -1,0 +1,160 @@
+/** Asks homes who holds their slots and runs for their groups, and asks what those calls do. */
+import { decodeJson } from "#base/json-bytes";
+import type { SlotHolder } from "#core/api-types/limits";
+import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
+import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { takesTurns } from "#core/state-machine/flow-control/limits";
+import { homeOf } from "#core/state-machine/flow-control/tickets";
+import type { Inspector, PartitionInspection } from "../inspection/inspectors.ts";
+import { type CallContext, type CallQuery, type CallStatus, readCalls } from "./call-status.ts";
+import { type GroupPlace, readGroupPlaces, type Seat } from "./group-place.ts";
+import { askPages, type Homes } from "./limit-questions.ts";
+import {
+  type Grant,
+  type LevelGrants,
+  readDirectGrants,
+  readGrants,
+  readTicketGrants,
+} from "./slot-holders.ts";
+
+/** A slot of one level, for SQL. */
+export interface LimitHolderRow extends Omit<SlotHolder, "doing"> {
+  readonly level: string;
+  readonly rule: string | undefined;
+  readonly call: CallStatus["target"];
+}
+
+/** Whether the client may see the calls of a target. */
+export type IsSeen = (target: CallStatus["target"]) => boolean;
+
+const CALLS = "limits.calls";
+const GRANTS = "limits.grants";
+const TICKET_GRANTS = "limits.ticket-grants";
+const DIRECT_GRANTS = "limits.direct-grants";
+const GROUP_PLACES = "limits.group-places";
+/** The answers only add to a view, or are asked again soon. */
+const PATIENCE_MS = 300;
+/** Tickets that a home reads for one question about holders, whatever the number of levels. */
+const ROWS_MAX = 10_000;
+
+interface GrantQuery {
+  readonly levels: readonly string[];
+  readonly grantsMax: number;
+}
+
+export function holderInspectors(context: CallContext): Readonly<Record<string, Inspector>> {
+  return {
+    [CALLS]: (partition, query) => readCalls(partition, query as CallQuery, context),
+    async [GRANTS](home, query) {
+      const { levels, grantsMax } = query as GrantQuery;
+      const search = { grantsMax, rowsMax: Math.ceil(ROWS_MAX / levels.length) };
+      const found: [string, LevelGrants][] = [];
+      for (const level of levels) found.push([level, await readGrants(home, level, search)]);
+      return found;
+    },
+    [TICKET_GRANTS]: (home, after) => readTicketGrants(home, after as string),
+    [DIRECT_GRANTS]: (home, after) => readDirectGrants(home, after as string),
+    [GROUP_PLACES]: (home, seats) => readGroupPlaces(home, seats as readonly Seat[]),
+  };
+}
+
+/** Gives each partition its items, and joins the answers. Rejects if one does not answer. */
+async function askEach<Item, Row>(
+  homes: PartitionInspection,
+  { name, items }: { readonly name: string; readonly items: readonly Item[] },
+  ownerOf: (item: Item) => InvocationId,
+  requestOf: (items: readonly Item[]) => unknown,
+): Promise<readonly Row[]> {
+  const byPartition = Map.groupBy(items, (item) => homes.partitionOf(ownerOf(item)));
+  const answers = Array.from(byPartition, async ([partitionId, own]) => {
+    const question = { partitionId, name, request: requestOf(own), patienceMs: PATIENCE_MS };
+    return decodeJson<readonly Row[]>((await homes.inspect(question)) as Uint8Array);
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+/** It lacks the calls that have ended. */
+export async function askCalls(
+  homes: PartitionInspection,
+  { ids, isBrief }: CallQuery,
+): Promise<ReadonlyMap<InvocationId, CallStatus>> {
+  const calls = await askEach<InvocationId, CallStatus>(
+    homes,
+    { name: CALLS, items: [...new Set(ids)] },
+    (id) => id,
+    (own) => ({ ids: own, isBrief }),
+  );
+  return new Map(calls.map((call) => [call.id, call]));
+}
+
+export async function askGrants(
+  homes: PartitionInspection,
+  { levels, grantsMax }: GrantQuery,
+): Promise<ReadonlyMap<string, LevelGrants>> {
+  const asked = { name: GRANTS, items: levels };
+  return new Map(await askEach(homes, asked, homeOf, (own) => ({ levels: own, grantsMax })));
+}
+
+export async function askGroupPlaces(
+  homes: PartitionInspection,
+  seats: readonly Seat[],
+): Promise<ReadonlyMap<InvocationId, GroupPlace>> {
+  return new Map(
+    await askEach(
+      homes,
+      { name: GROUP_PLACES, items: seats },
+      ({ homeId }) => homeId,
+      (own) => own,
+    ),
+  );
+}
+
+/** Some holders of each level that the client may see, with what they do. */
+export async function askHolders(
+  homes: PartitionInspection,
+  query: GrantQuery,
+  isSeen: IsSeen,
+): Promise<ReadonlyMap<string, readonly SlotHolder[]>> {
+  const found = [...(await askGrants(homes, query))];
+  const ids = found.flatMap(([, { grants }]) => grants.map(({ invocationId }) => invocationId));
+  const calls = await askCalls(homes, { ids, isBrief: false });
+  const holdersOf = ({ grants }: LevelGrants) =>
+    grants.flatMap((grant) => {
+      const call = calls.get(grant.invocationId);
+      return call && isSeen(call.target)
+        ? { ...holderOf(grant, call), doing: call.doing ?? "" }
+        : [];
+    });
+  return new Map(found.map(([level, grants]) => [level, holdersOf(grants)]));
+}
+
+/** Every slot that is held. There is no page unless rules have turns. */
+export async function* scanHolders(homes: Homes): AsyncIterable<readonly LimitHolderRow[]> {
+  const rules = homes.rules.known ?? [];
+  for (const name of takesTurns(rules) ? [TICKET_GRANTS, DIRECT_GRANTS] : []) {
+    for await (const grants of askPages<Grant>(homes, name, homes.allPartitionIds)) {
+      const ids = grants.map(({ invocationId }) => invocationId);
+      const calls = await askCalls(homes, { ids, isBrief: true });
+      yield grants.flatMap((grant) => {
+        const call = calls.get(grant.invocationId);
+        if (call === undefined) return [];
+        return grant.levels.map((level) => {
+          const { rule } = ruledLevels(rules, level).at(-1) as Level;
+          return { ...holderOf(grant, call), level, rule: rule?.pattern, call: call.target };
+        });
+      });
+    }
+  }
+}
+
+/** A grant that is still on its way to the call counts as an ordinary slot. */
+function holderOf({ number, sinceMs }: Grant, { id, target, holds }: CallStatus) {
+  const { kind = "slot", leaseUntilMs } = holds.find((held) => held.number === number) ?? {};
+  return {
+    id,
+    target: formatTarget(target),
+    kind,
+    since: sinceMs === undefined ? null : formatTime(sinceMs),
+    lease_until: leaseUntilMs === undefined ? null : formatTime(leaseUntilMs),
+  };
+}

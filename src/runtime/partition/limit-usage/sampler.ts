@@ -1,0 +1,57 @@
+import type { Clock } from "#base/clock";
+import type { PartitionHost } from "../partition-host.ts";
+import type { ReadHome } from "./level-use.ts";
+
+/** The rest after a sample is `restFactor` times as long as the sample took, within bounds. */
+export interface Pace {
+  readonly restMsMin: number;
+  readonly restFactor: number;
+  readonly restMsMax: number;
+}
+
+/** Takes samples one at a time, so that they use only a small share of the node. */
+export class Sampler {
+  readonly #clock: Clock;
+  readonly #pace: Pace;
+  readonly #sample: (nowMs: number) => Promise<void>;
+  #sampledAtMs = 0;
+  /** Infinite while a sample is being taken. */
+  #restMs = 0;
+
+  constructor(clock: Clock, pace: Pace, sample: (nowMs: number) => Promise<void>) {
+    this.#clock = clock;
+    this.#pace = pace;
+    this.#sample = sample;
+  }
+
+  /** Takes a sample if one is due. */
+  async look(): Promise<void> {
+    const nowMs = Math.floor(this.#clock.nowMs());
+    // The clock may have been set back.
+    if (Math.abs(nowMs - this.#sampledAtMs) < this.#restMs) return;
+    const startMs = this.#clock.monotonicMs();
+    this.#sampledAtMs = nowMs;
+    this.#restMs = Number.POSITIVE_INFINITY;
+    try {
+      await this.#sample(nowMs);
+    } finally {
+      const { restMsMin, restFactor, restMsMax } = this.#pace;
+      const restMs = restFactor * (this.#clock.monotonicMs() - startMs);
+      this.#restMs = Math.max(restMsMin, Math.min(restMs, restMsMax));
+    }
+  }
+}
+
+/** Undefined unless this node leads the partition. */
+export function ledHome(
+  host: PartitionHost,
+  partitionId: number,
+): (ReadHome & { readonly store: object }) | undefined {
+  const { store, tables } = host.view(partitionId);
+  if (store === undefined) return undefined;
+  return {
+    store,
+    read: async (question) => store.read(question),
+    tables: () => host.flush().then(() => tables),
+  };
+}

@@ -1,0 +1,112 @@
+/** Which calls hold the slots of a level, as its home knows it. */
+import { type InvocationId, partitionKeyOf } from "#core/model/index";
+import { type HomeTicket, ticketName } from "#core/state-machine/flow-control/limit-tables";
+import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";
+import { type PartitionState, waitOf } from "#core/state-machine/index";
+import { TICKETS } from "#runtime/partition-store/limit-rows";
+import type { Page, ReadHome } from "./level-use.ts";
+
+/** Slots that one call holds with one ticket, or without any. */
+export interface Grant {
+  readonly invocationId: InvocationId;
+  readonly path: string;
+  readonly levels: readonly string[];
+  /** Both are missing if the call began without a ticket, before its scope had a rule. */
+  readonly number?: number;
+  readonly sinceMs?: number;
+}
+
+export interface LevelGrants {
+  /** Some of them, if there are many. */
+  readonly grants: readonly Grant[];
+  /** When the latest of all that were found was granted; 0 if none has a time. */
+  readonly newestMs: number;
+}
+
+export interface GrantSearch {
+  readonly grantsMax: number;
+  /** Granted tickets lie among the waiting ones, so finding a few may take many rows. */
+  readonly rowsMax: number;
+  /** The search ends at the first ticket that was granted after this time. */
+  readonly recentMs?: number;
+}
+
+const PAGE_ROWS = 500;
+
+export async function readGrants(
+  home: ReadHome,
+  level: string,
+  { grantsMax, rowsMax, recentMs }: GrantSearch,
+): Promise<LevelGrants> {
+  const grants: Grant[] = [];
+  let [missing, newestMs, rows] = [await home.read(({ flow }) => flow.slotsInUse(level)), 0, 0];
+  const take = (grant: Grant | undefined): void => {
+    if (grant?.levels.includes(level) !== true) return;
+    if (grants.length < grantsMax) grants.push(grant);
+    newestMs = Math.max(newestMs, grant.sinceMs ?? 0);
+    missing--;
+  };
+  const isDone = () =>
+    missing <= 0 || (recentMs === undefined ? grants.length >= grantsMax : newestMs > recentMs);
+  const tables = await home.tables();
+  for await (const [name, row] of tables.scan(TICKETS, `${level}/`)) {
+    if (isDone() || !name.startsWith(`${level}/`) || rows++ >= rowsMax) break;
+    take(grantOf(row));
+  }
+  // The calls of a scope are in its home, and their ids begin as that of the home does.
+  const key = partitionKeyOf(homeOf(level));
+  let after: InvocationId | undefined = homeOf(level);
+  for (rows = 0; after !== undefined && !isDone() && rows < rowsMax; rows += PAGE_ROWS) {
+    const page: InvocationId[] = await tables.invokedAfter(after, PAGE_ROWS);
+    const ids = page.filter((id) => partitionKeyOf(id) === key);
+    for (const id of ids) if (!isDone()) take(await home.read((state) => directGrant(state, id)));
+    after = ids[PAGE_ROWS - 1];
+  }
+  return { grants, newestMs };
+}
+
+/** Whether these are still all the holders of a level, which saves a new search. */
+export async function areAllHolders(home: ReadHome, level: string, grants: readonly Grant[]) {
+  for (const grant of grants) {
+    const { invocationId, number } = grant;
+    const row = await home.read((state) =>
+      number === undefined
+        ? directGrant(state, invocationId)
+        : state.limits.tickets.get(ticketName({ ...grant, number })),
+    );
+    if (row === undefined) return false;
+  }
+  return grants.length === (await home.read(({ flow }) => flow.slotsInUse(level)));
+}
+
+/** A page of the granted tickets of a home. */
+export async function readTicketGrants(home: ReadHome, after: string): Promise<Page<Grant>> {
+  const rows: Grant[] = [];
+  let count = 0;
+  for await (const [name, row] of (await home.tables()).scan(TICKETS, after)) {
+    const grant = grantOf(row);
+    if (grant !== undefined) rows.push(grant);
+    if (++count === PAGE_ROWS) return { rows, next: name };
+  }
+  return { rows, next: null };
+}
+
+/** A page of the calls of a home that hold slots without a ticket. */
+export async function readDirectGrants(home: ReadHome, after: string): Promise<Page<Grant>> {
+  const tables = await home.tables();
+  const ids = await tables.invokedAfter((after || undefined) as InvocationId, PAGE_ROWS);
+  const found = await Promise.all(ids.map((id) => home.read((state) => directGrant(state, id))));
+  return { rows: found.filter((grant) => grant !== undefined), next: ids[PAGE_ROWS - 1] ?? null };
+}
+
+function grantOf({ ticket, place, sinceMs }: HomeTicket): Grant | undefined {
+  const { invocationId, path, number, slotLevels } = ticket;
+  const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
+  if (place !== undefined || levels.length === 0) return undefined;
+  return { invocationId, path, levels, number, sinceMs };
+}
+
+function directGrant(state: PartitionState, invocationId: InvocationId): Grant | undefined {
+  const held = waitOf(state, invocationId)?.holds.find(({ number }) => number === undefined);
+  return held && { invocationId, path: held.path, levels: held.levels };
+}

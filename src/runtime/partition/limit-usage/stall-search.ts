@@ -1,0 +1,200 @@
+/** Looks for stalled limits and groups in one partition that this node leads. */
+import { ServerError } from "#core/errors/index";
+import type { InvocationId, InvocationTarget } from "#core/model/index";
+import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
+import { headOf } from "#core/state-machine/flow-control/home/turns";
+import { levelsOf } from "#core/state-machine/flow-control/tickets";
+import type { PartitionState } from "#core/state-machine/index";
+import { GROUPS } from "#runtime/partition-store/group-rows";
+import type { PartitionInspection } from "../inspection/inspectors.ts";
+import type { CallStatus } from "./call-status.ts";
+import { askCalls } from "./holder-questions.ts";
+import { oldestByLevel, type ReadHome } from "./level-use.ts";
+import { areAllHolders, type LevelGrants, readGrants } from "./slot-holders.ts";
+import { findStandstill, HOLDERS_MAX, STALL_MS } from "./standstill.ts";
+
+/** A level or a group at which calls have stood still for five minutes. */
+export interface Stall {
+  readonly kind: "limit" | "group";
+  /** The path of the level, or the id of the group. */
+  readonly name: string;
+  readonly waiting: number;
+  /** Since when the oldest call waits. */
+  readonly sinceMs: number;
+  readonly oldest: { readonly id: InvocationId; readonly target: InvocationTarget };
+  readonly holderCount: number;
+  /** The first of them, each with the call that it waits for. One that has ended has no status. */
+  readonly holders: readonly StalledHolder[];
+}
+
+export interface StalledHolder {
+  readonly id: InvocationId;
+  readonly call: CallStatus | undefined;
+  readonly awaited: CallStatus | undefined;
+}
+
+/** The groups of one service. */
+export interface GroupUse {
+  groups: number;
+  waiting: number;
+}
+
+interface Candidate extends Pick<Stall, "kind" | "name" | "waiting"> {
+  /** Resolves with undefined if it is not stalled. */
+  examine(): Promise<Stall | undefined>;
+}
+
+interface Holders {
+  readonly ids: readonly InvocationId[];
+  readonly count: number;
+}
+
+/** Stalls of one partition that are listed; the search ends there. */
+const STALLS_MAX = 10;
+const NAMED_HOLDERS_MAX = 3;
+/** Levels, and groups, that one round examines. The next round goes on behind them. */
+const CANDIDATES_MAX = 200;
+/** A level with more holders than are remembered is searched again after this long. */
+const REUSE_MS = 60_000;
+
+/**
+ * All times are those of the rows, so a new leader finds a stall in its first round. The search
+ * remembers only what saves work.
+ */
+export class StallSearch {
+  readonly #homes: PartitionInspection;
+  readonly #home: ReadHome;
+  /** The last search of each full level. A level with a recent grant needs none for a while. */
+  #searched = new Map<string, LevelGrants & { readonly atMs: number }>();
+  readonly #after = { limit: "", group: 0 };
+  stalls: readonly Stall[] = [];
+  /** By service. */
+  groups: ReadonlyMap<string, GroupUse> = new Map();
+
+  constructor(homes: PartitionInspection, home: ReadHome) {
+    this.#homes = homes;
+    this.#home = home;
+  }
+
+  async run(nowMs: number, hasGroups: boolean): Promise<void> {
+    const known = new Map(this.stalls.map((stall) => [stall.name, stall]));
+    const candidates = [
+      ...(await this.#fullLevels(nowMs, known)),
+      ...(hasGroups || this.groups.size > 0 ? await this.#busyGroups(nowMs, known) : []),
+    ].sort((a, b) => Number(known.has(b.name)) - Number(known.has(a.name)));
+    const stalls: Stall[] = [];
+    for (const { name, examine } of candidates) {
+      // A partition without a leader neither begins a stall nor ends one.
+      const stall = await examine().catch((error: unknown) => {
+        if (error instanceof ServerError) return known.get(name);
+        throw error;
+      });
+      if (stall !== undefined && stalls.push(stall) === STALLS_MAX) break;
+    }
+    this.stalls = stalls;
+  }
+
+  async #fullLevels(nowMs: number, known: ReadonlyMap<string, Stall>): Promise<Candidate[]> {
+    const full = await this.#home.read((state) => longFullLevels(state, nowMs));
+    this.#searched = new Map([...this.#searched].filter(([level]) => full.has(level)));
+    const due = [...full.keys()].filter(
+      (level) => nowMs - (this.#searched.get(level)?.newestMs ?? 0) >= STALL_MS,
+    );
+    const next = due
+      .filter((level) => level > this.#after.limit)
+      .sort()
+      .slice(0, CANDIDATES_MAX);
+    this.#after.limit = next[CANDIDATES_MAX - 1] ?? "";
+    return [...new Set([...due.filter((level) => known.has(level)), ...next])].map((name) => {
+      const about = { kind: "limit", name, waiting: full.get(name) ?? 0 } as const;
+      return { ...about, examine: () => this.#examineLevel(about, nowMs) };
+    });
+  }
+
+  async #examineLevel(about: Omit<Candidate, "examine">, nowMs: number) {
+    const { name: level } = about;
+    const { grants, newestMs } = await this.#grantsAt(level, nowMs);
+    if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
+    const count = await this.#home.read(({ flow }) => flow.slotsInUse(level));
+    const ids = [...new Set(grants.map(({ invocationId }) => invocationId))];
+    const holders = await this.#stillHolders({ ids, count }, nowMs);
+    const head = holders && (await this.#home.read((state) => oldestAt(state, level)));
+    const oldest = head && (await this.#brief(head.id));
+    return oldest && { ...about, ...holders, sinceMs: head.sinceMs, oldest };
+  }
+
+  async #grantsAt(level: string, nowMs: number): Promise<LevelGrants> {
+    const last = this.#searched.get(level);
+    if (last !== undefined) {
+      if (last.grants.length === HOLDERS_MAX && nowMs - last.atMs < REUSE_MS) return last;
+      if (await areAllHolders(this.#home, level, last.grants)) return last;
+    }
+    const search = { grantsMax: HOLDERS_MAX, rowsMax: Infinity, recentMs: nowMs - STALL_MS };
+    const found = await readGrants(this.#home, level, search);
+    this.#searched.set(level, { ...found, atMs: nowMs });
+    return found;
+  }
+
+  /** Counts all groups, and returns some of those in which calls wait for a run that has begun. */
+  async #busyGroups(nowMs: number, known: ReadonlyMap<string, Stall>): Promise<Candidate[]> {
+    const uses = new Map<string, GroupUse>();
+    const candidates: Candidate[] = [];
+    const first = this.#after.group;
+    let count = 0;
+    for await (const [name, group] of (await this.#home.tables()).scan(GROUPS)) {
+      const { service, runner, followers } = group;
+      const waiting = followers.length + group.waiting.length;
+      const use = uses.get(service) ?? { groups: 0, waiting: 0 };
+      uses.set(service, { groups: use.groups + 1, waiting: use.waiting + waiting });
+      const oldestId = (followers[0] ?? group.waiting[0])?.id;
+      if (runner === undefined || oldestId === undefined) continue;
+      const index = count++ - first;
+      if (!known.has(name) && (index < 0 || index >= CANDIDATES_MAX)) continue;
+      const about = { kind: "group", name, waiting } as const;
+      const ids = [runner.id];
+      const examine = async () => {
+        const oldest = await this.#brief(oldestId);
+        if (oldest === undefined || nowMs - oldest.sinceMs < STALL_MS) return undefined;
+        const holders = await this.#stillHolders({ ids, count: 1 }, nowMs);
+        return holders && { ...about, ...holders, sinceMs: oldest.sinceMs, oldest };
+      };
+      candidates.push({ ...about, examine });
+    }
+    this.#after.group = first + CANDIDATES_MAX < count ? first + CANDIDATES_MAX : 0;
+    this.groups = uses;
+    return candidates;
+  }
+
+  async #stillHolders({ ids, count }: Holders, nowMs: number) {
+    const calls = await findStandstill(this.#homes, ids, nowMs);
+    if (calls === undefined) return undefined;
+    const holders = ids.slice(0, NAMED_HOLDERS_MAX).map((id) => {
+      const [need] = calls.get(id)?.needs ?? [];
+      const awaited = need?.kind === "call" ? calls.get(need.id) : undefined;
+      return { id, call: calls.get(id), awaited };
+    });
+    return { holders, holderCount: count };
+  }
+
+  async #brief(id: InvocationId): Promise<CallStatus | undefined> {
+    return (await askCalls(this.#homes, { ids: [id], isBrief: true })).get(id);
+  }
+}
+
+/** The levels that lack slots for calls that have waited long, each with the number that wait. */
+function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<string, number> {
+  const { blocks, order } = state.limits;
+  const full = [...blocks.rows.values()].filter(({ cause }) => cause === "concurrency");
+  const oldest = full.length === 0 ? undefined : oldestByLevel(state);
+  const long = full.filter(({ path }) => nowMs - (oldest?.get(path) ?? nowMs) >= STALL_MS);
+  return new Map(long.map(({ path }) => [path, order.waitingAt(path)]));
+}
+
+function oldestAt(state: PartitionState, level: string) {
+  let oldest: { readonly name: string; readonly sinceMs: number } | undefined;
+  for (const [name, { lane }] of state.limits.nodes.rows) {
+    if (lane === undefined || lane.sinceMs >= (oldest?.sinceMs ?? Infinity)) continue;
+    if (levelsOf(pathOfNode(name)).includes(level)) oldest = { name, sinceMs: lane.sinceMs };
+  }
+  return oldest && { ...oldest, id: headOf(state, oldest.name).ticket.invocationId };
+}

@@ -1,0 +1,104 @@
+/** Watches the limits and groups whose homes this node leads for calls that stand still. */
+import type { Clock } from "#base/clock";
+import { decodeJson } from "#base/json-bytes";
+import { plural } from "#base/plural";
+import type { Inspector } from "../inspection/inspectors.ts";
+import type { PartitionHost } from "../partition-host.ts";
+import type { CallStatus } from "./call-status.ts";
+import { ledHome, Sampler } from "./sampler.ts";
+import { type GroupUse, type Stall, type StalledHolder, StallSearch } from "./stall-search.ts";
+
+const STALLS = "limits.stalls";
+/** A round begins every ten seconds, or less often if rounds take long. */
+const PACE = { restMsMin: 10_000, restFactor: 20, restMsMax: 30_000 };
+
+export class StallWatch {
+  readonly #host: PartitionHost;
+  readonly #hasGroups: () => boolean;
+  readonly #sampler: Sampler;
+  /** By partition. `store` tells when a replica has been replaced. */
+  #searches = new Map<number, { readonly store: object; readonly search: StallSearch }>();
+
+  readonly inspectors: Readonly<Record<string, Inspector>> = {
+    [STALLS]: async ({ partitionId }) => this.#searches.get(partitionId)?.search.stalls ?? [],
+  };
+
+  /** @param hasGroups whether a registered handler combines calls */
+  constructor(host: PartitionHost, clock: Clock, hasGroups: () => boolean) {
+    this.#host = host;
+    this.#hasGroups = hasGroups;
+    this.#sampler = new Sampler(clock, PACE, (nowMs) => this.#search(nowMs));
+  }
+
+  /** Searches if a round is due. */
+  look(): Promise<void> {
+    return this.#sampler.look();
+  }
+
+  /** The stalls of this node by partition, as of the last round. */
+  get stalls(): readonly (readonly [partitionId: number, stalls: readonly Stall[]])[] {
+    const all = Array.from(this.#searches, ([id, { search }]) => [id, search.stalls] as const);
+    return all.filter(([, stalls]) => stalls.length > 0);
+  }
+
+  /** The groups of this node by service, as of the last round. */
+  get groups(): ReadonlyMap<string, GroupUse> {
+    const sums = new Map<string, GroupUse>();
+    for (const { search } of this.#searches.values()) {
+      for (const [service, { groups, waiting }] of search.groups) {
+        const sum = sums.get(service) ?? { groups: 0, waiting: 0 };
+        sums.set(service, { groups: sum.groups + groups, waiting: sum.waiting + waiting });
+      }
+    }
+    return sums;
+  }
+
+  /** The stalls of the whole cluster. It leaves out the partitions that have no leader. */
+  async all(): Promise<readonly Stall[]> {
+    const answers = await Promise.allSettled(
+      this.#host.allPartitionIds.map((partitionId) =>
+        this.#host.inspect({ partitionId, name: STALLS, request: null, patienceMs: 0 }),
+      ),
+    );
+    return answers.flatMap((answer) =>
+      answer.status === "rejected" ? [] : decodeJson<Stall[]>(answer.value as Uint8Array),
+    );
+  }
+
+  async #search(nowMs: number): Promise<void> {
+    const searches = new Map<number, { readonly store: object; readonly search: StallSearch }>();
+    const hasGroups = this.#hasGroups();
+    for (const partitionId of this.#host.partitionIds) {
+      const home = ledHome(this.#host, partitionId);
+      if (home === undefined) continue;
+      const known = this.#searches.get(partitionId);
+      const isKnown = known?.store === home.store;
+      const search = isKnown ? known.search : new StallSearch(this.#host, home);
+      await search.run(nowMs, hasGroups);
+      searches.set(partitionId, { store: home.store, search });
+    }
+    this.#searches = searches;
+  }
+}
+
+/** `3 calls wait for the limit a, held by Agent/run inv_…, which is paused` */
+export function describeStall(stall: Stall): string {
+  const { kind, name, waiting, oldest, holders, holderCount } = stall;
+  const calls = `${waiting.toLocaleString("en")} ${plural(waiting, "call waits", "calls wait")}`;
+  const where =
+    kind === "limit"
+      ? `for the limit ${name}, held by`
+      : `in a group of ${handlerOf(oldest)} behind`;
+  const others = holderCount > holders.length ? `, among ${holderCount} slots` : "";
+  return `${calls} ${where} ${holders.map(describeHolder).join(" and ")}${others}`;
+}
+
+function describeHolder({ id, call, awaited }: StalledHolder): string {
+  if (call === undefined) return `${id} (has ended)`;
+  return `${handlerOf(call)} ${id} (${call.doing}${awaited ? `, which ${awaited.doing}` : ""})`;
+}
+
+/** It leaves out the key, which may name a user. */
+function handlerOf({ target }: Pick<CallStatus, "target">): string {
+  return `${target.service}/${target.handler}`;
+}

@@ -1,0 +1,88 @@
+/**
+ * Decides whether the holders of a level, or the runner of a group, will ever make room by
+ * themselves. It follows what they wait for through the cluster, breadth first: to the calls that
+ * they await, the holders of their keys, the runners of their groups, and the holders of the full
+ * levels at which they wait. One call that moves anywhere on the way is enough, since its end lets
+ * the others go on. A deadlock is a circle in which the search finds nothing new.
+ */
+import type { InvocationId } from "#core/model/index";
+import { ticketName } from "#core/state-machine/flow-control/limit-tables";
+import type { PartitionInspection } from "../inspection/inspectors.ts";
+import type { CallStatus, Need } from "./call-status.ts";
+import { askCalls, askGrants, askGroupPlaces } from "./holder-questions.ts";
+import { askPlaces } from "./limit-questions.ts";
+
+/** Calls must have waited this long, and nothing must have moved for as long. */
+export const STALL_MS = 300_000;
+/** Holders of one level that are looked at. */
+export const HOLDERS_MAX = 200;
+/** If none of this many calls moves, the search takes the rest to stand still as well. */
+const CALLS_MAX = 1_000;
+
+/**
+ * Returns the calls that it has looked at if all stand still, and undefined if one moves. Rejects
+ * if a partition does not answer.
+ */
+export async function findStandstill(
+  homes: PartitionInspection,
+  holders: readonly InvocationId[],
+  nowMs: number,
+): Promise<ReadonlyMap<InvocationId, CallStatus> | undefined> {
+  const found = new Map<InvocationId, CallStatus>();
+  const seen = new Set<string>(holders);
+  const isNew = (name: string) => !seen.has(name) && seen.add(name).size > 0;
+  let isUnderPermit = false;
+  for (let ids = holders; ids.length > 0 && found.size < CALLS_MAX; ) {
+    const calls = [...(await askCalls(homes, { ids, isBrief: false })).values()];
+    for (const call of calls) {
+      isUnderPermit ||= call.holds.some(({ kind }) => kind === "permit");
+      found.set(call.id, call);
+    }
+    if (calls.some((call) => moves(call, nowMs, isUnderPermit))) return undefined;
+    const needs = calls.flatMap((call) => call.needs ?? []);
+    const next = await callsBehind(homes, needs.slice(0, CALLS_MAX), { nowMs, isNew });
+    if (next === undefined) return undefined;
+    ids = next.filter(isNew).slice(0, CALLS_MAX - found.size);
+  }
+  return found;
+}
+
+/**
+ * A timer ends a wait by itself, and workflows sleep for days on purpose. But a permit is meant for
+ * one step, and the timeout of a call that is stuck must not hide that it is stuck.
+ */
+function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean {
+  const { progressMs = 0, wakesAtMs, needs = [] } = call;
+  if (call.moves === true || nowMs - progressMs < STALL_MS) return true;
+  if (wakesAtMs === undefined || needs.length > 0) return false;
+  return !isUnderPermit || wakesAtMs - nowMs < STALL_MS;
+}
+
+/** The calls on which these needs depend; undefined if time alone meets one of them. */
+async function callsBehind(
+  homes: PartitionInspection,
+  needs: readonly Need[],
+  { nowMs, isNew }: { readonly nowMs: number; isNew(level: string): boolean },
+): Promise<readonly InvocationId[] | undefined> {
+  const ids = needs.flatMap((need) => (need.kind === "call" ? need.id : []));
+  const seats = needs.filter((need) => need.kind === "group");
+  for (const { runner, dueMs } of (await askGroupPlaces(homes, seats)).values()) {
+    if (runner === undefined || dueMs !== undefined) return undefined;
+    ids.push(runner);
+  }
+  const tickets = needs.flatMap((need) => (need.kind === "ticket" ? need.ticket : []));
+  const places = await askPlaces(homes, tickets);
+  const levels: string[] = [];
+  for (const ticket of tickets) {
+    const place = places.get(ticketName(ticket));
+    if (place?.cause !== "concurrency") return undefined;
+    if (isNew(place.path)) levels.push(place.path);
+  }
+  const held = await askGrants(homes, { levels, grantsMax: HOLDERS_MAX });
+  for (const { grants, newestMs } of held.values()) {
+    // The home of a level whose holders lie behind a long queue searches further, and reports it.
+    if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
+    ids.push(...grants.map(({ invocationId }) => invocationId));
+  }
+  return ids;
+}
