@@ -16,6 +16,13 @@ export interface LimitPlace {
   readonly position: number | null;
   /** About when it may go. Null if that depends on when other calls end, or on how they end. */
   readonly expected_at: string | null;
+  /** If it waits for a budget: when that begins its next period. */
+  readonly resets_at?: string | undefined;
+  /**
+   * Its scope, if it stays there while earlier calls of that scope wait for the limit `path`. What
+   * that limit lacks is not known then.
+   */
+  readonly held_in?: string | undefined;
 }
 
 /** `until-end` is a slot that its call keeps while it is suspended or paused. */

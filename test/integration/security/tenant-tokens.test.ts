@@ -260,7 +260,7 @@ test("nothing takes an answer for a scope whose key is destroyed", async () => {
 });
 
 test("a token sees who holds a shared slot only if that call is its own", async () => {
-  const rules = [{ pattern: "slow", limits: { concurrency: 2 } }];
+  const rules = [{ pattern: "slow", limits: { concurrency: 2, hold: "until-end" } }];
   await exchange("PUT", `${cluster.node.admin}/limits/rules`, rules, cluster.as());
   const send = async (scope: string, name: string): Promise<string> =>
     (await call("root", `/restate/scope/${scope}/send/Model/slow`, { page: "slow", name })).json

@@ -25,6 +25,9 @@ export function describeLimitWait(wait: LimitWait, nowMs: number): readonly Sent
     ...nameOfLimit(wait),
     ...(rule && rule !== path ? [plain(" (rule "), quoted(rule), plain(")")] : []),
     ...(limit === null ? [] : [plain(slots)]),
+    ...(wait.held_in
+      ? [plain(", behind earlier calls of “"), quoted(wait.held_in), plain("”")]
+      : []),
     ...(wait.since === null ? [] : [plain(", since "), since(Date.parse(wait.since), nowMs)]),
     plain("."),
     ...(position ? [plain(" It is "), strong(placeOf(position))] : []),
@@ -32,6 +35,9 @@ export function describeLimitWait(wait: LimitWait, nowMs: number): readonly Sent
       ? [plain(", and may go in about "), until(Date.parse(expected), nowMs)]
       : []),
     ...(position ? [plain(".")] : []),
+    ...(wait.resets_at && !(position && expected)
+      ? [plain(" The budget resets in "), until(Date.parse(wait.resets_at), nowMs), plain(".")]
+      : []),
     ...describeHolders(wait),
   ];
 }

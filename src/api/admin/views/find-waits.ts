@@ -51,8 +51,6 @@ export function findWaits(inspected: Inspected): Waits {
     needs: "all",
   });
   const { reason } = wait;
-  const isNext = ["invoked", "paused-queue", "scope"].includes(reason.kind);
-  if (isNext && inspected.isHeld?.(status.metadata.target.service)) return one({ kind: "release" });
   switch (reason.kind) {
     case "delay":
       return one({ kind: "start", until: formatTime(reason.untilMs) });
@@ -66,6 +64,8 @@ export function findWaits(inspected: Inspected): Waits {
       const until = dueMs === undefined ? null : formatTime(dueMs);
       return one({ kind: "group", mode: reason.mode, runner, until });
     }
+    case "held":
+      return one({ kind: "release" });
     case "paused-queue":
       return one({ kind: "queue", queue: queueIdOf({ id, ...status.metadata }) });
     case "ticket":
@@ -77,6 +77,8 @@ export function findWaits(inspected: Inspected): Waits {
     case "suspended":
       return awaited(inspected, wait, reason.awaiting);
     case "invoked":
+      // Only the leader knows that it holds back a call without a limit.
+      if (inspected.isHeld?.(status.metadata.target.service)) return one({ kind: "release" });
       return duringAttempt(inspected, wait, attemptOf(id)) ?? one({ kind: "slot" });
   }
 }

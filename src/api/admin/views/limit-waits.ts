@@ -107,9 +107,9 @@ function ticketsOf({ reason, permits }: Wait): readonly Ticket[] {
 export function limitWaitOf(ticket: Ticket, places: Places | undefined): TicketWait {
   const found = places?.tickets?.get(ticketName(ticket));
   if (found === undefined) return { kind: "limit", path: ticket.path, limit: null };
-  const { path, rule, cause, allows, position, expected_at, sinceMs } = found;
+  const { path, rule, cause, allows, position, expected_at, resets_at, held_in, sinceMs } = found;
   const limit = cause === "concurrency" ? Number(allows) : null;
-  const place = { path, rule, cause, allows, position, expected_at };
+  const place = { path, rule, cause, allows, position, expected_at, resets_at, held_in };
   const holders = limit === null ? undefined : places?.holders?.get(path);
   return {
     kind: "limit",

@@ -72,7 +72,7 @@ export const sysLimitWaits = table<LimitWaitRow>({
     ["text rule", "Pattern of the rule of that level", (row) => row.rule ?? undefined],
     [
       "text cause",
-      "concurrency, rate, budget or back-off; null if it only waits for its turn",
+      "concurrency, rate, budget or back-off; null if it only waits for its turn, here or in its scope",
       (row) => row.cause ?? undefined,
     ],
     ["text allows", "The slots, rate or budget of the rule", (row) => row.allows ?? undefined],
@@ -86,6 +86,7 @@ export const sysLimitWaits = table<LimitWaitRow>({
       "About when it may go; null if that depends on when other calls end",
       (row) => timeOf(row.expected_at),
     ],
+    ["timestamp resets_at", "When the budget that it lacks resets", (row) => timeOf(row.resets_at)],
   ]),
   pushed: {},
   scan: ({ scanner }) => scanner.limitWaits(),

@@ -58,8 +58,8 @@ export function usageCommand(): Command {
 }
 
 function lackOf({ cause, back_off, resets_at }: LevelUse): string | undefined {
-  if (back_off === null && resets_at) return `budget, until ${resets_at}`;
-  return back_off === null ? (cause ?? undefined) : "back-off";
+  const lack = back_off === null ? (cause ?? undefined) : "back-off";
+  return resets_at ? `${lack === "budget" ? "" : `${lack}, `}budget until ${resets_at}` : lack;
 }
 
 function describeAmount({ kind, name, used }: AmountUse): string {

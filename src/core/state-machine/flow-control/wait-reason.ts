@@ -11,6 +11,9 @@ import {
   instanceOf,
 } from "#core/model/index";
 import type { PartitionState } from "../partition-state.ts";
+import { hasRun } from "./admission.ts";
+import { needsTickets } from "./claims.ts";
+import { leasedTickets } from "./leases.ts";
 import { limitPaths, matchingRule } from "./limits.ts";
 import { findPause } from "./paused-queues.ts";
 import {
@@ -21,12 +24,15 @@ import {
   type Ticket,
   WITH_TICKETS,
 } from "./tickets.ts";
+import { isHeld } from "./wait-rule.ts";
 
 export type WaitReason =
   | { readonly kind: "delay"; readonly untilMs: number }
   | { readonly kind: "key"; readonly holder: InvocationId | undefined; readonly sequence: number }
   | { readonly kind: "group"; readonly homeId: InvocationId; readonly mode: CallGroup["mode"] }
   | { readonly kind: "paused-queue" }
+  /** The cluster is paused, and has released other services but not its own. */
+  | { readonly kind: "held" }
   /** A start, a resume or a retry. Only the home of the ticket knows what its limit lacks. */
   | { readonly kind: "ticket"; readonly ticket: Ticket }
   /** It waits without a ticket. `concurrency` is undefined if a slot has just become free. */
@@ -59,7 +65,7 @@ export interface Wait {
 
 /**
  * The queue of a call, for readers that have only its status. `arrival` is the queue in order of
- * arrival: for a paused queue, or for a scope while rules have no turns.
+ * arrival: for a paused queue, a held service, or a scope while rules have no turns.
  */
 export function queueOf(status: InvocationStatus) {
   if (status.kind !== "inboxed") return undefined;
@@ -79,9 +85,10 @@ export function waitOf(state: PartitionState, id: InvocationId): Wait | undefine
   const byPermit = new Map(asked.map(({ permit, ticket }) => [permit, ticket]));
   return {
     reason: awaited ? { kind: "ticket", ticket: awaited.ticket } : reasonOf(state, id, status),
-    sinceMs: status.kind === "inboxed" ? status.inboxedAtMs : status.modifiedAtMs,
+    sinceMs:
+      status.kind === "inboxed" ? status.inboxedAtMs : (awaited?.askedMs ?? status.modifiedAtMs),
     holdsKey: target.key !== undefined && state.objects.lock(instanceOf(target)) === id,
-    holds: [...directSlotsOf(status, claims), ...(claims?.tickets.flatMap(holdingOf) ?? [])],
+    holds: [...directSlotsOf(status, claims), ...(claims ? grantsOf(state, status, claims) : [])],
     permits: (claims?.permits ?? []).flatMap(({ name, completionId }) => {
       const ticket = byPermit.get(name);
       return completionId === undefined || ticket === undefined ? [] : { completionId, ticket };
@@ -117,6 +124,9 @@ function reasonInQueue(state: PartitionState, id: InvocationId, status: InboxedS
     const holder = state.objects.lock(instanceOf(metadata.target));
     return { kind: "key", holder, sequence: status.queue.sequence };
   }
+  if (isHeld(state.rules(), metadata.target.service) && needsTickets(state, metadata)) {
+    return { kind: "held" };
+  }
   if (findPause(state, id, metadata) !== undefined) return { kind: "paused-queue" };
   for (const path of limitPaths(metadata)) {
     const concurrency = matchingRule(state.rules(), path)?.concurrency;
@@ -140,10 +150,20 @@ const KINDS: Partial<Record<HeldTicket["purpose"], Holding["kind"]>> = {
   permit: "permit",
 };
 
-function holdingOf({ ticket, purpose, state }: HeldTicket): readonly Holding[] {
-  const { path, slotLevels, number } = ticket;
-  const kind = KINDS[purpose];
-  if (kind === undefined || state === "asked") return [];
-  const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
-  return [{ kind, path, levels, number, leaseUntilMs: undefined }];
+/** A placeholder holds no slot, and the charge for a retry's permits takes only units. */
+function grantsOf(
+  state: PartitionState,
+  status: InvocationStatus,
+  claims: Claims,
+): readonly Holding[] {
+  const isFirst = status.kind === "inboxed" && !hasRun(status);
+  const leased = new Set(claims.leaseUntilMs ? leasedTickets(state.rules(), claims, isFirst) : []);
+  return claims.tickets.flatMap((held) => {
+    const { path, slotLevels, number } = held.ticket;
+    const kind = KINDS[held.purpose];
+    if (kind === undefined || held.state === "asked") return [];
+    const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
+    const leaseUntilMs = leased.has(held) ? claims.leaseUntilMs : undefined;
+    return { kind, path, levels, number, leaseUntilMs };
+  });
 }

@@ -78,7 +78,7 @@ export async function readCalls(
     if (isBrief) {
       calls.push(brief);
     } else if (context.isHeld(target.service)) {
-      calls.push({ ...brief, doing: "waits for the release of its service" });
+      calls.push({ ...brief, ...HELD });
     } else {
       const { steps, progressMs } = await readSteps(partition, id, context);
       const call = { id, status, wait, steps, attempt: partition.attemptOf(id) };
@@ -108,6 +108,7 @@ interface Call {
   readonly attempt: InvokerStatus | undefined;
 }
 
+const HELD: Activity = { doing: "waits for the release of its service" };
 const RUNS: Activity = { doing: "runs", moves: true };
 
 function activityOf(call: Call): Activity {
@@ -126,6 +127,8 @@ function activityOf(call: Call): Activity {
       return { doing: `waits for the limit ${reason.ticket.path}`, needs: [reason] };
     case "scope":
       return { doing: `waits for the limit ${reason.path}`, moves: true };
+    case "held":
+      return HELD;
     case "paused-queue":
       return { doing: "is in a paused queue" };
     case "paused":

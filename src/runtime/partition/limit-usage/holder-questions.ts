@@ -3,6 +3,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { SlotHolder } from "#core/api-types/limits";
 import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
 import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { blockName } from "#core/state-machine/flow-control/limit-tables";
 import { takesTurns } from "#core/state-machine/flow-control/limits";
 import { homeOf } from "#core/state-machine/flow-control/tickets";
 import type { Inspector, PartitionInspection } from "../inspection/inspectors.ts";
@@ -40,13 +41,18 @@ const ROWS_MAX = 10_000;
 interface GrantQuery {
   readonly levels: readonly string[];
   readonly grantsMax: number;
+  /** Leaves out the levels that have a slot for every call that wants one. */
+  readonly onlyFull?: boolean;
 }
 
 export function holderInspectors(context: CallContext): Readonly<Record<string, Inspector>> {
   return {
     [CALLS]: (partition, query) => readCalls(partition, query as CallQuery, context),
     async [GRANTS](home, query) {
-      const { levels, grantsMax } = query as GrantQuery;
+      const { levels: asked, grantsMax, onlyFull } = query as GrantQuery;
+      const levels = await home.read(({ limits }) =>
+        asked.filter((level) => !onlyFull || limits.blocks.get(blockName(level, "slots"))),
+      );
       const search = { grantsMax, rowsMax: Math.ceil(ROWS_MAX / levels.length) };
       const found: [string, LevelGrants][] = [];
       for (const level of levels) found.push([level, await readGrants(home, level, search)]);
@@ -89,10 +95,10 @@ export async function askCalls(
 
 export async function askGrants(
   homes: PartitionInspection,
-  { levels, grantsMax }: GrantQuery,
+  query: GrantQuery,
 ): Promise<ReadonlyMap<string, LevelGrants>> {
-  const asked = { name: GRANTS, items: levels };
-  return new Map(await askEach(homes, asked, homeOf, (own) => ({ levels: own, grantsMax })));
+  const asked = { name: GRANTS, items: query.levels };
+  return new Map(await askEach(homes, asked, homeOf, (own) => ({ ...query, levels: own })));
 }
 
 export async function askGroupPlaces(

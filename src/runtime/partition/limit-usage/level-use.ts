@@ -13,7 +13,7 @@ import {
   useOfBudget,
 } from "#core/state-machine/flow-control/home/meter";
 import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
-import { blockName } from "#core/state-machine/flow-control/limit-tables";
+import { blockName, isTagBlock } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { METERS } from "#runtime/partition-store/limit-rows";
@@ -107,9 +107,16 @@ function levelUse(
 ): LevelUse {
   const { concurrency = ANY_CONCURRENCY, pattern = null } = rule ?? {};
   const waiting = limits.order.waitingAt(path);
-  const block =
-    limits.blocks.get(blockName(path, "units")) ?? limits.blocks.get(blockName(path, "slots"));
-  const isSpent = block?.cause === "budget" && waiting > 0;
+  const blocks = ["budget", "units", "slots"].map((lack) => blockName(path, lack));
+  const lacks =
+    waiting === 0
+      ? []
+      : [...blocks, ...limits.order.tagBlocksAt(path)].flatMap(
+          (name) => limits.blocks.get(name) ?? [],
+        );
+  // The block of placeholders is no lack of this level: its calls wait for their next limit.
+  const block = lacks.find((each) => each.cause === "budget" || !isTagBlock(each));
+  const resets = lacks.flatMap(({ cause, untilMs }) => (cause === "budget" && untilMs) || []);
   const backOff = backOffOf(reading);
   return {
     path,
@@ -118,8 +125,8 @@ function levelUse(
     running: flow.slotsInUse(path),
     waiting,
     oldest_at: oldestMs === undefined || waiting === 0 ? null : formatTime(oldestMs),
-    cause: block === undefined || block.cause === "work" || waiting === 0 ? null : block.cause,
-    resets_at: isSpent && block.untilMs !== undefined ? formatTime(block.untilMs) : null,
+    cause: block === undefined || block.cause === "work" ? null : block.cause,
+    resets_at: resets.length === 0 ? null : formatTime(Math.min(...resets)),
     amounts: amountsOf(reading),
     back_off:
       backOff?.width === 1

@@ -102,7 +102,7 @@ export async function readDirectGrants(home: ReadHome, after: string): Promise<P
 function grantOf({ ticket, place, sinceMs }: HomeTicket): Grant | undefined {
   const { invocationId, path, number, slotLevels } = ticket;
   const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
-  if (place !== undefined || levels.length === 0) return undefined;
+  if (place !== undefined || ticket.isPlaceholder || levels.length === 0) return undefined;
   return { invocationId, path, levels, number, sinceMs };
 }
 

@@ -3,6 +3,7 @@ import { ServerError } from "#core/errors/index";
 import type { InvocationId, InvocationTarget } from "#core/model/index";
 import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
 import { headOf } from "#core/state-machine/flow-control/home/turns";
+import { lackOf } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { GROUPS } from "#runtime/partition-store/group-rows";
@@ -184,7 +185,7 @@ export class StallSearch {
 /** The levels that lack slots for calls that have waited long, each with the number that wait. */
 function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<string, number> {
   const { blocks, order } = state.limits;
-  const full = [...blocks.rows.values()].filter(({ cause }) => cause === "concurrency");
+  const full = [...blocks.rows.values()].filter((block) => lackOf(block) === "slots");
   const oldest = full.length === 0 ? undefined : oldestByLevel(state);
   const long = full.filter(({ path }) => nowMs - (oldest?.get(path) ?? nowMs) >= STALL_MS);
   return new Map(long.map(({ path }) => [path, order.waitingAt(path)]));

@@ -7,6 +7,7 @@
  */
 import type { InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
+import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { CallStatus, Need } from "./call-status.ts";
 import { askCalls, askGrants, askGroupPlaces } from "./holder-questions.ts";
@@ -29,8 +30,7 @@ export async function findStandstill(
   nowMs: number,
 ): Promise<ReadonlyMap<InvocationId, CallStatus> | undefined> {
   const found = new Map<InvocationId, CallStatus>();
-  const seen = new Set<string>(holders);
-  const isNew = (name: string) => !seen.has(name) && seen.add(name).size > 0;
+  const seen = new Set(holders);
   let isUnderPermit = false;
   for (let ids = holders; ids.length > 0 && found.size < CALLS_MAX; ) {
     const calls = [...(await askCalls(homes, { ids, isBrief: false })).values()];
@@ -40,9 +40,10 @@ export async function findStandstill(
     }
     if (calls.some((call) => moves(call, nowMs, isUnderPermit))) return undefined;
     const needs = calls.flatMap((call) => call.needs ?? []);
-    const next = await callsBehind(homes, needs.slice(0, CALLS_MAX), { nowMs, isNew });
+    const next = await callsBehind(homes, needs.slice(0, CALLS_MAX), nowMs);
     if (next === undefined) return undefined;
-    ids = next.filter(isNew).slice(0, CALLS_MAX - found.size);
+    ids = [...new Set(next)].filter((id) => !seen.has(id)).slice(0, CALLS_MAX - found.size);
+    for (const id of ids) seen.add(id);
   }
   return found;
 }
@@ -62,7 +63,7 @@ function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean
 async function callsBehind(
   homes: PartitionInspection,
   needs: readonly Need[],
-  { nowMs, isNew }: { readonly nowMs: number; isNew(level: string): boolean },
+  nowMs: number,
 ): Promise<readonly InvocationId[] | undefined> {
   const ids = needs.flatMap((need) => (need.kind === "call" ? need.id : []));
   const seats = needs.filter((need) => need.kind === "group");
@@ -72,14 +73,18 @@ async function callsBehind(
   }
   const tickets = needs.flatMap((need) => (need.kind === "ticket" ? need.ticket : []));
   const places = await askPlaces(homes, tickets);
-  const levels: string[] = [];
+  // A call that placeholders hold back waits for whichever level of its limit is full.
+  const wanted: (readonly string[])[] = [];
   for (const ticket of tickets) {
     const place = places.get(ticketName(ticket));
-    if (place?.cause !== "concurrency") return undefined;
-    if (isNew(place.path)) levels.push(place.path);
+    if (place?.held_in !== undefined) wanted.push(levelsOf(place.path));
+    else if (place?.cause === "concurrency") wanted.push([place.path]);
+    else return undefined;
   }
-  const held = await askGrants(homes, { levels, grantsMax: HOLDERS_MAX });
-  for (const { grants, newestMs } of held.values()) {
+  const query = { levels: [...new Set(wanted.flat())], grantsMax: HOLDERS_MAX, onlyFull: true };
+  const full = await askGrants(homes, query);
+  if (!wanted.every((levels) => levels.some((level) => full.has(level)))) return undefined;
+  for (const { grants, newestMs } of full.values()) {
     // The home of a level whose holders lie behind a long queue searches further, and reports it.
     if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
     ids.push(...grants.map(({ invocationId }) => invocationId));

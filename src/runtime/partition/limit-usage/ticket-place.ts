@@ -4,6 +4,7 @@ import { type Budget, formatTime, type Rate } from "#core/model/index";
 import { printBudget, printRate } from "#core/model/rate-text";
 import { opensAtMs } from "#core/state-machine/flow-control/home/back-off";
 import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
+import { readTag } from "#core/state-machine/flow-control/home/lane-names";
 import {
   backOffOf,
   burstOf,
@@ -13,9 +14,14 @@ import {
   useOfBudget,
   useOfRate,
 } from "#core/state-machine/flow-control/home/meter";
+import { findObstacle } from "#core/state-machine/flow-control/home/obstacles";
 import { findBlock, readingOf } from "#core/state-machine/flow-control/home/room";
 import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
-import type { QueuePlace } from "#core/state-machine/flow-control/limit-tables";
+import {
+  blockName,
+  isTagBlock,
+  type QueuePlace,
+} from "#core/state-machine/flow-control/limit-tables";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import type { TurnForecast } from "./turn-forecast.ts";
@@ -33,6 +39,7 @@ interface Delay {
   readonly allows: string | null;
   /** Infinite if nobody can know. */
   readonly untilMs: number;
+  readonly resetsAtMs?: number;
 }
 
 const UNKNOWN = Number.POSITIVE_INFINITY;
@@ -41,15 +48,18 @@ const PERIODS_MAX = 100;
 const WAIT_MS_MAX = 10 * 365 * 86_400_000;
 
 export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPlace {
+  const levels = ruledLevels(home.state.rules(), ticket.path);
+  const heldBack = behindPlaceholders(home, ticket, place);
+  if (heldBack !== undefined) return heldBack;
   const positions = home.forecast.positionsOf(place);
-  const delays = ruledLevels(home.state.rules(), ticket.path)
+  const delays = levels
     .flatMap((level) => delaysAt(home, ticket, level, positions[level.depth] ?? 1))
     .filter(({ untilMs }) => untilMs > home.nowMs);
   const lastMs = Math.max(home.nowMs, ...delays.map(({ untilMs }) => untilMs));
   const longest = delays.findLast(({ untilMs }) => untilMs === lastMs);
   // A spent budget says more than slots that are taken for the moment.
   const spent = lastMs === UNKNOWN ? delays.findLast(({ cause }) => cause === "budget") : undefined;
-  const { level, cause = null, allows = null } = spent ?? longest ?? {};
+  const { level, cause = null, allows = null, resetsAtMs } = spent ?? longest ?? {};
   const isKnown = longest !== undefined && lastMs - home.nowMs < WAIT_MS_MAX;
   return {
     path: level?.path ?? ticket.path,
@@ -58,7 +68,28 @@ export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPla
     allows,
     position: positions[level?.depth ?? 0] ?? 1,
     expected_at: isKnown ? formatTime(Math.ceil(lastMs)) : null,
+    resets_at: resetsAtMs === undefined ? undefined : formatTime(resetsAtMs),
   };
+}
+
+/** While its scope has a free slot, such a call waits only for the limit that it asks next. */
+function behindPlaceholders(
+  home: Home,
+  ticket: Ticket,
+  { lane }: QueuePlace,
+): LimitPlace | undefined {
+  const { nextLimit: path } = ticket;
+  if (path === undefined) return undefined;
+  const rules = home.state.rules();
+  const block = findObstacle(home, ticket, ruledLevels(rules, ticket.path));
+  const isHeldBack =
+    block === undefined
+      ? readTag(lane)?.tag.startsWith("next.")
+      : block.cause === "concurrency" && isTagBlock(block);
+  if (isHeldBack !== true) return undefined;
+  const rule = ruledLevels(rules, path).findLast((level) => level.rule)?.rule?.pattern ?? null;
+  const unknown = { cause: null, allows: null, position: null, expected_at: null };
+  return { path, rule, ...unknown, held_in: ticket.path };
 }
 
 function delaysAt(home: Home, ticket: Ticket, level: Level, position: number): readonly Delay[] {
@@ -73,9 +104,14 @@ function delaysAt(home: Home, ticket: Ticket, level: Level, position: number): r
     const untilMs = rateAllowsAtMs(reading, rate, position, neededOf(ticket.charge, rate));
     delays.push({ level, cause: "rate", allows: printRate(rate), untilMs });
   }
-  for (const budget of level.limits.budgets) {
-    const untilMs = budgetAllowsAtMs(reading, budget, position, neededOf(ticket.charge, budget));
-    delays.push({ level, cause: "budget", allows: printBudget(budget), untilMs });
+  // With less than 1 % left, the block of a budget also stops the calls that would still fit.
+  const spent = home.state.limits.blocks.get(blockName(level.path, "budget"));
+  for (const budget of ticket.mayOverspend === true ? [] : level.limits.budgets) {
+    const fitsMs = budgetAllowsAtMs(reading, budget, position, neededOf(ticket.charge, budget));
+    const resetsAtMs = useOfBudget(reading, budget).untilMs;
+    const isSpent = spent?.unit === budget.unit && spent.untilMs === resetsAtMs;
+    const untilMs = Math.max(fitsMs, isSpent ? resetsAtMs : 0);
+    delays.push({ level, cause: "budget", allows: printBudget(budget), untilMs, resetsAtMs });
   }
   // Whether it opens further depends on the calls that try first.
   const backOff = backOffOf(reading);

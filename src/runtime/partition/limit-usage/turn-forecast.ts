@@ -1,5 +1,11 @@
 /** Estimates how many tickets go before one, from the weights and lengths of the other lanes. */
-import { OWN, pathOfNode, readClass } from "#core/state-machine/flow-control/home/lane-names";
+import {
+  kindOfLane,
+  OWN,
+  pathOfNode,
+  readClass,
+  readTag,
+} from "#core/state-machine/flow-control/home/lane-names";
 import { AGAIN_WEIGHT, weightOfClass } from "#core/state-machine/flow-control/home/turns";
 import { ruledLevels } from "#core/state-machine/flow-control/levels";
 import { blockName, type QueuePlace } from "#core/state-machine/flow-control/limit-tables";
@@ -42,7 +48,16 @@ class Siblings {
   }
 }
 
-type Tree = ReadonlyMap<string, Siblings>;
+interface Tree {
+  /** They leave out deferred tickets, which all others pass. */
+  readonly children: ReadonlyMap<string, Siblings>;
+  /** How many deferred tickets are at or below a node. */
+  readonly deferred: ReadonlyMap<string, number>;
+}
+
+function isDeferred(lane: string): boolean {
+  return readTag(lane)?.unit !== undefined;
+}
 
 /** A larger tree is kept for a while, since pages and lists ask again and again. */
 const FRESH_NODES_MAX = 200;
@@ -70,10 +85,12 @@ export class TurnForecast {
     const density = last === first ? 0 : ((row?.waiting ?? 1) - 1) / (last - first);
     let position = 1 + Math.max(0, number - first) * density;
     const names = levelsOf(lane);
+    // A deferred ticket goes before the others when the next period begins.
+    if (isDeferred(lane)) return levelsOf(pathOfNode(lane)).map(() => Math.round(position));
     const positions: number[] = [];
     for (let depth = names.length - 1; depth > 1; depth--) {
       const [above, name] = names.slice(depth - 1) as [string, string];
-      const served = this.#tree.get(above)?.servedIn(position / this.#weightOf(name)) ?? 0;
+      const served = this.#tree.children.get(above)?.servedIn(position / this.#weightOf(name)) ?? 0;
       position = this.#isSpent(name) ? position + served : Math.max(position, served);
       if (!above.endsWith(`/${OWN}`)) positions.unshift(this.#withClasses(names, above, position));
     }
@@ -84,36 +101,48 @@ export class TurnForecast {
   #withClasses([root = "", own = ""]: readonly string[], node: string, position: number): number {
     const rounds = position / this.#weightOf(own);
     let sum = position;
-    for (const { name, weight } of this.#tree.get(root)?.all ?? []) {
-      const other = this.#state.limits.nodes.get(name + node.slice(own.length));
-      if (name !== own) sum += Math.min(other?.waiting ?? 0, rounds * weight);
+    for (const { name, weight } of this.#tree.children.get(root)?.all ?? []) {
+      const other = name + node.slice(own.length);
+      const all = this.#state.limits.nodes.get(other)?.waiting ?? 0;
+      const waiting = Math.max(0, all - (this.#tree.deferred.get(other) ?? 0));
+      if (name !== own) sum += Math.min(waiting, rounds * weight);
     }
     return Math.round(sum);
   }
 
   #readTree(): Tree {
     const children = new Map<string, Sibling[]>();
-    for (const [name, { waiting }] of this.#state.limits.nodes.rows) {
+    const deferred = new Map<string, number>();
+    const { rows } = this.#state.limits.nodes;
+    for (const [lane, { waiting }] of rows) {
+      if (!isDeferred(lane)) continue;
+      for (const name of levelsOf(lane)) deferred.set(name, (deferred.get(name) ?? 0) + waiting);
+    }
+    for (const [name, row] of rows) {
       const end = name.lastIndexOf("/");
-      if (end < 0 || this.#isSpent(name)) continue;
+      const waiting = row.waiting - (deferred.get(name) ?? 0);
+      if (end < 0 || waiting === 0 || this.#isSpent(name)) continue;
       const siblings = children.get(name.slice(0, end)) ?? [];
       children.set(name.slice(0, end), siblings);
       siblings.push({ name, waiting, weight: this.#weightOf(name) });
     }
-    return new Map(Array.from(children, ([name, siblings]) => [name, new Siblings(siblings)]));
+    const sorted = Array.from(children, ([name, all]) => [name, new Siblings(all)] as const);
+    return { children: new Map(sorted), deferred };
   }
 
   /** A key whose budget is spent takes no turns from its siblings. */
   #isSpent(name: string): boolean {
     const components = name.split("/");
     if (components.length < 3 || components.includes(OWN)) return false;
-    return this.#state.limits.blocks.get(blockName(pathOfNode(name), "units"))?.cause === "budget";
+    const blockOf = (lack: string) =>
+      this.#state.limits.blocks.get(blockName(pathOfNode(name), lack));
+    return (blockOf("budget") ?? blockOf("units"))?.cause === "budget";
   }
 
   #weightOf(name: string): number {
     const components = name.split("/");
     if (components.length === 2) return weightOfClass(readClass(components[1] as string));
-    if (components.includes(OWN)) return components.at(-1) === "again" ? AGAIN_WEIGHT : 1;
+    if (components.includes(OWN)) return kindOfLane(name) === "again" ? AGAIN_WEIGHT : 1;
     return ruledLevels(this.#state.rules(), pathOfNode(name)).at(-1)?.limits.weight ?? 1;
   }
 }
