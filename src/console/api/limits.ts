@@ -30,7 +30,7 @@ export interface Usage {
   readonly held?: number;
 }
 
-/** The calls of one service, key, scope and limit key that wait to start. */
+/** The calls of one key or handler, with one scope and limit key, that wait to start. */
 export interface Queue {
   readonly id: string;
   /** How many queues it stands for: a plain service has many. Only a single one can be paused. */
@@ -40,6 +40,8 @@ export interface Queue {
   readonly reason?: string | undefined;
   readonly service?: string;
   readonly key?: string;
+  /** Only of a plain service. */
+  readonly handler?: string;
   readonly scope?: string;
   readonly limit_key?: string;
   readonly waiting: number;
@@ -76,8 +78,10 @@ const HOLDERS_SHOWN = "3";
 function queuesSql(paused: readonly string[]): string {
   return `SELECT min(vqueue_id) AS id, count(DISTINCT vqueue_id) AS queue_count,
   target_service_name AS service, target_service_key AS key, scope, limit_key, count(*) AS waiting,
-  min(created_at) AS oldest, min_by(id, created_at) AS first, sum(count(*)) OVER () AS total
-FROM sys_invocation WHERE status = 'pending' GROUP BY service, key, scope, limit_key,
+  CASE WHEN target_service_key IS NULL THEN target_handler_name END AS handler,
+  min(created_at) AS oldest, first_value(id ORDER BY created_at) AS first,
+  sum(count(*)) OVER () AS total
+FROM sys_invocation WHERE status = 'pending' GROUP BY service, key, handler, scope, limit_key,
   CASE WHEN vqueue_id IN ('${paused.join("','")}') THEN vqueue_id END
 ORDER BY waiting DESC, 1 LIMIT ${QUEUES_SHOWN}`;
 }

@@ -2,6 +2,7 @@
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LimitUsage } from "#core/api-types/limits";
+import type { Outlook } from "#core/api-types/overview";
 import type { InvocationView } from "#core/api-types/views";
 import { RestateContainer, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
@@ -213,9 +214,12 @@ test("a call tells of the back-off, which becomes a condition after ten minutes"
 });
 
 test("the permit that has been held through all this is a cause", async () => {
-  const causes = async () => (await stet("causes list")).printed;
+  const stalls = async () =>
+    (await get<Outlook>("stet/outlook")).stalls?.map(({ message }) => message);
 
   await expect
-    .poll(causes, PATIENCE)
-    .toMatch(/stalled +1 +Model\/permit .* for the limit steps, held by Model\/permit inv_/);
+    .poll(stalls, PATIENCE)
+    .toEqual([
+      expect.stringMatching(/^1 call waits for the limit steps, held by Model\/permit inv_/),
+    ]);
 });

@@ -13,8 +13,20 @@ export const NIGHT_VIEWS: readonly View[] = [
       "28 calls wait for the limit of tenants/*",
       "6 of 20",
       "1 of 3",
-      "the holder of the key",
+      "in line behind recount",
+      "600 of 1000tokens/1mo",
+      "Oldest call: Waits for the budget 1000tokens/1mo",
     ],
+  },
+  {
+    name: "limits-permits",
+    path: "limits?rule=index",
+    says: ["no free slot", "permit of Assistant/search", "which waits for an awakeable"],
+  },
+  {
+    name: "limits-budget",
+    path: "limits?rule=model/*",
+    says: ["may start calls within 1000tokens/1mo", "lacks budget", "resets in"],
   },
   {
     name: "events-failing",
@@ -77,7 +89,18 @@ export const NIGHT_DEEDS: readonly Deed<Night>[] = [
       await queue.getByRole("button", { name: "Pause" }).click();
       await says(page, "1 queue is paused");
       await queue.getByRole("button", { name: "Resume" }).click();
-      await queue.getByText("the holder of the key").waitFor();
+      await queue.getByText("in line behind recount").waitFor();
+    },
+  },
+  {
+    does: "sees when a debounced call runs, and goes to the call that will",
+    async run(page, night, ui) {
+      const first = await night.send("Assistant/summarize");
+      const last = await night.send("Assistant/summarize");
+      await page.goto(`${ui}invocations/${first}`);
+      await says(page, "That runs in");
+      await page.getByRole("link", { name: last }).click();
+      await says(page, "as the last call");
     },
   },
   {

@@ -144,7 +144,7 @@ function fullest(limits: Limits): Rule | undefined {
 function describe(limits: Limits): Sentence & { readonly lead: string } {
   const { rules, queues } = limits;
   const total = Number(queues[0]?.total ?? 0);
-  const paused = queues.filter(({ isPaused }) => isPaused).length;
+  const paused = new Set(queues.flatMap(({ id, isPaused }) => (isPaused ? id : []))).size;
   const rule = fullest(limits);
   const lead = [
     `${counted(rules.filter(({ disabled }) => !disabled).length, "rule")} in force.`,

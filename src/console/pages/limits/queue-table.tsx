@@ -27,7 +27,7 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
     <Table
       label="Queues"
       rows={queues}
-      keyOf={({ id }) => id}
+      keyOf={({ id, first }) => first ?? id}
       stateOf={stateOf}
       columns={[
         [
@@ -65,15 +65,15 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
   );
 }
 
-function Name({ id, service, key, scope, limit_key: limitKey }: Queue) {
+function Name({ id, service, key, handler, scope, limit_key: limitKey }: Queue) {
   if (service === undefined) return <code>{id}</code>;
-  const words = Object.entries({ service, key, scope }).flatMap(([name, value]) =>
+  const words = Object.entries({ service, key, handler, scope }).flatMap(([name, value]) =>
     value === undefined ? [] : [printWord(name, [value])],
   );
   return (
     <a class="ink users" href={to(["invocations"], { show: ["queued", ...words].join(" ") })}>
       <b>{oneLine(service)}</b>
-      {key !== undefined && ` / ${oneLine(key)}`}{" "}
+      {` / ${oneLine(key ?? handler ?? "")} `}
       {scope !== undefined && (
         <span class="tag">{[scope, limitKey].filter(Boolean).join("/")}</span>
       )}
@@ -84,7 +84,7 @@ function Name({ id, service, key, scope, limit_key: limitKey }: Queue) {
 function Reason({ first, reason }: Queue) {
   if (first === undefined || reason === undefined) return null;
   return (
-    <a class="soft small users under" href={to(["invocations", first])}>
+    <a class="soft small users subline" href={to(["invocations", first])}>
       Oldest call: {oneLine(reason)}
     </a>
   );

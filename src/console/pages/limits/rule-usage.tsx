@@ -93,18 +93,18 @@ function LevelName({ path, cause, back_off, resets_at, running, holders = [] }: 
     <>
       <b class="users">{path}</b> {lack && <span class="tag">{LACKS[lack]}</span>}
       {resets_at && (
-        <span class="soft small under">
+        <span class="soft small subline">
           resets <Ago at={resets_at} />
         </span>
       )}
       {holders.map(({ id, target, kind, lease_until, doing }) => (
-        <a key={id} class="soft small users under" href={to(["invocations", id])}>
+        <a key={id} class="soft small users subline" href={to(["invocations", id])}>
           {lease_until ? "leased to" : kind === "permit" ? "permit of" : "held by"}{" "}
-          {oneLine(target)}, which {shortenIds(doing)}
+          {oneLine(target)} {shortenIds(`${id}, which ${doing}`)}
         </a>
       ))}
       {holders.length > 0 && running > holders.length && (
-        <span class="soft small under">and {formatCount(running - holders.length)} more</span>
+        <span class="soft small subline">and {formatCount(running - holders.length)} more</span>
       )}
     </>
   );

@@ -52,7 +52,29 @@ const parcels = restate.service({
   },
 });
 
-export const NIGHT_SERVICES = [order, refunds, reports, parcels];
+const serde = restate.serde.json as restate.Serde<unknown>;
+
+const assistant = restate.service({
+  name: "Assistant",
+  handlers: {
+    /** Keeps its permit while it waits for an answer that never comes. */
+    search: async (context: restate.Context): Promise<void> => {
+      const acquire = { service: "stet.limits", method: "acquire", parameter: { limit: "index" } };
+      await context.genericCall({ ...acquire, inputSerde: serde, outputSerde: serde });
+      await context.awakeable().promise;
+    },
+    ask: restate.handlers.handler(
+      { metadata: { "stet.limit": "model/{$.tenant}", "stet.cost": "tokens=600" } },
+      async (): Promise<void> => undefined,
+    ),
+    summarize: restate.handlers.handler(
+      { metadata: { "stet.debounce": "quiet=1h" } },
+      async (): Promise<void> => undefined,
+    ),
+  },
+});
+
+export const NIGHT_SERVICES = [order, refunds, reports, parcels, assistant];
 
 /** A release of a service whose runs wait for weeks; releases may differ in their first step. */
 export function trialOf(name: string, firstStep = "send mail") {

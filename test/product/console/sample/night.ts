@@ -112,6 +112,15 @@ export class Night {
     await this.send("Inventory/chair/recount");
     await Promise.all([1, 2, 3].map((amount) => this.send("Inventory/chair/reserve", amount)));
     await this.until("queued", 31);
+    await this.ask("PUT /limits/rules", [
+      { pattern: "index", limits: { concurrency: 2 }, description: "for permits" },
+      { pattern: "model/*", limits: { budgets: ["1000tokens/1mo"] } },
+    ]);
+    for (let call = 0; call < 8; call++) {
+      await this.send("Assistant/search");
+      await this.send("Assistant/ask", { tenant: "acme" });
+    }
+    await this.until("queued handler:ask", 7);
   }
 
   async #sendEvents(): Promise<void> {

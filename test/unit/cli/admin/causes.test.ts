@@ -7,6 +7,7 @@ const CAUSES = [
   { ...REFUND, fingerprint: "ab12", state: "failing", count: 300, trend: "growing", step: "bank" },
   { ...REFUND, fingerprint: "ab34", state: "failed", count: 2, known: { note: "cards" } },
 ];
+const STALL = { ...REFUND, fingerprint: "9f", stalled: "limit", count: 6, trend: "steady" };
 const REPORT = { fingerprint: "cd56", name: "report", failures_in_row: 3, reason: "gone", since };
 
 let admin: FakeAdmin;
@@ -19,6 +20,7 @@ async function run(words: string) {
     "GET /stet/summary": () => early.shift() ?? { sentence: "300 keep failing.", causes: CAUSES },
     "GET /stet/outlook": {
       failing_schedules: [REPORT],
+      stalls: [{ ...STALL, held_by: "inv_1", message: "held by inv_1 (is paused)" }],
       changes: [{ at: since, text: "New code" }],
     },
     "GET /stet/known-causes": { known_causes: [{ fingerprint: "ef78" }] },
@@ -30,10 +32,11 @@ async function run(words: string) {
 
 const changes = () => admin.asked.filter(({ line }) => !line.startsWith("GET"));
 
-test("the list has causes, failing schedules, notes and changes", async () => {
+test("the list has causes, stalls, failing schedules, notes and changes", async () => {
   const { printed } = await run("causes list");
 
   expect(printed).toMatch(/ab12 +failing +300 +Payments\/refund +growing/);
+  expect(printed).toMatch(/9f +stalled +6 +Payments\/refund .* held by inv_1 \(is paused\)/);
   expect(printed).toMatch(/cd56 +failing +3 +schedule report/);
   expect(printed).toContain("(known: cards)");
   expect(printed).toContain("New code");
