@@ -105,6 +105,7 @@ const CASES: Readonly<Record<string, Case>> = {
   paused: { ...kept({ does: "sleep" }, /is paused/), isPaused: true },
   own: kept({ child: { limit: "own" } }, /the call inv_\w+, which waits for the limit own/),
   timeout: kept({ child: { limit: "timeout" }, does: "time out" }, /for the limit timeout/),
+  impatient: { ...kept({ does: "await" }, /an awakeable/), rule: { ...KEPT, max_wait: "3m" } },
   "permit-sleeps": permit("permit-sleeps", { does: "sleep" }, /sleeps until/),
   left: permit("left", { permits: ["left", "right"] }, /waits for a permit of right/),
   right: permit("right", { permits: ["right", "left"] }, /waits for a permit of left/),
@@ -124,6 +125,11 @@ const settle = <T>(promise: Promise<T>) => bank.world.settle(promise, MINUTE_MS)
 const readStalls = async () =>
   (await settle(bank.caller().administer<Outlook>("GET /stet/outlook"))).stalls ?? [];
 
+async function send(handler: string, json: Job): Promise<InvocationId> {
+  const request = { port: "ingress", method: "POST", path: `/Jobs/${handler}/send`, json } as const;
+  return (await settle(bank.caller().request(request))).headers.get("x-restate-id") as InvocationId;
+}
+
 beforeAll(async () => {
   const handlers = new Map(Object.keys(METADATA).map((name) => [`Jobs/${name}`, run]));
   const settings = { partitionCount: 3, nodeCopies: 3, digestIntervalMs: 0 };
@@ -141,11 +147,7 @@ beforeAll(async () => {
       ([a], [b]) => +/^child/.test(a) - +/^child/.test(b),
     )) {
       const [handler, job] = calls[turn] as Call;
-      const path = `/Jobs/${handler}/send`;
-      const request = { port: "ingress", method: "POST", path, json: { limit, ...job } } as const;
-      const id = (await settle(bank.caller().request(request))).headers.get(
-        "x-restate-id",
-      ) as InvocationId;
+      const id = await send(handler, { limit, ...job });
       if (turn === 0) holders.set(limit, id);
     }
     await bank.world.runFor(10_000);
@@ -155,6 +157,8 @@ beforeAll(async () => {
   }
   await bank.world.runFor(4 * MINUTE_MS);
   early = conditions("LIMIT_STALLED");
+  // The first call that waited there has been refused.
+  await send("limited", { limit: "impatient" });
   for (const server of bank.cluster.servers) server.crash();
   await bank.cluster.recover();
   await bank.world.runFor(1.5 * MINUTE_MS);

@@ -282,3 +282,13 @@ test("a token sees who holds a shared slot only if that call is its own", async 
   await expect.poll(() => inView("root"), PATIENTLY).toEqual([own, other]);
   expect([await inView("acme"), await inSql("acme")]).toEqual([[own], [own]]);
 });
+
+test("a token for one key does not learn which call of another key runs for its group", async () => {
+  const runner = await begin("root", "/Pages/bob/join", { page: "named", name: "runner" });
+  const id = await begin("root", "/Pages/ada/join", { page: "named", name: "follower" });
+  const viewOf = async (who: Who) =>
+    (await cluster.admin(`/stet/invocations/${id}`, undefined, tokens.get(who))).json.waiting_for;
+
+  await expect.poll(() => viewOf("root"), PATIENTLY).toMatchObject([{ kind: "group", runner }]);
+  expect(await viewOf("ada")).toMatchObject([{ kind: "group", runner: null }]);
+});

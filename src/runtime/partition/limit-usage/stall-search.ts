@@ -3,6 +3,7 @@ import { ServerError } from "#core/errors/index";
 import type { InvocationId, InvocationTarget } from "#core/model/index";
 import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
 import { headOf } from "#core/state-machine/flow-control/home/turns";
+import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
 import { lackOf } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
@@ -187,7 +188,13 @@ function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<strin
   const { blocks, order } = state.limits;
   const full = [...blocks.rows.values()].filter((block) => lackOf(block) === "slots");
   const oldest = full.length === 0 ? undefined : oldestByLevel(state);
-  const long = full.filter(({ path }) => nowMs - (oldest?.get(path) ?? nowMs) >= STALL_MS);
+  const long = full.filter(({ path }) => {
+    const sinceMs = oldest?.get(path);
+    // Where rules refuse calls that have waited, a stall may have no old one.
+    const refuses = ({ limits }: Level) => limits.maxWaitMs !== undefined || limits.dropsOldest;
+    if (sinceMs === undefined) return false;
+    return nowMs - sinceMs >= STALL_MS || ruledLevels(state.rules(), path).some(refuses);
+  });
   return new Map(long.map(({ path }) => [path, order.waitingAt(path)]));
 }
 

@@ -5,6 +5,7 @@ import { plural } from "#base/plural";
 import type { Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CallStatus } from "./call-status.ts";
+import { homesIn } from "./limit-questions.ts";
 import { ledHome, Sampler } from "./sampler.ts";
 import { type GroupUse, type Stall, type StalledHolder, StallSearch } from "./stall-search.ts";
 
@@ -55,8 +56,9 @@ export class StallWatch {
 
   /** The stalls of the whole cluster. It leaves out the partitions that have no leader. */
   async all(): Promise<readonly Stall[]> {
+    const homes = this.#hasGroups() ? this.#host.allPartitionIds : homesIn(this.#host);
     const answers = await Promise.allSettled(
-      this.#host.allPartitionIds.map((partitionId) =>
+      homes.map((partitionId) =>
         this.#host.inspect({ partitionId, name: STALLS, request: null, patienceMs: 0 }),
       ),
     );
