@@ -72,7 +72,7 @@ export const sysLimitWaits = table<LimitWaitRow>({
     ["text rule", "Pattern of the rule of that level", (row) => row.rule ?? undefined],
     [
       "text cause",
-      "concurrency, rate, budget or back-off; null if it only waits for its turn, here or in its scope",
+      "concurrency, rate, budget or back-off; null if it only waits for its turn",
       (row) => row.cause ?? undefined,
     ],
     ["text allows", "The slots, rate or budget of the rule", (row) => row.allows ?? undefined],

@@ -81,11 +81,12 @@ function Name({ id, service, key, handler, scope, limit_key: limitKey }: Queue) 
   );
 }
 
+/** It leaves out the times: a list keeps its sentences while nothing changes. */
 function Reason({ first, reason }: Queue) {
   if (first === undefined || reason === undefined) return null;
   return (
     <a class="soft small users subline" href={to(["invocations", first])}>
-      Oldest call: {oneLine(reason)}
+      Oldest call: {oneLine(reason.split(", since ")[0] ?? "")}
     </a>
   );
 }
