@@ -2,7 +2,6 @@
  * The spans that follow from the tables: start and end of an invocation, and its waits. Their ids
  * and times come from stored rows, so any leader can finish what another one began.
  */
-
 import { describeEntry } from "#core/journal/index";
 import {
   COMMAND_TYPES,

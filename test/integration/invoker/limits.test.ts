@@ -149,12 +149,15 @@ describe.concurrent("a holder of a slot", () => {
     await sendMany(10, "restate/scope/database/send/Plain/follow", awaitsOther);
     await sendMany(2, "Limited/follow/send", { limit: "sleep", note: "sleeps", sleeps: true });
     await sendMany(2, "Old/follow/send", { ...awaitsOther, limit: "old-keeps", note: "old" });
+    const awaitsBusy = { call: "Limited/follow", next: { limit: "busy", gate: "other service" } };
+    await sendMany(2, "Limited/follow/send", { limit: "busy", gate: "other service" });
+    await sendMany(2, "Limited/follow/send", { limit: "patient", note: "patient", ...awaitsBusy });
     await eventually(() => expect(countOf("old") * countOf("sleeps") * countOf(note)).not.toBe(0));
 
     // Stet needs longest to see that such a handler waits, so it has looked at the others by then.
     await finishes("Old/follow", { limit: "old", ...child("old") });
 
-    expect([note, "sleeps", "old"].map(countOf)).toEqual([2, 1, 1]);
+    expect([note, "sleeps", "old", "patient"].map(countOf)).toEqual([2, 1, 1, 1]);
     gate("other service").resolve();
     await whenCounted(note, 10);
   });
@@ -182,6 +185,17 @@ describe.concurrent("a holder of a slot", () => {
     gate(limit).resolve();
 
     await parent;
+  });
+
+  test("gives it up if two holders each await a child under the other's limit", async () => {
+    const parent = (limit: string, other: string) =>
+      finishes("Limited/follow", { limit, note: "crossed", gate: "crossed", ...child(other) });
+    const parents = Promise.all([parent("left", "right"), parent("right", "left")]);
+    await whenCounted("crossed", 2);
+
+    gate("crossed").resolve();
+
+    await parents;
   });
 
   test("gives it up if its child stands in its scope behind calls that need it", async () => {

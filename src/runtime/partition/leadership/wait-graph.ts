@@ -1,6 +1,7 @@
 /**
  * Follows what some invocations wait for, through all partitions: their callees, the callees of
- * those, and the holders of the keys and groups at which any of them is queued.
+ * those, and the holders of the keys and groups at which any of them is queued. A deep search also
+ * follows the holders of full levels, since two handlers may each await a call under the other's.
  *
  * The search goes breadth first, with one request to each partition for each depth. It leaves out
  * what lies beyond its bounds or in a partition that does not answer. Where there are too many
@@ -9,6 +10,7 @@
 import { decodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
+import { askGrants } from "../limit-usage/holder-questions.ts";
 import type { LeaderServices } from "./leader-services.ts";
 import { type EdgesRequest, rotate, type WaitEdges } from "./wait-edges.ts";
 
@@ -17,6 +19,9 @@ export const WAIT_EDGES = "limits.wait-edges";
 const DEPTH_MAX = 32;
 /** Invocations that are asked about at one depth. */
 const WIDTH_MAX = 2_000;
+/** Levels whose holders are asked for at one depth, and the holders of each that are followed. */
+const LEVELS_MAX = 20;
+const HOLDERS_MAX = 100;
 /** The search begins no further depth after this time. */
 const SEARCH_MS_MAX = 1_000;
 /** A partition without a leader grants nothing, and must not delay the answers of the others. */
@@ -30,9 +35,11 @@ export class WaitGraph {
   readonly #waitersOf = new Map<InvocationId, InvocationId[]>();
   /** Who needs a slot of each level. */
   readonly #queuedAt = new Map<string, InvocationId[]>();
+  /** The holders of each level that a deep search has asked about; none unless it is full. */
+  readonly #holdersOf = new Map<string, readonly InvocationId[]>();
   readonly #dependents = new Map<string, ReadonlySet<InvocationId>>();
 
-  static async search(asker: Asker, roots: readonly InvocationId[]): Promise<WaitGraph> {
+  static async search(asker: Asker, roots: readonly InvocationId[], isDeep = false) {
     const graph = new WaitGraph();
     const endMs = asker.clock.monotonicMs() + SEARCH_MS_MAX;
     const seen = new Set<InvocationId>();
@@ -51,7 +58,9 @@ export class WaitGraph {
       const found = (await Promise.all(answers)).flat();
       for (const edges of found) graph.#add(edges);
       if (asker.clock.monotonicMs() > endMs) break;
-      unseen = [...new Set(found.flatMap(({ next }) => next))].filter((id) => !seen.has(id));
+      const next = found.flatMap((edges) => edges.next);
+      const holders = isDeep ? await graph.#findHolders(asker, offset) : [];
+      unseen = [...new Set([...next, ...holders])].filter((id) => !seen.has(id));
     }
     return graph;
   }
@@ -64,13 +73,39 @@ export class WaitGraph {
   dependsOn(id: InvocationId, level: string): boolean {
     const known = this.#dependents.get(level);
     if (known !== undefined) return known.has(id);
-    const dependents = new Set(this.#queuedAt.get(level));
-    // The loop also visits what it adds to the set.
-    for (const each of dependents) {
-      for (const waiter of this.#waitersOf.get(each) ?? []) dependents.add(waiter);
+    const dependents = new Set<InvocationId>();
+    const others = new Map([...this.#holdersOf].filter(([, holders]) => holders.length > 0));
+    for (let blocked = [level]; blocked.length > 0; ) {
+      for (const each of blocked) {
+        others.delete(each);
+        for (const queued of this.#queuedAt.get(each) ?? []) dependents.add(queued);
+      }
+      // The loop also visits what it adds to the set.
+      for (const each of dependents) {
+        for (const waiter of this.#waitersOf.get(each) ?? []) dependents.add(waiter);
+      }
+      // Another level frees no slot either, if all of its holders depend on this one.
+      blocked = [...others].flatMap(([other, holders]) =>
+        holders.every((holder) => dependents.has(holder)) ? other : [],
+      );
     }
     this.#dependents.set(level, dependents);
     return dependents.has(id);
+  }
+
+  async #findHolders(asker: Asker, offset: number): Promise<readonly InvocationId[]> {
+    const unknown = [...this.#queuedAt.keys()].filter((level) => !this.#holdersOf.has(level));
+    const levels = rotate(unknown, offset).slice(0, LEVELS_MAX);
+    const query = { levels, grantsMax: HOLDERS_MAX, onlyFull: true };
+    const full = await askGrants(asker, query).catch((error: unknown) => {
+      if (error instanceof ServerError) return undefined;
+      throw error;
+    });
+    return levels.flatMap((level) => {
+      const holders = full?.get(level)?.grants.map(({ invocationId }) => invocationId) ?? [];
+      this.#holdersOf.set(level, holders);
+      return holders;
+    });
   }
 
   #add({ id, levels, next, awaitsPermit }: WaitEdges): void {

@@ -9,6 +9,9 @@ import { inspectWaitEdges } from "./wait-edges.ts";
 import { type Asker, askLeader, WAIT_EDGES, WaitGraph } from "./wait-graph.ts";
 
 const WANTED_SLOTS = "limits.wanted-slots";
+/** Finding the holders of a level may read many tickets, so a partition seldom does that. */
+const DEEP_PAUSE_MS = 2_000;
+const deepSearchAtMs = new WeakMap<PartitionStore, number>();
 
 /** A level, with the number of tickets that wait there. */
 type Wanted = readonly [level: string, waiting: number];
@@ -50,7 +53,10 @@ export async function findInTheWay(
     .map((id, index) => ({ id, levels: held[index]?.filter(isWanted) ?? [] }))
     .filter(({ levels }) => levels.length > 0);
   const roots = holders.map(({ id }) => id);
-  const graph = await WaitGraph.search(services, roots);
+  const nowMs = services.clock.monotonicMs();
+  const isDeep = nowMs - (deepSearchAtMs.get(store) ?? -Infinity) >= DEEP_PAUSE_MS;
+  if (isDeep && roots.length > 0) deepSearchAtMs.set(store, nowMs);
+  const graph = await WaitGraph.search(services, roots, isDeep);
   const found = new Set<InvocationId>();
   for (const { id, levels } of holders) {
     const blocksItself = levels.some((level) => graph.dependsOn(id, level));

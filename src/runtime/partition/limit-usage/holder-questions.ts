@@ -66,7 +66,7 @@ export function holderInspectors(context: CallContext): Readonly<Record<string, 
 
 /** Gives each partition its items, and joins the answers. Rejects if one does not answer. */
 async function askEach<Item, Row>(
-  homes: PartitionInspection,
+  homes: Pick<PartitionInspection, "inspect" | "partitionOf">,
   { name, items }: { readonly name: string; readonly items: readonly Item[] },
   ownerOf: (item: Item) => InvocationId,
   requestOf: (items: readonly Item[]) => unknown,
@@ -94,7 +94,7 @@ export async function askCalls(
 }
 
 export async function askGrants(
-  homes: PartitionInspection,
+  homes: Pick<PartitionInspection, "inspect" | "partitionOf">,
   query: GrantQuery,
 ): Promise<ReadonlyMap<string, LevelGrants>> {
   const asked = { name: GRANTS, items: query.levels };
