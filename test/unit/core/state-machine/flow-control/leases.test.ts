@@ -322,13 +322,16 @@ describe("changes of rules", () => {
   });
 
   test("a resumed call does not stand behind a budget that came later", async () => {
-    const world = await LimitPartitions.open([limitRule("model", { concurrency: 1 })]);
+    const heavy = limitRule("model/a", { weight: 100 });
+    const world = await LimitPartitions.open([limitRule("model", { concurrency: 1 }), heavy]);
     await world.call("resumed", { limit: "model/b" });
     await world.attempt("resumed", suspend(9));
     await world.call("first", MODEL);
-    for (const name of ["rich", "poor"]) await world.call(name, { ...MODEL, cost: tokens(10) });
+    for (const name of ["rich", "poor"]) {
+      await world.call(name, { limit: "model/a", cost: tokens(10) });
+    }
     await cancel(world, "resumed");
-    await world.setRules([limitRule("model", { concurrency: 1, budgets: daily(10) })]);
+    await world.setRules([limitRule("model", { concurrency: 1, budgets: daily(10) }), heavy]);
     for (let at = 0; at < 2; at++) await end(world, world.started.at(-1) as string);
     expect(world.started.slice(2).toSorted()).toEqual(["resumed", "rich"]);
   });
