@@ -9,7 +9,6 @@ import type { CommandOf } from "../command.ts";
 import { completeUnstarted } from "../completion.ts";
 import { hasRun } from "../flow-control/admission.ts";
 import { cancelWaits } from "../flow-control/claim-review.ts";
-import { isCancelled } from "../flow-control/ticket-plan.ts";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { reply } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
@@ -52,11 +51,7 @@ export function cancel(turn: Turn, id: InvocationId): PartitionReply {
 function signalCancel(turn: Turn, id: InvocationId, status: InvocationStatus): PartitionReply {
   const notification = { kind: "signal", signal: CANCEL_SIGNAL, result: { kind: "void" } } as const;
   const signal = () => appendNotification(turn, id, notification);
-  const reachesWaits = hasWaitRule(turn.state);
-  // Only the first signal ends the delay of a retry, or repeats would use up the attempts.
-  const endsDelay = reachesWaits && status.kind === "invoked" && !isCancelled(turn.state, id);
-  if (reachesWaits && status.metadata.hasClaims === true) cancelWaits(turn, id, signal);
+  if (status.metadata.hasClaims === true && hasWaitRule(turn.state)) cancelWaits(turn, id, signal);
   else signal();
-  if (endsDelay) turn.effects.push({ kind: "retry-now", invocationId: id });
   return { kind: "accepted" };
 }

@@ -285,13 +285,6 @@ describe("cancellations", () => {
     expect(grants(world)).toHaveLength(1);
     expect([world.started, await spent(world, "model")]).toEqual([["a"], 20]);
   });
-
-  test("only the first one ends the delay of a retry", async () => {
-    const world = await LimitPartitions.open([]);
-    await world.call("a", undefined);
-    for (let at = 0; at < 2; at++) await cancel(world, "a");
-    expect(effectsOf(world.effects, "retry-now")).toHaveLength(1);
-  });
 });
 
 test("a new leader's attempt goes into debt, and a retry after a failure waits", async () => {
