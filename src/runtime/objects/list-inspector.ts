@@ -5,6 +5,7 @@ import { UNREADABLE } from "#core/model/object-settings";
 import type { KeyValueEngine } from "#engine";
 import type { Inspector, PartitionHost } from "#runtime/partition/index";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
+import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
 import { countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
 import { ScanQueue } from "./scan-queue.ts";
@@ -47,7 +48,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
       const decryptorOf = (scope?: string) => (encryption?.problemOf(scope) ? undefined : decrypt);
       await options.host.flush();
       const scanned = await scans.run(`${partitionId}/${query.space}`, () =>
-        withSnapshot(options, (reader) =>
+        withSnapshot(options, store, (reader) =>
           scanState({ partitionId, reader, bounds, decryptorOf }, query),
         ),
       );
@@ -60,7 +61,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
     }
     if (service === undefined) return answer({ found: [] }, "incomplete");
     if (!store.catalogue.isIndexWritten) await options.host.flush();
-    const page = await withSnapshot(options, async (reader) => {
+    const page = await withSnapshot(options, store, async (reader) => {
       const place = { store, reader, service };
       return {
         ...(await searchIndex(place, query)),
@@ -87,8 +88,10 @@ function answer(page: Omit<SpaceAnswer, "state">, state: SpaceAnswer["state"]): 
 
 async function withSnapshot<T>(
   { engine }: ListInspectorOptions,
+  store: PartitionStore,
   read: (snapshot: ReturnType<KeyValueEngine["snapshot"]>) => Promise<T>,
 ): Promise<T> {
+  store.reader.requireOpen();
   const snapshot = engine.snapshot();
   try {
     return await read(snapshot);

@@ -17,6 +17,7 @@ import { LimitRows } from "./limit-rows.ts";
 import { type Missing, MissSignal } from "./miss.ts";
 import { ObjectRows } from "./object-rows.ts";
 import { OutboxRows } from "./outbox-rows.ts";
+import { ReplicaReader } from "./replica-reader.ts";
 import { ReplyRows } from "./reply-rows.ts";
 import { type RowAssertion, rowAssertion } from "./row-assertion.ts";
 import { PartitionTables } from "./scans.ts";
@@ -43,6 +44,8 @@ const TRIM_RECORDS = 64;
  */
 export class PartitionStore implements PartitionState, RecordObservers {
   readonly partitionId: number;
+  /** Reads what this store has written to the engine, until `close`. */
+  readonly reader: ReplicaReader;
   readonly invocations: InvocationRows;
   readonly journals: JournalRows;
   readonly objects: ObjectRows;
@@ -93,6 +96,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     const { engine, partitionId, rooms } = options;
     this.partitionId = partitionId;
     this.#options = options;
+    this.reader = new ReplicaReader(engine, partitionId);
     this.#assert = rowAssertion(partitionId, "record");
     this.#facts = new CurrentFacts(partitionId, this.#undo);
     this.#factsRows = new FactsRows(tablePrefixes(partitionId));
@@ -100,7 +104,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     const context: TableContext = {
       partitionId,
       rooms,
-      reader: engine,
+      reader: this.reader,
       undo: this.#undo,
       facts: this.#facts,
       tables: this.#tables,
@@ -132,6 +136,12 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#writtenIndex = this.appliedIndex;
     this.begin(this.appliedIndex + 1);
     await this.#tables.load(engine);
+  }
+
+  /** Ends all reads of the engine, and wakes the readers of streams. No record may follow. */
+  close(): void {
+    this.reader.close();
+    this.streams.wakeAll();
   }
 
   // --- applying records -----------------------------------------------------------------------
@@ -230,7 +240,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
 
   /** Scopes of all keyed instances; undefined if there are too many. */
   async scopes(flush: () => Promise<void>): Promise<ReadonlySet<string> | undefined> {
-    const tables = new PartitionTables(this.#options.engine, this.partitionId);
+    const tables = new PartitionTables(this.reader, this.partitionId);
     const scopes = await this.objects.scopes.read(async function* names() {
       await flush();
       yield* tables.instances();

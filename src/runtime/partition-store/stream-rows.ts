@@ -114,6 +114,12 @@ export class StreamRows implements StreamTables {
     };
   }
 
+  /** Calls every watcher, since no record will change a stream of this store again. */
+  wakeAll(): void {
+    for (const watchers of this.#watchers.values()) for (const watcher of watchers) watcher();
+    this.#watchers.clear();
+  }
+
   /**
    * A question for `PartitionStore.readStored` that also reads appends. Records go on meanwhile, so
    * it keeps what it has loaded to itself, and only while the stream is the same.

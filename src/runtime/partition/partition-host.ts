@@ -45,6 +45,7 @@ import type {
   PartitionInspection,
   Patience,
 } from "./inspection/inspectors.ts";
+import { notLeader } from "./inspection/leader-question.ts";
 import { ATTEMPTS, INSPECTION, PROGRESS, SCOPES, WATCH } from "./inspection/leader-questions.ts";
 import { askBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
 import { KnownRules } from "./leadership/known-rules.ts";
@@ -193,7 +194,6 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       processor,
       node: {
         nodeId,
-        engine,
         clock,
         scheduler,
         changes: this.#changes,
@@ -280,6 +280,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     const processor = this.#processors.get(partitionId);
     if (processor === undefined) return;
     processor.close();
+    processor.store.close();
     this.#processors.delete(partitionId);
     this.#router.wake(partitionId);
     this.#metrics.onReplicaStopped(partitionId, "normal");
@@ -404,13 +405,19 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return this.#flushes.flush();
   }
 
-  /** Tables of a partition in the engine of this node. Flush first. */
+  /**
+   * Tables of this node's replica of a partition. Flush first. Their reads reject with
+   * `PARTITION_NOT_LEADER` once that replica has gone; this method throws it if there is none.
+   */
   tables(partitionId: number): PartitionTables {
-    return new PartitionTables(
-      this.#options.engine,
-      partitionId,
-      this.#options.encryption?.()?.decryptor,
-    );
+    const contents = this.#options.encryption?.()?.decryptor;
+    return new PartitionTables(this.#readerOf(partitionId), partitionId, contents);
+  }
+
+  #readerOf(partitionId: number): PartitionStore["reader"] {
+    const store = this.#processors.get(partitionId)?.store;
+    if (store === undefined) throw notLeader(partitionId);
+    return store.reader;
   }
 
   /** Tables of a partition as its leader has them; flush first. */
@@ -519,10 +526,13 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     const { engine } = this.#options;
     return {
       take: async () => {
+        const reader = this.#readerOf(partitionId);
         await this.#flushes.flush();
+        reader.requireOpen();
         return PartitionImage.take(engine, partitionId);
       },
       restore: async (store, chunks, index) => {
+        store.close();
         await this.#flusher.remove(store);
         const isLocal = (id: InvocationId) => this.partitionOf(id) === partitionId;
         await restoreImage({ engine, partitionId, isLocal }, { chunks, index });
@@ -556,7 +566,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       inspect: (request) => this.inspect(request),
       digestOf: (node, state) => this.#router.digestOf(node, state),
       flush: () => this.#flushes.flush(),
-      tables: (partitionId) => new PartitionTables(this.#options.engine, partitionId),
+      tables: (partitionId) => new PartitionTables(this.#readerOf(partitionId), partitionId),
       onLeadership: (partitionId) => this.#noteLeadership(partitionId),
       onQuarantined: (partitionId) => this.#rebuild(partitionId),
       onDigestVerdict: (partitionId, verdict, index) =>

@@ -1,6 +1,6 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { ServerError } from "#core/errors/index";
+import { hasCode, ServerError } from "#core/errors/index";
 import {
   type AddressedWrite,
   type InvocationId,
@@ -175,9 +175,13 @@ export class StreamService {
       return host.ask(STREAM, { partitionId, ...read }, signal);
     }
     const startedAtMs = clock.monotonicMs();
-    const page = await readStream(replica.store, read, { clock, scheduler, signal });
-    if (page.kind === "page" && (page.chunks.length > 0 || page.isAtEnd)) return page;
-    // The replica may be behind, or cut off: only the leader can say that there is nothing.
+    try {
+      const page = await readStream(replica.store, read, { clock, scheduler, signal });
+      if (page.kind === "page" && (page.chunks.length > 0 || page.isAtEnd)) return page;
+    } catch (error) {
+      if (!hasCode(error, "PARTITION_NOT_LEADER")) throw error;
+    }
+    // The replica may be behind, cut off or gone: only the leader can say that there is nothing.
     const waitMs = Math.max(0, Math.floor(read.waitMs - (clock.monotonicMs() - startedAtMs)));
     return host.ask(STREAM, { partitionId, ...read, waitMs }, signal);
   }

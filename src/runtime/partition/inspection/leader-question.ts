@@ -4,7 +4,6 @@ import type { ServiceName } from "#base/service-table";
 import type { Codec } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import type { KeyValueEngine } from "#engine";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import type { InvocationChanges } from "../changes/invocation-notifier.ts";
@@ -33,7 +32,6 @@ export interface LeaderQuestion<Request extends Asked, Answer> {
 /** What a node has to answer with. */
 export interface AskedNode {
   readonly nodeId: number;
-  readonly engine: KeyValueEngine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly changes: InvocationChanges;

@@ -1,9 +1,9 @@
 /** Pages of rows from the engine of a leader: introspection reads all its tables in this way. */
 import { bool, bytes, field, message, repeated, uint } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
-import type { KeyRange, KeyValueRow } from "#engine";
+import type { KeyRange, KeyValueReader, KeyValueRow } from "#engine";
 import { partitionRange } from "#runtime/partition-store/index";
-import type { Asked, AskedNode, LeaderQuestion } from "./leader-question.ts";
+import type { Asked, LeaderQuestion } from "./leader-question.ts";
 
 /** Asks for rows of a range. */
 export interface RowsRequest extends Asked, KeyRange {
@@ -43,23 +43,25 @@ export const ROWS: LeaderQuestion<RowsRequest, RowsPage> = {
     isLast: field(2, bool),
     node: field(3, uint),
   }),
-  async find(request, { node }) {
+  async find(request, { node, processor }) {
+    const { reader } = processor.store;
     assertWithin(request);
     if (request.flushedNode !== node.nodeId) await node.flush();
-    return readRows(request, node);
+    return readRows(request, reader, node.nodeId);
   },
 };
 
 async function readRows(
   { start: first, end, rowsMax }: RowsRequest,
-  { engine, nodeId: node }: AskedNode,
+  reader: KeyValueReader,
+  node: number,
 ): Promise<RowsPage> {
   const rows: KeyValueRow[] = [];
   let bytesRead = 0;
   let start = first;
   while (rows.length < rowsMax && bytesRead < PAGE_BYTES) {
     const limit = Math.min(READ_ROWS, rowsMax - rows.length);
-    const read = await engine.scan({ start, end }, { limit });
+    const read = await reader.scan({ start, end }, { limit });
     for (const row of read) {
       if (bytesRead >= PAGE_BYTES) return { rows, isLast: false, node };
       rows.push(row);

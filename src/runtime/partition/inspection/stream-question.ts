@@ -120,7 +120,10 @@ export interface ReadWorld {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Reads from any replica. Rejects with `REQUEST_ABORTED` if the signal ends a wait. */
+/**
+ * Reads from any replica. Rejects with `REQUEST_ABORTED` if the signal ends a wait, and with
+ * `PARTITION_NOT_LEADER` if the replica goes meanwhile.
+ */
 export async function readStream(
   store: PartitionStore,
   request: StoredRead,
@@ -134,6 +137,7 @@ export async function readStream(
     try {
       const read = readNow(store, asked, world.clock);
       const answer = read instanceof Promise ? await read : read;
+      store.reader.requireOpen();
       const leftMs = untilMs - world.clock.monotonicMs();
       if (answer.kind !== "page" || answer.chunks.length > 0 || answer.isAtEnd) return answer;
       if (leftMs <= 0) return answer;

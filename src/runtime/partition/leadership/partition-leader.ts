@@ -342,7 +342,7 @@ export class PartitionLeader implements InvokerHost {
   /** Where no attempt can ever begin, as after the destruction of a key, its callers are told. */
   #requireInput(id: InvocationId, read: AttemptInput | ServerError): AttemptInput {
     if (!(read instanceof Error)) return read;
-    void this.#endWith(id, read);
+    this.#endWith(id, read).catch((error: unknown) => this.#fail(error));
     throw read;
   }
 
