@@ -38,10 +38,9 @@ export async function recordDirectory(): Promise<{
 }> {
   const directory = mkdtempSync(join(tmpdir(), "stet-record-"));
   const { url, server: deployment } = await serveUpgradeServices({ isFixed: false });
-  const server = await ServerProcess.start(directory, [
-    "--default-num-partitions",
-    String(PARTITIONS),
-  ]);
+  const server = await ServerProcess.start(directory, {
+    flags: ["--default-num-partitions", String(PARTITIONS)],
+  });
   try {
     const facts = await live(server, url);
     await server.kill();

@@ -1,8 +1,15 @@
 /** The built server on a data directory, and requests to it. */
 import { NodeProcess } from "../../fixtures/node-process.ts";
+import { outputOf } from "../../fixtures/run-built.ts";
 
 const POLL_MS = 50;
 const POLLS_MAX = 400;
+
+export interface StartOptions {
+  readonly flags?: readonly string[];
+  /** The time of day at which its clock starts, if not now. */
+  readonly clockMs?: number | undefined;
+}
 
 /** A running server; `kill` it. */
 export class ServerProcess {
@@ -13,7 +20,8 @@ export class ServerProcess {
   }
 
   /** Resolves when it is ready; rejects with what it said if it ends before. */
-  static async start(directory: string, flags: readonly string[] = []): Promise<ServerProcess> {
+  static async start(directory: string, options: StartOptions = {}): Promise<ServerProcess> {
+    const { flags = [], clockMs } = options;
     const node = await NodeProcess.start({
       name: "upgraded",
       settings: {
@@ -21,6 +29,7 @@ export class ServerProcess {
         CLUSTER_NAME: "localcluster",
         // Handlers that wait are suspended at once.
         WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s",
+        ...(clockMs === undefined ? {} : { NODE_OPTIONS: importOfClock(clockMs - Date.now()) }),
       },
       flags,
     });
@@ -47,6 +56,11 @@ export class ServerProcess {
     return send(`${this.#node.admin}/${path}`, { method, body });
   }
 
+  /** Runs a command against it. */
+  stet(...words: readonly string[]): Promise<string> {
+    return outputOf(words, { env: { RESTATE_ADMIN_URL: this.#node.admin } });
+  }
+
   /** Rows of a query. */
   async query(sql: string): Promise<Record<string, unknown>[]> {
     const { rows } = (await this.manage("POST", "query", { query: sql })) as {
@@ -71,6 +85,12 @@ export class ServerProcess {
     }
     throw new Error(`${sql} gives ${last}, not ${expected}`);
   }
+}
+
+/** A node reads the time of day from `Date.now` alone. */
+function importOfClock(aheadMs: number): string {
+  const source = `const { now } = Date; Date.now = () => now() + ${aheadMs};`;
+  return `--import=data:text/javascript,${encodeURIComponent(source)}`;
 }
 
 interface Request {
