@@ -41,6 +41,7 @@ export type {
   ProgressState,
 } from "./following/progress.ts";
 export { markOf } from "./following/progress.ts";
+export type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 export type {
   InspectedPartition,
   InspectionRequest,
@@ -67,8 +68,6 @@ export type { GroupUse, Stall } from "./limit-usage/stall-search.ts";
 export { describeStall, StallWatch } from "./limit-usage/stall-watch.ts";
 export { limitClient, outsideLimits } from "./limited-client.ts";
 export type {
-  DigestReport,
-  PartitionHostOptions,
   PartitionView,
   ReplicaFacts,
 } from "./partition-host.ts";

@@ -1,8 +1,5 @@
 import { assert } from "#base/assert";
-import type { Clock, Scheduler } from "#base/clock";
-import type { Logger } from "#base/logger";
-import type { Random } from "#base/random";
-import type { PartitionLog, PartitionTable, StateMachine } from "#cluster";
+import type { PartitionLog, StateMachine } from "#cluster";
 import { hasCode } from "#core/errors/index";
 import {
   type InvocationId,
@@ -12,8 +9,7 @@ import {
 } from "#core/model/index";
 import { allows, NEWEST_FORMAT } from "#core/records/formats";
 import type { PartitionRule } from "#core/state-machine/index";
-import type { KeyValueEngine } from "#engine";
-import type { InvokerStatus, NodeInvoker } from "#runtime/invoker/index";
+import type { InvokerStatus } from "#runtime/invoker/index";
 import {
   ChangeNotes,
   cacheRooms,
@@ -24,8 +20,6 @@ import {
   StoreFlusher,
   wipePartition,
 } from "#runtime/partition-store/index";
-import type { SchemaView } from "#runtime/schema/index";
-import type { Encryption } from "#security/encryption/index";
 import { restoreImage } from "./backup/restore-image.ts";
 import { acceptedFirst, type Caller } from "./caller.ts";
 import { ChangeService } from "./changes/change-service.ts";
@@ -39,6 +33,7 @@ import { InvocationFeed } from "./feed/invocation-feed.ts";
 import { WatchService } from "./feed/watch-service.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
+import type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 import type {
   InspectionRequest,
   Inspector,
@@ -58,46 +53,8 @@ import { LogCompaction } from "./log-compaction.ts";
 import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
 import { RetainedCounter } from "./retained-counter.ts";
-import { type PartitionPeers, PartitionRouter } from "./routing/partition-router.ts";
+import { PartitionRouter } from "./routing/partition-router.ts";
 import { kindOf, requireFormat } from "./rpc/request-kinds.ts";
-
-export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "builtIn"> {
-  readonly engine: KeyValueEngine;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly invoker: NodeInvoker;
-  readonly cleanupIntervalMs: number;
-  schema(): SchemaView;
-  /** Key ranges of partitions, which never change. */
-  readonly table: PartitionTable;
-  readonly peers: PartitionPeers;
-  readonly metrics: PartitionMetrics;
-  /** How long a leader may still take to accept a request after its caller has left. */
-  readonly acceptMs?: number;
-  /** How often leaders compare replicas; 0 does it on request only. Default ten minutes. */
-  readonly digestIntervalMs?: number;
-  /** Log payload, over all partitions, after which logs are cut; default 256 MiB. */
-  readonly compactionBytes?: number;
-  /**
-   * Replaces the replica of this node, which differs from the others, by a new one.
-   * Called again after a rejection.
-   */
-  rebuildReplica?(partitionId: number): Promise<void>;
-  /** Index up to which an object store covers the log of a partition, if logs wait for that. */
-  archivedIndex?(partitionId: number): number | undefined;
-  /** Stored format in which records may be written; the newest one if missing. */
-  format?(): number;
-  /** How contents of users are encrypted and opened; undefined if they are stored as they are. */
-  encryption?(): Encryption | undefined;
-  /** While the cluster is paused, the only services that run; see `followPause`. */
-  released?(): ReadonlySet<string> | undefined;
-  /** Replicas of a partition that this node leads were compared. */
-  onDigestReport?(report: DigestReport): void;
-  /** The node cannot continue: stop the process. */
-  onFatal(error: Error): void;
-}
 
 const ACCEPT_MS = 2_000;
 const DIGEST_INTERVAL_MS = 10 * 60_000;
@@ -109,14 +66,6 @@ const DEDUPLICATION_ID_BYTES = 12;
 export interface ReplicaFacts {
   /** Id that the replica has in its group; tables of an earlier one are removed. */
   readonly replicaId: number;
-}
-
-/** Result of a comparison of the replicas of a partition. */
-export interface DigestReport {
-  readonly partitionId: number;
-  /** Log index of the state that was compared. */
-  readonly index: number;
-  readonly verdict: DigestVerdict;
 }
 
 /** Tables of a partition and the state of its attempts, wherever its leader is. */

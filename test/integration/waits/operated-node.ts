@@ -1,4 +1,4 @@
-/** A node with default settings and a folder for backups, as its operator and its clients use it. */
+/** A node with default settings and a folder for backups, as operators and clients use it. */
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Http2Server } from "node:http2";

@@ -20,6 +20,7 @@ import type {
 import type { TendStep } from "#core/state-machine/objects/catalogue";
 import type { TestPartition } from "#fixtures/partition";
 import { TABLES } from "#runtime/partition-store/keys";
+import { findLimitFields, LIMIT_FIELDS } from "./limit-coverage.ts";
 
 type Every<Kind extends string> = Readonly<Record<Kind, true>>;
 
@@ -202,6 +203,7 @@ export async function findMissing(partition: TestPartition): Promise<string[]> {
     }
   }
   await seeTables(partition, see);
+  for (const name of await findLimitFields(partition)) see("limits", name);
   return requirements().filter((required) => !seen.has(required));
 }
 
@@ -223,6 +225,7 @@ function requirements(): string[] {
     ...every("rule", RULES),
     ...[...METADATA_FIELDS, "landmark"].map((name) => `field ${name}`),
     ...OF_TENANTS,
+    ...LIMIT_FIELDS.map((name) => `limits ${name}`),
     ...every("timer", TIMERS),
     ...every("status", STATUSES),
     ...every("invoked by", INVOKED_BY),

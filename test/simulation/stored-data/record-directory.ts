@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { packDirectory } from "./packed-directory.ts";
 import { ServerProcess } from "./server-process.ts";
-import { leaveStuckCalls, type StuckCalls } from "./stuck-services.ts";
+import type { StuckCalls } from "./stuck-services.ts";
 import { serveUpgradeServices } from "./upgrade-services.ts";
 
 /** What a test needs to know of a recorded directory. */
@@ -22,7 +22,7 @@ export interface DirectoryFacts {
   readonly paused: string;
   /** Starts once the directory is opened. */
   readonly delayed: string;
-  /** Missing in the fixtures before format 5. */
+  /** Only `v5` has these, since later builds leave no call stuck. */
   readonly stuck?: StuckCalls;
 }
 
@@ -62,7 +62,6 @@ async function live(server: ServerProcess, url: string): Promise<DirectoryFacts>
   const signup = await send("Signup/ada/run/send", "ada@example.com");
   const holder = await send("Counter/held/addWhenTold/send");
   const paused = await send("Fragile/run/send");
-  const stuck = await leaveStuckCalls(server);
   const chain = await send("Chain/run/send", WAIT_MS);
   for (const id of [signup, holder, chain]) await server.whenStatus(id, "suspended");
   await server.whenStatus(paused, "paused");
@@ -70,5 +69,5 @@ async function live(server: ServerProcess, url: string): Promise<DirectoryFacts>
   const queued = await send("Counter/held/add/send", 10);
   const delayed = await send(`Counter/later/add/send?delay=${WAIT_MS}ms`, 7);
   const { id: deploymentId } = registered;
-  return { deploymentId, chain, signup, holder, awakeable, queued, paused, delayed, stuck };
+  return { deploymentId, chain, signup, holder, awakeable, queued, paused, delayed };
 }

@@ -8,7 +8,9 @@ const POLLS_MAX = 400;
 export interface StartOptions {
   readonly flags?: readonly string[];
   /** The time of day at which its clock starts, if not now. */
-  readonly clockMs?: number | undefined;
+  readonly clockMs?: number;
+  /** The folder of another build than that of `make build`. */
+  readonly build?: string;
 }
 
 /** A running server; `kill` it. */
@@ -21,7 +23,7 @@ export class ServerProcess {
 
   /** Resolves when it is ready; rejects with what it said if it ends before. */
   static async start(directory: string, options: StartOptions = {}): Promise<ServerProcess> {
-    const { flags = [], clockMs } = options;
+    const { clockMs, ...others } = options;
     const node = await NodeProcess.start({
       name: "upgraded",
       settings: {
@@ -31,7 +33,7 @@ export class ServerProcess {
         WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s",
         ...(clockMs === undefined ? {} : { NODE_OPTIONS: importOfClock(clockMs - Date.now()) }),
       },
-      flags,
+      ...others,
     });
     return new ServerProcess(node);
   }

@@ -43,7 +43,7 @@ import { catalogue, STORY_RULE, tenants } from "./object-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
 import { audit, subscriptions } from "./side-chapters.ts";
 import { links, streams } from "./stream-story.ts";
-import { stuckCalls } from "./stuck-story.ts";
+import { waits } from "./wait-story.ts";
 
 const OTHER_PARTITION = 8;
 const SOON_MS = 50;
@@ -105,7 +105,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     tenants,
     imports,
     whatStaysOpen,
-    stuckCalls,
+    waits,
   ];
   for (const chapter of chapters) {
     await chapter(partition);

@@ -1,21 +1,12 @@
 /**
- * The last chapter of the story: calls that flow control of format 5 leaves stuck. The partition
+ * The chapter of the story with calls that flow control of format 5 leaves stuck. The partition
  * is also the home of their limits, so its rows have both sides of each ticket.
  */
-import { type AttemptEvent, type InvocationRequest, queueNumberOf } from "#core/model/index";
-import type { Command, Effect } from "#core/state-machine/index";
+import { type AttemptEvent, queueNumberOf } from "#core/model/index";
 import { limitRule, permitCall } from "#fixtures/limit-partitions";
 import { effectsOf, type TestPartition } from "#fixtures/partition";
-import {
-  command,
-  END,
-  invoke,
-  local,
-  output,
-  PIN,
-  suspend,
-  target,
-} from "#fixtures/partition-commands";
+import { command, END, local, output, PIN, suspend, target } from "#fixtures/partition-commands";
+import { LoopedPartition } from "./looped-partition.ts";
 
 const RULES = [
   limitRule("open", { concurrency: 1 }),
@@ -31,7 +22,7 @@ const FLOW = { cost: [], priority: undefined, group: undefined, isScopeFirst: un
 const STARTED = { kind: "started", upTo: 2 ** 40 } as const;
 
 export async function stuckCalls(partition: TestPartition): Promise<void> {
-  const calls = new LoopedPartition(partition);
+  const calls = new LoopedPartition(partition, PRODUCER);
   const held = { target: target({ scope: "held" }), limitKey: undefined };
   const queue = queueNumberOf({ id: local("stuck-paused"), ...held });
   const others = await partition.read((state) => state.rules());
@@ -91,34 +82,4 @@ async function blockedBudget(calls: LoopedPartition): Promise<void> {
 
 function acquire(limit: string): AttemptEvent {
   return permitCall({ kind: "acquire", limit, cost: [], priority: undefined }, 1);
-}
-
-/** Delivers the messages that a record sends back to the same partition. */
-class LoopedPartition {
-  readonly partition: TestPartition;
-  #sequence = 0;
-
-  constructor(partition: TestPartition) {
-    this.partition = partition;
-  }
-
-  invoke(name: string, request: Partial<InvocationRequest>): Promise<readonly Effect[]> {
-    return this.apply(invoke(local(name), request));
-  }
-
-  async attempt(name: string, ...events: readonly AttemptEvent[]): Promise<readonly Effect[]> {
-    return this.#deliver(await this.partition.attempt(local(name), ...events));
-  }
-
-  async apply(asked: Command): Promise<readonly Effect[]> {
-    return this.#deliver(await this.partition.apply(asked));
-  }
-
-  async #deliver(effects: readonly Effect[]): Promise<readonly Effect[]> {
-    const items = effectsOf(effects, "enqueue-outbox").map(({ message }) => {
-      return { sequence: ++this.#sequence, message };
-    });
-    if (items.length > 0) await this.apply({ kind: "deliver", producer: PRODUCER, items });
-    return effects;
-  }
 }

@@ -30,8 +30,14 @@ afterEach(() => cluster.close());
 
 async function storeCall(id: InvocationId): Promise<void> {
   const call = { kind: "append-invocation", mode: "call", fresh: true } as const;
-  await host.request(id, { ...call, request: request(id, { completionRetentionMs: 3_600_000 }) });
+  await host.request(id, { ...call, request: request(id) });
   await host.flush();
+}
+
+async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const item of items) found.push(item);
+  return found;
 }
 
 /** Holds the next scan of node 1's engine back until `resume` is called. */
@@ -63,7 +69,7 @@ async function breakOffImage(): Promise<void> {
   const image = await cluster.node(2).host.processor(0)?.snapshot();
   if (image === undefined) throw new Error("Node 2 has a replica");
   const chunks = async function* () {
-    yield* (await Array.fromAsync(image.chunks())).slice(0, -1);
+    yield* (await all(image.chunks())).slice(0, -1);
   };
   await expect(host.processor(0)?.restore(chunks(), image.index)).rejects.toThrow();
   await image.close();
@@ -131,7 +137,7 @@ describe.each([
     await lose();
 
     await expect(tables.invocation(ID)).rejects.toMatchObject(GONE);
-    await expect(Array.fromAsync(tables.invocations())).rejects.toMatchObject(GONE);
+    await expect(all(tables.invocations())).rejects.toMatchObject(GONE);
     await expect(tables.timers(undefined, 1)).rejects.toMatchObject(GONE);
     await expect(tables.someInvocations([new Uint8Array(24)])).rejects.toMatchObject(GONE);
   });
@@ -150,7 +156,7 @@ describe.each([
 
   test("another node's scan that it serves continues at the next leader", async () => {
     const scan = holdNextScan();
-    const scanning = Array.fromAsync(cluster.node(3).host.view(0).tables.invocations());
+    const scanning = all(cluster.node(3).host.view(0).tables.invocations());
     await scan.reached;
 
     await lose();

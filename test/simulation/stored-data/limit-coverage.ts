@@ -1,0 +1,119 @@
+/**
+ * The fields of flow control that a recording must show. Most of them are optional, so the kinds of
+ * `coverage.ts` would miss them. Another field in one of these types does not compile here.
+ */
+import type { PermitRequest } from "#core/model/index";
+import type { Block } from "#core/state-machine/flow-control/limit-tables";
+import type {
+  Claims,
+  HeldTicket,
+  Permit,
+  Ticket,
+  TicketMessageOf,
+} from "#core/state-machine/flow-control/tickets";
+import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
+import type { Command, CommandOf } from "#core/state-machine/index";
+import type { TestPartition } from "#fixtures/partition";
+import { BLOCKS, CLAIMS } from "#runtime/partition-store/limit-rows";
+
+/** The fields that may be missing or empty. */
+type Sparse<T> = {
+  [Key in keyof T]-?: undefined extends T[Key]
+    ? Key
+    : T[Key] extends readonly unknown[]
+      ? Key
+      : never;
+}[keyof T];
+type Every<Name extends PropertyKey> = Readonly<Record<Name, true>>;
+
+const NAMES = {
+  ticket: {
+    charge: true,
+    nextLimit: true,
+    isPlaceholder: true,
+    isYielded: true,
+    mayOverspend: true,
+  } satisfies Every<Sparse<Ticket>>,
+  held: { permit: true, askedMs: true, queuesWithStarts: true } satisfies Every<Sparse<HeldTicket>>,
+  purpose: {
+    run: true,
+    kept: true,
+    permit: true,
+    charge: true,
+    placeholder: true,
+  } satisfies Every<HeldTicket["purpose"]>,
+  permit: { cost: true, completionId: true, askedMs: true, dueMs: true } satisfies Every<
+    Sparse<Permit>
+  >,
+  // Only format 5 stores `wanted`.
+  claims: {
+    tickets: true,
+    reservations: true,
+    permits: true,
+    awaited: true,
+    askNumber: true,
+    senders: true,
+    used: true,
+    leaseUntilMs: true,
+    lostLeases: true,
+    isInterrupted: true,
+  } satisfies Every<Exclude<Sparse<Claims>, "wanted">>,
+  block: { unit: true, untilMs: true, tag: true, needs: true } satisfies Every<Sparse<Block>>,
+  delay: { behind: true, deferred: true } satisfies Every<
+    NonNullable<TicketMessageOf<"queue-ticket">["delay"]>
+  >,
+  acquire: { cost: true, priority: true, maxWaitMs: true } satisfies Every<
+    Sparse<Extract<PermitRequest, { kind: "acquire" }>>
+  >,
+  rule: { handlerLimits: true, released: true } satisfies Every<Sparse<WaitRule>>,
+  review: { reviewed: true, held: true, neverStarted: true } satisfies Every<
+    Sparse<CommandOf<"review-claims">>
+  >,
+};
+
+export const LIMIT_FIELDS: readonly string[] = Object.entries(NAMES).flatMap(([group, names]) =>
+  Object.keys(names).map((name) => `${group}.${name}`),
+);
+
+/** The fields that have a value in some record, or in a row at the end; flushes. */
+export async function findLimitFields(partition: TestPartition): Promise<readonly string[]> {
+  const found = partition.records.flatMap(({ record }) => fieldsOfCommand(record.command));
+  const tables = await partition.tables();
+  for await (const [, block] of tables.scan(BLOCKS)) found.push(...fieldsOf("block", block));
+  for await (const [, claims] of tables.scan(CLAIMS)) {
+    found.push(...fieldsOf("claims", claims));
+    for (const permit of claims.permits) found.push(...fieldsOf("permit", permit));
+    for (const held of claims.tickets) {
+      found.push(...fieldsOf("held", held), ...fieldsOf("ticket", held.ticket));
+      found.push(`purpose.${held.purpose}`);
+    }
+  }
+  return found;
+}
+
+function fieldsOfCommand(command: Command): readonly string[] {
+  switch (command.kind) {
+    case "review-claims":
+      return fieldsOf("review", command);
+    case "update-rules":
+      return command.rules.flatMap((rule) => (rule.kind === "waits" ? fieldsOf("rule", rule) : []));
+    case "deliver":
+      return command.items.flatMap(({ message }) =>
+        message.kind === "queue-ticket" ? `delay.${message.delay}` : [],
+      );
+    case "attempt-event":
+      return command.events.flatMap((event) =>
+        event.kind === "command" && event.command.kind === "permit"
+          ? fieldsOf("acquire", event.command.request)
+          : [],
+      );
+    default:
+      return [];
+  }
+}
+
+function fieldsOf(group: keyof typeof NAMES, value: object): string[] {
+  return Object.entries(value)
+    .filter(([, field]) => (Array.isArray(field) ? field.length > 0 : field !== undefined))
+    .map(([name]) => `${group}.${name}`);
+}
