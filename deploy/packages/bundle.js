@@ -174,9 +174,9 @@ function describeTypes() {
   const folder = emptyFolder("types.new");
   const compiler = join(ROOT, "node_modules", "typescript", "bin", "tsc");
   const project = join(ROOT, "deploy", "packages", "tsconfig.json");
-  execFileSync(process.execPath, [compiler, "-p", project, "--outDir", folder], {
-    stdio: "inherit",
-  });
+  // Each further checker would resolve the same types again.
+  const words = [compiler, "-p", project, "--outDir", folder, "--checkers", "1"];
+  execFileSync(process.execPath, words, { stdio: "inherit" });
   const types = join(OUTPUT, "types");
   rmSync(types, { recursive: true, force: true });
   // The compiler describes the whole server, which only the tests of services lead to.

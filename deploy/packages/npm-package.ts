@@ -13,13 +13,21 @@ export async function packForNpm(): Promise<string> {
   return join(OUTPUT, `stet-${VERSION}.tgz`);
 }
 
-/** Puts there what the package consists of, without its dependencies. */
-export async function copyFiles(folder: string): Promise<void> {
+/** npm needs seconds to list them, and every package has the same. */
+let packedFiles: Promise<readonly string[]> | undefined;
+
+async function listFiles(): Promise<readonly string[]> {
   const words = ["pack", "--dry-run", "--json", "--ignore-scripts"];
   const packed: unknown = JSON.parse(await runCommand("npm", words, { folder: ROOT }));
   // A list, or from npm 11 on an object by name.
   const [{ files }] = Object.values(packed as object) as [{ files: readonly { path: string }[] }];
-  for (const { path } of files) cpSync(join(ROOT, path), join(folder, path));
+  return files.map(({ path }) => path);
+}
+
+/** Puts there what the package consists of, without its dependencies. */
+export async function copyFiles(folder: string): Promise<void> {
+  packedFiles ??= listFiles();
+  for (const path of await packedFiles) cpSync(join(ROOT, path), join(folder, path));
   // Nothing is built where it is installed, and nothing of the sources is there.
   const { scripts: _, imports: __, devDependencies: ___, ...rest } = description;
   const text = JSON.stringify(rest, undefined, 2);
