@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
-import { StetProcess } from "#fixtures/stet-process";
+import { runBuilt } from "#fixtures/run-built";
 import { askAdmin, startShop } from "../../fixtures/outbox-shop.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "stet-kafka-clusters-"));
@@ -53,10 +53,10 @@ async function call(method: string, path: string, body?: object) {
 
 async function stet(...words: string[]): Promise<string> {
   const editor = "sed -i s/127.0.0.1:1/127.0.0.1:3/";
-  const environment = { RESTATE_ADMIN_URL: node.admin, VISUAL: editor };
-  const command = new StetProcess(words, { environment });
-  expect(await command.whenEnded(), command.errors).toBe(0);
-  return command.output + command.errors;
+  const env = { RESTATE_ADMIN_URL: node.admin, VISUAL: editor };
+  const { exitCode, stdout, stderr } = await runBuilt(words, { env });
+  expect(exitCode, stderr).toBe(0);
+  return stdout + stderr;
 }
 
 test("a configured cluster is shown without its secret, and cannot be changed", async () => {

@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { runBuilt } from "#fixtures/run-built";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
 import { StetProcess } from "#fixtures/stet-process";
@@ -26,21 +27,29 @@ const started: StetProcess[] = [];
 let production: NodeProcess;
 /** Between the second call and the third. */
 let moment: string;
+/** Commands take turns, so that one process runs them all. */
+let lastCommand: Promise<unknown> = Promise.resolve();
 
+function environment() {
+  return { TMPDIR: temporary, TZ: "Asia/Kolkata", RESTATE_ADMIN_URL: production.admin };
+}
+
+/** For a command that runs a node. */
 function start(...words: readonly string[]): StetProcess {
-  const environment = {
-    TMPDIR: temporary,
-    TZ: "Asia/Kolkata",
-    RESTATE_ADMIN_URL: production.admin,
-  };
-  started.push(new StetProcess(words, { folder, environment }));
+  started.push(new StetProcess(words, { folder, environment: environment() }));
   return started.at(-1) as StetProcess;
 }
 
 async function stet(...words: readonly string[]) {
+  const ended = lastCommand.then(() => runBuilt(words, { cwd: folder, env: environment() }));
+  lastCommand = ended;
+  const { exitCode, stdout, stderr } = await ended;
+  return { exitCode, output: stdout + stderr };
+}
+
+async function stetWithNode(...words: readonly string[]) {
   const command = start(...words);
-  const exitCode = await command.whenEnded();
-  return { exitCode, output: command.output };
+  return { exitCode: await command.whenEnded(), output: command.output };
 }
 
 async function get(url: string, request?: object) {
@@ -136,7 +145,7 @@ test("a backup is created, and shows in the list, the status, the health and the
 });
 
 test("verify --start counts what the backup holds, and leaves nothing behind", async () => {
-  const { exitCode, output } = await stet("backup", "verify", "one", "--start", "--json");
+  const { exitCode, output } = await stetWithNode("backup", "verify", "one", "--start", "--json");
 
   expect(exitCode, output).toBe(0);
   expect(JSON.parse(output)).toMatchObject({
@@ -211,7 +220,7 @@ test("without a cluster, verify finds a damaged part, and a restore leaves no fo
 
   const outcomes = await Promise.all([
     stet("backup", "verify", "one", "--from", store),
-    stet("backup", "restore", "one", "--from", store, "--paused", "--base-dir", "damaged"),
+    stetWithNode("backup", "restore", "one", "--from", store, "--paused", "--base-dir", "damaged"),
   ]);
 
   const failure = { exitCode: 1, output: expect.stringContaining("its checksum is wrong") };
