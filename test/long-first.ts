@@ -15,6 +15,7 @@ const LONG_FILES: readonly string[] = [
   "faults/ordinary-2",
   "streams/protocol-three-nodes",
   "outbox/outbox",
+  "waits/standstills",
   "upgrade/rolling-restart",
   "marks/marks",
   "faults/ordinary-3",
