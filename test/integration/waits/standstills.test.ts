@@ -2,6 +2,7 @@
 // services of its own.
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { Model, modelService, type Question } from "./model-services.ts";
 import { OperatedNode } from "./operated-node.ts";
 
@@ -65,7 +66,10 @@ async function queueMix(name: string) {
   for (let i = 0; i < 38; i++) {
     ids.push(await opened.send("acme", i >= 5 && i % 3 === 0 ? "step" : "ask", "mix"));
   }
-  await node.whenWaiting(name, 7);
+  // Further calls join these as the first leases end.
+  await eventually(async () => {
+    expect((await node.usageOf(name))?.waiting).toBeGreaterThanOrEqual(7);
+  });
   return { ...opened, ids };
 }
 
