@@ -416,8 +416,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a retry does not pay for its permits again",
     file: "src/core/state-machine/flow-control/ticket-plan.ts",
-    from: "if (!claims.owesStart) return [];",
-    to: "if (claims.permits.length >= 0) return [];",
+    from: "if (!claims.owesStart) return;",
+    to: "if (claims.permits.length >= 0) return;",
   },
   {
     name: "keys keep the turns of an old rate",

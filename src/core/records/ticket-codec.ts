@@ -81,6 +81,7 @@ const ticketCodec = message<Ticket>({
   isPlaceholder: optional(9, bool),
   isYielded: optional(10, bool),
   mayOverspend: optional(11, bool),
+  minCost: optional(12, unitCodec),
 });
 
 const outcomeCodec = union<TicketOutcome>({
@@ -122,7 +123,8 @@ export const ticketMessageVariants = {
   }),
   "queue-ticket": variant<TicketMessageOf<"queue-ticket">>(13, {
     ...addressed,
-    delay: optional(3, word("behind", "deferred")),
+    isBehind: optional(3, bool),
+    lacks: optional(4, unitCodec),
   }),
   "refuse-ticket": variant<TicketMessageOf<"refuse-ticket">>(14, {
     ...addressed,
@@ -144,6 +146,7 @@ const heldCodec = message<HeldTicket>({
   grantedIndex: field(5, uint),
   askedMs: optional(6, uint),
   queuesWithStarts: optional(7, bool),
+  isDeferred: optional(8, bool),
 });
 
 const reservationCodec = message<Reservation>({

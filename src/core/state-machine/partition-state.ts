@@ -229,6 +229,8 @@ export interface FlowTables {
   /** How many invocations hold a slot of `scope`, `scope/l1` or `scope/l1/l2`. */
   slotsInUse(path: string): number;
   setSlotsInUse(path: string, count: number): void;
+  /** The names that count the placeholders of deferred calls beside one, in no particular order. */
+  costedPlaceholders(name: string): readonly string[];
   /** The paths that have slots in use, in an order that differs between replicas. */
   pathsInUse(): readonly string[];
   /**

@@ -1,4 +1,5 @@
 import { limitWaiterCodec } from "#core/records/row-codec";
+import { splitCost } from "#core/state-machine/flow-control/home/lane-names";
 import { type FlowTables, LimitQueue, type LimitWaiter } from "#core/state-machine/index";
 import type { CurrentFacts } from "./current-facts.ts";
 import { ResidentTable } from "./resident-table.ts";
@@ -20,6 +21,8 @@ const WAITERS: RowLayout<string, LimitWaiter> = {
 export class FlowRows implements FlowTables {
   readonly #slots: ResidentTable<string, number>;
   readonly #waiters: ResidentTable<string, LimitWaiter>;
+  /** The names of counts of placeholders that have a cost, by the name without it. */
+  readonly #costed = new Map<string, readonly string[]>();
   readonly #queue = new LimitQueue();
   readonly #undo: UndoLog;
   readonly #facts: CurrentFacts;
@@ -29,7 +32,8 @@ export class FlowRows implements FlowTables {
       if (before !== undefined) this.#queue.delete(scopeOf(name), before);
       if (waiter !== undefined) this.#queue.add(scopeOf(name), waiter);
     };
-    this.#slots = context.tables.add(new ResidentTable(SLOTS, context));
+    const onSet = (name: string, count?: number) => this.#indexCost(name, count);
+    this.#slots = context.tables.add(new ResidentTable(SLOTS, context, { onSet }));
     this.#waiters = context.tables.add(new ResidentTable(WAITERS, context, { onSet: enqueue }));
     this.#undo = context.undo;
     this.#facts = context.facts;
@@ -37,6 +41,20 @@ export class FlowRows implements FlowTables {
 
   slotsInUse(path: string): number {
     return this.#slots.get(path) ?? 0;
+  }
+
+  costedPlaceholders(name: string): readonly string[] {
+    return this.#costed.get(name) ?? [];
+  }
+
+  #indexCost(name: string, count: number | undefined): void {
+    if (!name.includes("/:")) return;
+    const [base, minCost] = splitCost(name);
+    if (minCost === undefined) return;
+    const others = this.costedPlaceholders(base).filter((each) => each !== name);
+    const names = count === undefined ? others : [...others, name];
+    if (names.length === 0) this.#costed.delete(base);
+    else this.#costed.set(base, names);
   }
 
   pathsInUse(): readonly string[] {

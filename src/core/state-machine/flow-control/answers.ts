@@ -14,7 +14,7 @@ import { hasRun, startGranted } from "./admission.ts";
 import { answerSenders, changeClaims, claimsOf } from "./claims.ts";
 import { askNext, letGo } from "./collect.ts";
 import { applyAskTicket, applyReportTicket } from "./home/limit-home.ts";
-import { endLease, placeholdersOf } from "./leases.ts";
+import { endLease, lengthenLease, placeholdersOf } from "./leases.ts";
 import { answerRequest, takePermit, withLeasedPermits } from "./permits.ts";
 import { returnUnused } from "./returns.ts";
 import { type Collector, chargeOf } from "./ticket-plan.ts";
@@ -29,6 +29,7 @@ import {
   type TicketMessage,
   type TicketMessageOf,
 } from "./tickets.ts";
+import { hasWaitRule } from "./wait-rule.ts";
 
 /** A ticket with the invocation that has it. */
 interface Found {
@@ -73,14 +74,21 @@ export function collectorOf(id: InvocationId, status: InvocationStatus): Collect
 }
 
 /** Of the calls that come back to a full scope, only the first keeps its shared slot. */
-function takeReceipt(turn: Turn, found: Found, { delay }: TicketMessageOf<"queue-ticket">): void {
+function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-ticket">): void {
   const { id, status, claims, held } = found;
   const collector = collectorOf(id, status);
   answerSenders(turn, collector);
-  if (held.ticket.number !== claims.awaited) return;
-  const isInScope = rootOf(held.ticket.path) === status.metadata.target.scope;
-  if (delay === "deferred") endLease(turn, collector, "deferred");
-  else if (delay === "behind" && isInScope) endLease(turn, collector, "yielded");
+  // The home may get the rule `waits` before this partition does.
+  if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
+  if (receipt.lacks !== undefined) {
+    const tickets = claims.tickets.map((each) =>
+      each === held ? { ...held, isDeferred: true } : each,
+    );
+    changeClaims(turn, id, { tickets });
+    endLease(turn, collector, receipt.lacks);
+  } else if (receipt.isBehind && rootOf(held.ticket.path) === status.metadata.target.scope) {
+    endLease(turn, collector, "yielded");
+  }
 }
 
 /**
@@ -109,6 +117,7 @@ function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
   }
   const replaced = placeholdersOf(claims).filter(({ ticket }) => ticket.path === held.ticket.path);
   returnUnused(turn, id, replaced);
+  if (held.isDeferred === true) lengthenLease(turn, id, held);
   continueWaiting(turn, id, status);
 }
 

@@ -1,11 +1,21 @@
 /** An invocation collects the tickets for its next attempt, one after the other. */
 import type { InvocationId, LimitGrant } from "#core/model/index";
+import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import { answerSenders, ask, type Claimant, changeClaims, claimsOf, grantOf } from "./claims.ts";
 import { startLease } from "./leases.ts";
 import { type Level, ruledLevels } from "./levels.ts";
+import { returnUnused } from "./returns.ts";
 import { type Collector, chargeOf, levelsOfPermit, ownPaths, planTickets } from "./ticket-plan.ts";
-import { type Claims, isUndelivered, type Permit, rootOf, type WantedTicket } from "./tickets.ts";
+import {
+  type Claims,
+  type HeldTicket,
+  isUndelivered,
+  levelsOf,
+  type Permit,
+  rootOf,
+  type WantedTicket,
+} from "./tickets.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
 /** Begins to ask for what the next attempt needs. Returns true if that is nothing. */
@@ -13,7 +23,7 @@ export function claim(turn: Turn, collector: Collector): boolean {
   const { state } = turn;
   const { id, metadata, isFirst } = collector;
   const isCapped = (path: string) => ruledLevels(state.rules(), path).some(mayRefuse);
-  const wanted = planTickets(state, collector, claimsOf(state, id));
+  const wanted = planAnew(turn, collector);
   const isUndecided =
     isFirst &&
     metadata.invokedBy.kind === "ingress" &&
@@ -34,16 +44,29 @@ function mayRefuse({ limits, isMetered }: Level): boolean {
  */
 export function askNext(turn: Turn, collector: Collector): boolean {
   const { state } = turn;
-  const claims = claimsOf(state, collector.id);
-  const wanted = hasWaitRule(state) ? planTickets(state, collector, claims) : claims.wanted;
-  return askFirst(turn, collector, wanted);
+  const { wanted } = claimsOf(state, collector.id);
+  return askFirst(turn, collector, hasWaitRule(state) ? planAnew(turn, collector) : wanted);
+}
+
+/** A changed short form may have moved the call to another limit, so its old ticket goes back. */
+function planAnew(turn: Turn, collector: Collector): readonly WantedTicket[] {
+  const { state } = turn;
+  const { id, metadata } = collector;
+  const paths = ownPaths(state.rules(), metadata);
+  const outdated = claimsOf(state, id).tickets.filter(
+    ({ purpose, ticket }) =>
+      (purpose === "run" || purpose === "kept") && !paths.includes(ticket.path),
+  );
+  returnUnused(turn, id, outdated);
+  return planTickets(state, collector, claimsOf(state, id));
 }
 
 function askFirst(turn: Turn, collector: Collector, [next, ...later]: readonly WantedTicket[]) {
   const { id } = collector;
   const claims = claimsOf(turn.state, id);
   const wantsReceipt = claims.senders !== undefined || next?.ticket.isYielded === true;
-  const awaited = next && ask(turn, next, { isForced: passesAtOnce(claims, next), wantsReceipt });
+  const awaited =
+    next && ask(turn, next, { isForced: passesAtOnce(turn.state, claims, next), wantsReceipt });
   const hasLeases = hasWaitRule(turn.state);
   changeClaims(turn, id, { awaited, wanted: hasLeases ? [] : later });
   if (hasLeases && next !== undefined) startLease(turn, collector);
@@ -51,18 +74,28 @@ function askFirst(turn: Turn, collector: Collector, [next, ...later]: readonly W
 }
 
 /** An attempt must not wait for what it has just taken itself, and keeps until it runs. */
-export function passesAtOnce(claims: Claims, next: WantedTicket): boolean {
+export function passesAtOnce(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
   const { path, charge, isYielded } = next.ticket;
   // After a lost lease, the charge of a permit may come first. It gives no right to a slot.
   if (isYielded === true && next.purpose === "run") return false;
-  return claims.tickets.some(
-    (held) =>
-      held.state === "granted" &&
-      rootOf(held.ticket.path) === rootOf(path) &&
-      (next.purpose === "permit"
-        ? held.purpose === "permit"
-        : charge.length * held.ticket.charge.length > 0) &&
-      !isUndelivered(claims, held),
+  const taken = claims.tickets.filter(
+    (held) => held.state === "granted" && rootOf(held.ticket.path) === rootOf(path),
+  );
+  if (next.purpose !== "permit") {
+    const isCharged = (held: HeldTicket) => held.ticket.charge.length > 0;
+    return (
+      charge.length > 0 && taken.some((held) => isCharged(held) && !isUndelivered(claims, held))
+    );
+  }
+  const permits = taken.filter(({ purpose }) => purpose === "permit");
+  if (!hasWaitRule(state)) return permits.length > 0;
+  // With leases it can wait for each slot, unless a lowered limit is too small for its permits.
+  return ruledLevels(state.rules(), path).some(
+    ({ path: level, rule }) =>
+      rule !== undefined &&
+      permits.length >= rule.concurrency &&
+      permits.filter(({ ticket }) => levelsOf(ticket.path).includes(level)).length >=
+        rule.concurrency,
   );
 }
 

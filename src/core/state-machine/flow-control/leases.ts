@@ -6,7 +6,7 @@
  * A call that gives back the slot of its scope leaves a placeholder there. Without that, the
  * scope's whole backlog would pass through its free slots into the queue of the shared limit.
  */
-import { ANY_CONCURRENCY, type InvocationId } from "#core/model/index";
+import { ANY_CONCURRENCY, type InvocationId, type Units } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { ask, awaitedTicket, changeClaims, claimsOf } from "./claims.ts";
@@ -18,6 +18,7 @@ import { type Claims, type HeldTicket, isUndelivered } from "./tickets.ts";
 const FIRST_LEASE_MS = 2_000;
 /** The longest lease is about 24 days. */
 const DOUBLINGS_MAX = 20;
+const DEFERRED_LEASE_MS_MAX = 600_000;
 /** Leases end at multiples of this, so that one record fires many timers. */
 const STEP_MS = 50;
 
@@ -71,13 +72,12 @@ function jitterOf(id: InvocationId): number {
 /**
  * Gives back what a call holds as a lease. The ticket that it waits for keeps its position.
  *
- * @param why `deferred` if it waits for the next period of a budget that serves smaller calls,
- * and `yielded` if it does not expect its turn soon
+ * @param why `yielded` if it does not expect its turn soon, or the cost that a budget has deferred
  */
 export function endLease(
   turn: Turn,
   collector: Collector,
-  why: "expired" | "yielded" | "deferred",
+  why: "expired" | "yielded" | Units[number],
 ): void {
   const { id, metadata, isFirst } = collector;
   const rules = turn.state.rules();
@@ -85,17 +85,34 @@ export function endLease(
   const leased = leasedTickets(rules, claims, isFirst);
   const [scoped, limit] = ownPaths(rules, metadata);
   const awaited = awaitedTicket(claims);
-  const awaitsLimit =
-    why === "expired" && awaited?.permit === undefined && awaited?.ticket.path === limit;
-  const ofScope = leased.filter((held) => held.ticket.path === scoped && !held.permit);
+  const given = [...leased, ...placeholdersOf(claims)];
+  const ofScope = given.filter((held) => held.ticket.path === scoped && !held.permit);
   // The placeholder arrives first, or the next call of the backlog would take the slot.
-  if (awaitsLimit && limit !== undefined) leavePlaceholder(turn, ofScope, limit);
-  returnUnused(turn, id, [...leased, ...(awaitsLimit ? [] : placeholdersOf(claims))]);
+  if (limit !== undefined && awaited?.ticket.path === limit && awaited.permit === undefined) {
+    leavePlaceholder(turn, ofScope, limit, typeof why === "string" ? undefined : why);
+  }
+  returnUnused(turn, id, given);
   const lostLeases = (claims.lostLeases ?? 0) + Number(why === "expired");
   changeClaims(turn, id, { leaseUntilMs: undefined, ...(leased.length > 0 && { lostLeases }) });
 }
 
-function leavePlaceholder(turn: Turn, ofScope: readonly HeldTicket[], nextLimit: string): void {
+/**
+ * A deferred call that loses its grant waits for another period. So its next lease lasts about as
+ * long as it has waited, up to some minutes.
+ */
+export function lengthenLease(turn: Turn, id: InvocationId, { askedMs = 0 }: HeldTicket): void {
+  let { lostLeases = 0 } = claimsOf(turn.state, id);
+  const wantedMs = Math.min(turn.nowMs - askedMs, DEFERRED_LEASE_MS_MAX);
+  while (FIRST_LEASE_MS * 2 ** (lostLeases + 1) <= wantedMs) lostLeases++;
+  changeClaims(turn, id, { lostLeases });
+}
+
+function leavePlaceholder(
+  turn: Turn,
+  ofScope: readonly HeldTicket[],
+  nextLimit: string,
+  minCost: Units[number] | undefined,
+): void {
   const [first] = ofScope;
   if (first === undefined) return;
   const { invocationId, path, priority } = first.ticket;
@@ -104,7 +121,7 @@ function leavePlaceholder(turn: Turn, ofScope: readonly HeldTicket[], nextLimit:
   );
   if (!hasSlots) return;
   const slotLevels = ofScope.reduce((levels, { ticket }) => levels | ticket.slotLevels, 0);
-  const needs = { path, slotLevels, charge: [], nextLimit, isPlaceholder: true };
+  const needs = { path, slotLevels, charge: [], nextLimit, minCost, isPlaceholder: true };
   const ticket = { invocationId, number: 0, priority, kind: "again", ...needs } as const;
   ask(turn, { ticket, purpose: "placeholder", permit: undefined }, { isForced: true });
 }

@@ -35,7 +35,7 @@ function askAgain(turn: Turn, id: InvocationId): void {
       targetId: homeOf(ticket.path),
       // A home that has lost a grant counts its slots again, even beyond its limit.
       ticket: isAsked ? ticket : { ...ticket, charge: [] },
-      isForced: !isAsked || (isAwaited && passesAtOnce(claims, held)),
+      isForced: !isAsked || (isAwaited && passesAtOnce(turn.state, claims, held)),
       wantsReceipt: isAsked && claims.senders !== undefined,
       isRepeated: true,
     });

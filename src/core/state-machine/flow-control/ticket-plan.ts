@@ -60,7 +60,10 @@ export function ownPaths(
     : [scoped, limit];
 }
 
-/** A call asks its scope, then its limit, and then the limits of its permits. */
+/**
+ * A call asks its scope, then its limit, and then the limits of its permits. Only format 5 gets the
+ * whole list: with leases, the call plans again after each ticket.
+ */
 export function planTickets(
   state: PartitionState,
   collector: Collector,
@@ -70,18 +73,17 @@ export function planTickets(
   const paths = ownPaths(state.rules(), plan.metadata);
   const kept = paths.flatMap((path) => wantKept(plan, path));
   const runs = paths.flatMap((path) => wantRun(plan, path, kept));
-  const permits = wantPermits({ ...plan, isFirst: false });
+  const permitPlan = { ...plan, isFirst: false };
   if (!hasWaitRule(state)) {
     const { flow, target } = plan.metadata;
     const first = flow?.isScopeFirst === true ? target.scope : undefined;
-    return [...byRoot(kept, first), ...byRoot([...runs, ...permits], first)];
+    return [...byRoot(kept, first), ...byRoot([...runs, ...wantPermits(permitPlan)], first)];
   }
   const own = [...kept, ...runs];
   const ordered = paths.flatMap((path) => own.filter(({ ticket }) => ticket.path === path));
-  return [...ordered, ...byRoot(permits)].map((each) => ({
-    ...each,
-    ticket: { ...each.ticket, ...waitFieldsOf(plan, each.ticket, paths) },
-  }));
+  const [next] = ordered.length > 0 ? ordered : wantPermits(permitPlan);
+  if (next === undefined) return [];
+  return [{ ...next, ticket: { ...next.ticket, ...waitFieldsOf(plan, next.ticket, paths) } }];
 }
 
 function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly string[]) {
@@ -103,7 +105,10 @@ export function isCancelled(state: PartitionState, id: InvocationId): boolean {
 }
 
 /** Sorts by the names of the limits. Format 5 has no leases, and avoids cycles by this order. */
-function byRoot(wanted: readonly WantedTicket[], first?: string): readonly WantedTicket[] {
+function byRoot(
+  wanted: readonly WantedTicket[],
+  first: string | undefined,
+): readonly WantedTicket[] {
   const rankOf = ({ ticket: { path } }: WantedTicket) =>
     rootOf(path) === first ? "" : rootOf(path);
   return wanted.toSorted((left, right) => {
@@ -192,28 +197,20 @@ function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: stri
  * The handler replays its permits without asking, so a retry or a restart pays for them again
  * first. They cannot be refused any more.
  */
-function wantPermits(plan: Plan): readonly WantedTicket[] {
+function* wantPermits(plan: Plan): Iterable<WantedTicket> {
   const { claims } = plan;
-  if (!claims.owesStart) return [];
+  if (!claims.owesStart) return;
   const open = claims.permits.filter(({ completionId }) => completionId === undefined);
   const ticketed = new Set(claims.tickets.map(({ permit }) => permit));
-  const wanted: WantedTicket[] = [];
-  const charges = new Map<string, Units>();
-  for (const { name, path, cost, priority } of open) {
-    charges.set(path, addUnits(charges.get(path) ?? [], chargeOf(cost)));
+  for (const { name, path, priority } of open) {
     if (ticketed.has(name)) continue;
-    const ticket = ticketOf(
-      plan,
-      { path, slotLevels: levelsOfPermit(path, claims), charge: [] },
-      priority,
-    );
-    wanted.push({ ticket, purpose: "permit", permit: name });
+    const needs = { path, slotLevels: levelsOfPermit(path, claims), charge: [] };
+    yield { ticket: ticketOf(plan, needs, priority), purpose: "permit", permit: name };
   }
-  for (const [path, charge] of charges) {
+  for (const [path, permits] of Map.groupBy(open, (permit) => permit.path)) {
     if (holds(claims, "charge", path)) continue;
-    const { priority } = open.find((permit) => permit.path === path) as Permit;
-    const ticket = ticketOf(plan, { path, slotLevels: 0, charge }, priority);
-    wanted.push({ ticket, purpose: "charge", permit: undefined });
+    const charge = permits.reduce<Units>((sum, { cost }) => addUnits(sum, chargeOf(cost)), []);
+    const ticket = ticketOf(plan, { path, slotLevels: 0, charge }, permits[0]?.priority);
+    yield { ticket, purpose: "charge", permit: undefined };
   }
-  return wanted;
 }

@@ -28,6 +28,8 @@ export interface Ticket {
   readonly nextLimit?: string | undefined;
   /** Its slots count only against new tickets with the same `nextLimit` and priority. */
   readonly isPlaceholder?: boolean | undefined;
+  /** The call of this placeholder is deferred, so it counts only against tickets as costly. */
+  readonly minCost?: Units[number] | undefined;
   /** Its call has waited here before and has given the grant back, so it goes before new calls. */
   readonly isYielded?: boolean | undefined;
   /** Its call was cancelled or interrupted, so budgets charge it without stopping it. */
@@ -92,8 +94,10 @@ export type TicketMessage =
       readonly kind: "queue-ticket";
       readonly targetId: InvocationId;
       readonly number: number;
-      /** Why it will not go soon: another yielded ticket is ahead, or a budget lacks its cost. */
-      readonly delay?: "behind" | "deferred" | undefined;
+      /** It has yielded, and another such ticket is ahead. */
+      readonly isBehind?: boolean | undefined;
+      /** It is deferred: a budget lacks so much, or at most 1 % of the budget more. */
+      readonly lacks?: Units[number] | undefined;
     }
   | {
       readonly kind: "refuse-ticket";
@@ -129,6 +133,8 @@ export interface HeldTicket extends WantedTicket {
   readonly grantedIndex: number;
   /** Tickets of format 5 have no time. */
   readonly askedMs?: number | undefined;
+  /** A budget has let smaller tickets pass it. */
+  readonly isDeferred?: boolean | undefined;
   /** It needs no units, but shares a lane with starts, since no level counted units at the time. */
   readonly queuesWithStarts?: boolean | undefined;
 }

@@ -11,7 +11,7 @@ import { type GroupUse, type Stall, type StalledHolder, StallSearch } from "./st
 
 const STALLS = "limits.stalls";
 /** A round begins every ten seconds, or less often if rounds take long. */
-const PACE = { restMsMin: 10_000, restFactor: 20, restMsMax: 30_000 };
+const PACE = { restMsMin: 10_000, restFactor: 20, restMsMax: 120_000 };
 
 export class StallWatch {
   readonly #host: PartitionHost;

@@ -142,7 +142,8 @@ export class TurnForecast {
   #weightOf(name: string): number {
     const components = name.split("/");
     if (components.length === 2) return weightOfClass(readClass(components[1] as string));
-    if (components.includes(OWN)) return kindOfLane(name) === "again" ? AGAIN_WEIGHT : 1;
+    const kind = kindOfLane(name);
+    if (components.includes(OWN)) return kind === "again" || kind === "yielded" ? AGAIN_WEIGHT : 1;
     return ruledLevels(this.#state.rules(), pathOfNode(name)).at(-1)?.limits.weight ?? 1;
   }
 }

@@ -272,6 +272,7 @@ const message = union<OutboxMessage>({
       nextLimit: optional(text),
       isPlaceholder: optional(fc.boolean()),
       isYielded: optional(fc.boolean()),
+      minCost: optional(fc.tuple(text, uint)),
       mayOverspend: optional(fc.boolean()),
       invocationId,
       number: uint,
@@ -301,7 +302,11 @@ const message = union<OutboxMessage>({
     settlements: list(fc.record({ grantedMs: uint, reserved: units, used: units })),
   },
   "grant-ticket": { ...ofTicket, path: text, grantedMs: uint },
-  "queue-ticket": { ...ofTicket, delay: optional(fc.constantFrom("behind", "deferred")) },
+  "queue-ticket": {
+    ...ofTicket,
+    isBehind: optional(fc.boolean()),
+    lacks: optional(fc.tuple(text, uint)),
+  },
   "refuse-ticket": {
     ...ofTicket,
     cause: fc.constantFrom("max-waiting", "dropped", "max-wait", "budget", "cost"),

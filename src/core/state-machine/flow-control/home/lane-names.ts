@@ -3,11 +3,13 @@
  * limit, a class of tickets, a key, the tickets whose path ends at that key, and their kind. A
  * ticket that has stepped aside for others has a tag behind its kind: `new~over.1.5000.tokens`.
  */
+import type { Units } from "#core/model/index";
 import { ALL_LEVELS, rootOf, type Ticket } from "../tickets.ts";
 
 /** No component of a path can be or contain one of these. */
 export const OWN = "=";
 const TAG_MARK = "~";
+const COST_MARK = ">";
 
 /**
  * Tickets of one class need the same things, so that a block can pass over all of them or none.
@@ -29,9 +31,14 @@ export function laneName(ticket: Ticket, needsUnits: boolean, tag?: string): str
   const root = rootOf(path);
   const units = !needsUnits ? NEEDS.nothing : ticket.mayOverspend ? NEEDS.rates : NEEDS.all;
   const needs = slotLevels === ALL_LEVELS && units === NEEDS.all ? "" : `-${slotLevels}-${units}`;
-  const kind = ticket.isYielded === true ? "again" : ticket.kind;
-  const lane = `${root}/${priority}${needs}${path.slice(root.length)}/${OWN}/${kind}`;
+  const lane = `${root}/${priority}${needs}${path.slice(root.length)}/${OWN}/${kindOf(ticket)}`;
   return tag === undefined ? lane : withTag(lane, tag);
+}
+
+/** A `yielded` ticket goes as early as one whose call has run, but may be refused like a new one. */
+function kindOf({ kind, isYielded }: Ticket): string {
+  if (isYielded !== true) return kind;
+  return kind === "new" ? "yielded" : "again";
 }
 
 export function withTag(lane: string, tag: string): string {
@@ -60,7 +67,8 @@ export function kindOfLane(name: string): string | undefined {
 
 /** Whether a node is a lane of tickets that may be refused. */
 export function isNewLane(name: string): boolean {
-  return kindOfLane(name) === "new";
+  const kind = kindOfLane(name);
+  return kind === "new" || kind === "yielded";
 }
 
 /** The tag of tickets that cost at least so much, which the budget at a depth lacks. */
@@ -68,9 +76,20 @@ export function deferralTag(depth: number, unit: string, count: number): string 
   return `over.${depth}.${count}.${unit}`;
 }
 
-/** The tag of the placeholders at a depth, and of the tickets that they count against. */
-export function placeholderTag(depth: number, { priority, nextLimit = "" }: Ticket): string {
-  return `next.${depth}.${priority}.${nextLimit.replaceAll("/", "|")}`;
+/**
+ * The tag of the placeholders at a depth, and of the tickets that they count against.
+ *
+ * @param minCost of placeholders whose calls are deferred
+ */
+export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[number]): string {
+  const tag = `next.${depth}.${ticket.priority}.${ticket.nextLimit?.replaceAll("/", "|")}`;
+  return minCost === undefined ? tag : [tag, ...minCost].join(COST_MARK);
+}
+
+/** Splits a tag or name of placeholders into that without a cost, and the cost. */
+export function splitCost(name: string): readonly [base: string, minCost?: Units[number]] {
+  const [base = "", unit, count] = name.split(COST_MARK);
+  return unit === undefined ? [base] : [base, [unit, Number(count)]];
 }
 
 export interface LaneTag {
@@ -79,14 +98,16 @@ export interface LaneTag {
   readonly path: string;
   /** The unit of the budget, if the lane has deferred tickets. */
   readonly unit: string | undefined;
+  /** The least that such a ticket costs. */
+  readonly count: number;
 }
 
 /** Undefined for a node without a tag. */
 export function readTag(name: string): LaneTag | undefined {
   const tag = name.split(TAG_MARK)[1];
   if (tag === undefined) return undefined;
-  const [kind, depth, , unit] = tag.split(".");
+  const [kind, depth, count, unit] = tag.split(".");
   const components = pathOfNode(name).split("/");
   const path = components.slice(0, Number(depth) + 1).join("/");
-  return { tag, path, unit: kind === "over" ? unit : undefined };
+  return { tag, path, unit: kind === "over" ? unit : undefined, count: Number(count) };
 }

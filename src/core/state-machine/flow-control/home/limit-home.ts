@@ -2,7 +2,7 @@
 
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
-import { send } from "../../messages.ts";
+import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
 import {
@@ -16,6 +16,7 @@ import {
   ticketName,
 } from "../limit-tables.ts";
 import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { hasWaitRule } from "../wait-rule.ts";
 import { pathOfNode, placeholderTag, readTag, withTag } from "./lane-names.ts";
 import { isIdle } from "./meter.ts";
 import { findDeferredFirst, findObstacle, stillBlocks } from "./obstacles.ts";
@@ -26,6 +27,8 @@ import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./turns.ts";
 
 /** Tickets or blocks that are looked at in one go; a later record looks at the others. */
 const MOVES_MAX = 256;
+/** Messages within a partition after which a record leaves its further grants to the next one. */
+const CHAIN_MAX = 4 * MOVES_MAX;
 
 export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">): void {
   const { ticket, isForced } = asked;
@@ -34,7 +37,7 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   const known = asked.isRepeated ? tickets.get(name) : undefined;
   if (known !== undefined) {
     if (known.place === undefined) sendGrant(turn, ticket, known.sinceMs);
-    else if (asked.wantsReceipt) sendReceipt(turn, ticket, undefined);
+    else if (asked.wantsReceipt) sendReceipt(turn, ticket);
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
@@ -62,15 +65,15 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   const waiting = asked.wantsReceipt && (ticket.kind === "new" || ticket.isYielded) && placeNow();
   if (!waiting) return;
   const isFirst = turn.state.limits.nodes.get(waiting.lane)?.lane?.first === waiting.number;
-  sendReceipt(turn, ticket, ticket.isYielded === true && !isFirst ? "behind" : undefined);
+  sendReceipt(turn, ticket, ticket.isYielded === true && !isFirst ? { isBehind: true } : {});
 }
 
 function sendReceipt(
   turn: Turn,
   { invocationId, number }: Ticket,
-  delay: TicketMessageOf<"queue-ticket">["delay"],
+  delay: Pick<TicketMessageOf<"queue-ticket">, "isBehind" | "lacks"> = {},
 ): void {
-  send(turn, { kind: "queue-ticket", targetId: invocationId, number, ...(delay && { delay }) });
+  send(turn, { kind: "queue-ticket", targetId: invocationId, number, ...delay });
 }
 
 type Placed = QueuePlace & { readonly ticket: Ticket };
@@ -187,7 +190,8 @@ function moveAside(turn: Turn, head: Head, tag: string): void {
   endTagBlock(turn, head.lane);
   const row: HomeTicket = { ticket, place, sinceMs, pendingLevels: 0, probeLevels: 0 };
   turn.state.limits.tickets.set(ticketName(ticket), row);
-  if (readTag(place.lane)?.unit !== undefined) sendReceipt(turn, ticket, "deferred");
+  const { unit, count = 0 } = readTag(place.lane) ?? {};
+  if (unit !== undefined) sendReceipt(turn, ticket, { lacks: [unit, count] });
 }
 
 /** The block of a tag was set for a ticket that has now left its lane, and the next may fit. */
@@ -213,7 +217,9 @@ export function sendGrant(
   { invocationId, number, path }: Ticket,
   grantedMs: number,
 ): void {
-  send(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
+  // A call may give its grant back at once, which grants the next, and so on through a backlog.
+  const deliver = turn.loopback.length < CHAIN_MAX || !hasWaitRule(turn.state) ? send : sendLater;
+  deliver(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
 }
 
 /** Ends the blocks and waits that are due, and removes meters that count nothing any more. */

@@ -5,13 +5,14 @@
  * - A budget lacks the cost of a large ticket, and still has 1 % left. The ticket is *deferred*.
  * - Placeholders fill a scope for the new calls that would wait for the same limit next.
  */
-import type { Budget } from "#core/model/index";
+import type { Budget, Units } from "#core/model/index";
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
 import { type Block, blockName } from "../limit-tables.ts";
 import { hasLevel, levelsOf, type Ticket } from "../tickets.ts";
+import { countOf } from "../units.ts";
 import { hasWaitRule } from "../wait-rule.ts";
-import { deferralTag, placeholderTag, readTag } from "./lane-names.ts";
+import { deferralTag, placeholderTag, readTag, splitCost } from "./lane-names.ts";
 import { findSpentBudget, neededOf, type Reading, useOfBudget } from "./meter.ts";
 import { findBlock, readingOf } from "./room.ts";
 import { headOf } from "./turns.ts";
@@ -67,16 +68,37 @@ function findPlaceholderBlock(
 ): Block | undefined {
   if (ticket.nextLimit === undefined) return undefined;
   for (const level of levels.toReversed()) {
-    const tag = placeholderTag(level.depth, ticket);
-    if (!hasLevel(ticket.slotLevels, level.depth) || !isFilled(turn, level, tag)) continue;
-    return { path: level.path, cause: "concurrency", unit: undefined, untilMs: undefined, tag };
+    const { path, depth } = level;
+    if (!hasLevel(ticket.slotLevels, depth)) continue;
+    const common = placeholderTag(depth, ticket);
+    const ofDeferred = minCostsAt(turn, blockName(path, common))
+      .filter(([unit, count]) => count <= countOf(ticket.charge, unit))
+      .map((minCost) => placeholderTag(depth, ticket, minCost));
+    const tag = [common, ...ofDeferred].find((each) => isFilled(turn, level, each));
+    if (tag === undefined) continue;
+    return { path, cause: "concurrency", unit: undefined, untilMs: undefined, tag };
   }
   return undefined;
 }
 
+/** The costs from which on the placeholders of deferred calls count, cheapest first. */
+function minCostsAt({ state }: Moment, name: string): readonly Units[number][] {
+  return state.flow
+    .costedPlaceholders(name)
+    .toSorted()
+    .map((each) => splitCost(each)[1] as Units[number])
+    .sort(([, left], [, right]) => left - right);
+}
+
+/** Whether slots and placeholders fill a level for the tickets with a tag. */
 function isFilled({ state: { flow } }: Moment, { path, rule }: Level, tag: string): boolean {
-  const placeholders = flow.slotsInUse(blockName(path, tag));
-  return rule !== undefined && flow.slotsInUse(path) + placeholders >= rule.concurrency;
+  const [common, [unit, cost] = ["", 0]] = splitCost(blockName(path, tag));
+  let taken = flow.slotsInUse(path) + flow.slotsInUse(common);
+  for (const name of flow.costedPlaceholders(common)) {
+    const [ownUnit, minCost] = splitCost(name)[1] as Units[number];
+    if (ownUnit === unit && minCost <= cost) taken += flow.slotsInUse(name);
+  }
+  return rule !== undefined && taken >= rule.concurrency;
 }
 
 /** Whether the block of a tag still holds. Ending it for nothing would touch all its lanes. */

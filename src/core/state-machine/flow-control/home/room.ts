@@ -75,7 +75,8 @@ export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): 
 function countSlot({ state: { flow } }: Turn, ticket: Ticket, level: Level, count: 1 | -1): void {
   const { path, depth } = level;
   if (!hasLevel(ticket.slotLevels, depth)) return;
-  const name = ticket.isPlaceholder ? blockName(path, placeholderTag(depth, ticket)) : path;
+  const tag = ticket.isPlaceholder && placeholderTag(depth, ticket, ticket.minCost);
+  const name = tag ? blockName(path, tag) : path;
   flow.setSlotsInUse(name, flow.slotsInUse(name) + count);
 }
 

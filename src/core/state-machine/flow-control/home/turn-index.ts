@@ -115,7 +115,7 @@ export class TurnIndex implements TurnOrder {
     if (block === undefined) this.#blocked.delete(name);
     else this.#blocked.add(name);
     this.#setDue(name, block?.untilMs);
-    const changed = block ?? before;
+    const changed = block === undefined || before === undefined ? (block ?? before) : undefined;
     if (changed === undefined || lackOf(changed) === "work") return;
     const hasTag = isTagBlock(changed);
     if (hasTag) setMember(this.#tagBlocks, changed.path, name, block !== undefined);

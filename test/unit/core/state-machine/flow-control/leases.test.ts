@@ -128,6 +128,18 @@ describe("leases", () => {
     expect(await spent(world, "s")).toBe(7);
   });
 
+  test("max-wait also ends the wait of a call that has lost a lease", async () => {
+    const scope = limitRule("s", { concurrency: 1, maxWaitMs: 30_000 });
+    const world = await LimitPartitions.open([scope, limitRule("model", { concurrency: 1 })]);
+    await world.call("blocker", MODEL);
+    await callIn(world, "s", "a", MODEL);
+    await callIn(world, "s", "long");
+    await world.pass(LEASE_MS);
+    await end(world, "blocker");
+    await world.pass(30_000);
+    expect(await world.calls.status(local("a"))).toBe("free");
+  });
+
   test("a scope without a rule costs no timer, until it gets a rule", async () => {
     const world = await LimitPartitions.open([limitRule("model", { concurrency: 1 })]);
     await world.call("blocker", MODEL);
@@ -181,6 +193,25 @@ describe("permits", () => {
     expect(grants(world)).toHaveLength(1);
     expect([await slots(world, "model"), await spent(world, "model/poor")]).toEqual([1, 10]);
   });
+
+  test.each([
+    [3, 3, 0],
+    [2, 3, 1],
+  ])(
+    "under a limit of %i, a retry of three permits has %i slots",
+    async (concurrency, taken, grantCount) => {
+      const budget = limitRule("model/poor", { budgets: daily(30) });
+      const world = await LimitPartitions.open([limitRule("model", { concurrency: 3 }), budget]);
+      await world.call("poor", undefined);
+      await world.attempt("poor", ...[1, 2, 3].map((at) => acquire(at, "model/poor", 10)));
+      await world.attempt("poor", failed(), ASK);
+      await world.setRules([limitRule("model", { concurrency }), budget]);
+      await world.pass(LEASE_MS);
+      if (concurrency === 3) await world.call("other", MODEL);
+      await world.pass(DAY_MS - (world.nowMs % DAY_MS));
+      expect([await slots(world, "model"), grants(world).length]).toEqual([taken, grantCount]);
+    },
+  );
 
   test("a handler that has slept keeps its permit while it waits for its scope", async () => {
     const world = await LimitPartitions.open(rules);
@@ -240,13 +271,46 @@ describe("large calls", () => {
     expect(await world.leftRows()).toEqual([]);
   });
 
-  test("a deferred call keeps neither a slot nor a placeholder in its scope", async () => {
+  test("a deferred call leaves its scope to smaller calls", async () => {
     const rules = [limitRule("s", { concurrency: 1 }), limitRule("model", { budgets: daily(100) })];
     const world = await LimitPartitions.open(rules);
     await world.call("first", cost(1));
     await callIn(world, "s", "large", cost(100));
     await callIn(world, "s", "small", cost(1));
     expect(world.started).toEqual(["first", "small"]);
+  });
+
+  test("a backlog of large calls stays in its scope, and fills no shared queue", async () => {
+    const world = await LimitPartitions.open([
+      limitRule("s", { concurrency: 2 }),
+      limitRule("model", { maxWaiting: 5 }),
+      limitRule("model/*", { budgets: daily(1_000) }),
+    ]);
+    await world.call("first", cost(950, "model/s"));
+    const backlog = Array.from({ length: 10 }, (_, at) => `large${at}`);
+    for (const [at, name] of backlog.entries())
+      await callIn(world, "s", name, cost(70 + at, "model/s"));
+    await callIn(world, "s", "small", cost(40, "model/s"));
+    await world.pass(60_000);
+    expect(world.started).toEqual(["first", "small"]);
+    expect(await world.home.read(({ limits }) => limits.order.waitingAt("model"))).toBe(2);
+
+    for (const name of world.started) await end(world, name);
+    await world.pass(DAY_MS);
+    for (const name of backlog) await end(world, name);
+    expect(await world.leftRows()).toEqual([]);
+  });
+
+  test("a deferred call keeps its grant while its scope is busy for minutes", async () => {
+    const rules = [limitRule("s", { concurrency: 1 }), limitRule("model", { budgets: daily(100) })];
+    const world = await LimitPartitions.open(rules);
+    await world.call("first", cost(50));
+    await callIn(world, "s", "large", cost(100));
+    await callIn(world, "s", "long");
+    for (const name of ["a", "b"]) await world.call(name, cost(50));
+    await world.pass(DAY_MS - (world.nowMs % DAY_MS) + 300_000);
+    await end(world, "long");
+    expect(world.started).toEqual(["first", "long", "a", "large"]);
   });
 
   test("max-wait counts from the arrival of a deferred call", async () => {
@@ -305,6 +369,18 @@ describe("changes of rules", () => {
     await world.setRules([limitRule(service, { concurrency: 1 })], { handlerLimits });
     for (const name of ["a", "b"]) await world.attempt(name, failed(), ASK);
     expect(grants(world)).toHaveLength(1);
+  });
+
+  test("a backlog moves to a new short form in several records, and keeps its limit", async () => {
+    const world = await LimitPartitions.open([limitRule(service, { concurrency: 1 })], {
+      isApart: false,
+    });
+    for (let at = 0; at < 600; at++) await world.call(`c${at}`, { limit: service });
+    const path = `${service}/${handler}`;
+    const handlerLimits = [{ service, handler, path }];
+    await world.setRules([limitRule(path, { concurrency: 2 })], { handlerLimits });
+    expect(world.started).toHaveLength(3);
+    expect(effectsOf(world.effects, "enqueue-outbox").length).toBeGreaterThan(0);
   });
 
   test("a call keeps the stet.limit with which it was accepted", async () => {
@@ -374,4 +450,15 @@ test("a deadlock of format 5 ends with the upgrade", async () => {
   expect(await answers(world, "agent")).toEqual(["permit", "signal", "409"]);
   for (const name of ["agent", "chat"]) await end(world, name);
   expect(await world.leftRows()).toEqual([]);
+});
+
+test("a call of format 5 keeps its scope although the home already defers it", async () => {
+  const rules = [limitRule("s", { concurrency: 1 }), limitRule("model", { budgets: daily(100) })];
+  const waits = { kind: "waits", handlerLimits: [], released: [] } as const;
+  const old = await LimitPartitions.open(rules, { isFormat5: true });
+  await old.home.apply({ kind: "update-rules", rules: [...rules, waits] });
+  await old.call("first", { ...MODEL, cost: tokens(1) });
+  await callIn(old, "s", "large", { ...MODEL, cost: tokens(100), isScopeFirst: true });
+  await old.pass(DAY_MS);
+  expect([old.started, await slots(old, "s")]).toEqual([["first", "large"], 1]);
 });
