@@ -107,6 +107,7 @@ const CASES: Readonly<Record<string, Case>> = {
   timeout: kept({ child: { limit: "timeout" }, does: "time out" }, /for the limit timeout/),
   impatient: { ...kept({ does: "await" }, /an awakeable/), rule: { ...KEPT, max_wait: "3m" } },
   "permit-sleeps": permit("permit-sleeps", { does: "sleep" }, /sleeps until/),
+  "permit-spent": permit("permit-spent", { child: { limit: "spent" } }, /for the limit spent/),
   left: permit("left", { permits: ["left", "right"] }, /waits for a permit of right/),
   right: permit("right", { permits: ["right", "left"] }, /waits for a permit of left/),
   "singleton-paused": { ...single({ does: "sleep" }, /is paused/), isPaused: true },

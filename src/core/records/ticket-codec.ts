@@ -82,6 +82,7 @@ const ticketCodec = message<Ticket>({
   isYielded: optional(10, bool),
   mayOverspend: optional(11, bool),
   minCost: optional(12, unitCodec),
+  refusesWhenSpent: optional(13, bool),
 });
 
 const outcomeCodec = union<TicketOutcome>({
@@ -165,6 +166,7 @@ export const permitCodec = message<Permit>({
   completionId: optional(5, uint),
   askedMs: optional(6, uint),
   dueMs: optional(7, uint),
+  maxWaitMs: optional(8, uint),
 });
 
 const senderCodec = message<Sender>({

@@ -24,14 +24,23 @@ const ACQUIRE_EXAMPLE =
 const RELEASE_EXAMPLE = '{"permit": "...", "used": {"tokens": 1200}}';
 const decoder = new TextDecoder();
 
-/** A wrong request is `invalid`, and its problem quotes nothing of it. */
-export function readPermitRequest(request: CallRequest, mode: PermitMode): PermitRequest {
+/**
+ * A wrong request is `invalid`, and its problem quotes nothing of it.
+ *
+ * @param report hears of a wrong `used` in a release that no handler awaits
+ */
+export function readPermitRequest(
+  request: CallRequest,
+  mode: PermitMode,
+  report: (problem: string) => void = () => {},
+): PermitRequest {
   const { handler, parameter } = request;
   if (handler !== "acquire" && handler !== "release") {
     const problem = `${LIMITS_SERVICE} has only the handlers acquire and release`;
     return { kind: "invalid", problem };
   }
-  const read = handler === "acquire" ? readAcquire : readRelease;
+  const read = (members: Members | undefined) =>
+    handler === "acquire" ? readAcquire(members) : readRelease(members, mode === "send" && report);
   const found = findCallProblem(request, mode) ?? read(membersOf(parameter));
   if (typeof found !== "string") return found;
   return { kind: "invalid", problem: `${LIMITS_SERVICE}/${handler}: ${found}` };
@@ -79,14 +88,27 @@ function readMaxWait(value: unknown): number | string | undefined {
   return '"max_wait" must be a duration from 1ms to 365d, as a text like "30s"';
 }
 
-function readRelease(members: Members | undefined): PermitRequest | string {
+/** A send hears of no refusal, so it frees the slot of its permit also if its `used` is wrong. */
+function readRelease(
+  members: Members | undefined,
+  report: ((problem: string) => void) | false,
+): PermitRequest | string {
   const { permit, used, ...others } = members ?? {};
   const isPermit = typeof permit === "string" && permit.length <= PERMIT_LENGTH_MAX;
   if (!isPermit || Object.keys(others).length > 0) {
     return `send JSON like ${RELEASE_EXAMPLE}, with the permit that acquire has returned`;
   }
-  const units = readUnits("used", used);
-  return typeof units === "string" ? units : { kind: "release", permit, used: units };
+  const units = readUnits("used", isObject(used) ? roundedUp(used) : used);
+  if (typeof units !== "string") return { kind: "release", permit, used: units };
+  if (report === false) return units;
+  report(`${units}, so such permits keep their cost`);
+  return { kind: "release", permit, used: [] };
+}
+
+function roundedUp(amounts: Members): Members {
+  const round = (amount: unknown) =>
+    typeof amount === "number" && amount > 0 ? Math.ceil(amount) : amount;
+  return Object.fromEntries(Object.entries(amounts).map(([unit, amount]) => [unit, round(amount)]));
 }
 
 function readUnits(member: string, value: unknown): Units | string {

@@ -92,6 +92,7 @@ beforeAll(async () => {
   node = await NodeProcess.start({ settings: { ENCRYPTION__MASTER_KEY_FILE: key } });
   const rules = [
     { pattern: "slots/*", concurrency: 1 },
+    { pattern: "slots/spent", concurrency: 1, budgets: ["1/1mo"] },
     { pattern: "database", concurrency: 2 },
     { pattern: "tenant", concurrency: 1 },
     { pattern: "model/*", back_off_on: ["429"] },
@@ -208,6 +209,14 @@ describe.concurrent("a holder of a slot", () => {
     gate(limit).resolve();
 
     await parent;
+  });
+
+  test("gives it to any other call while its child waits for a budget", async () => {
+    await finishes("Limited/follow", { limit: "spent" });
+    await send("Limited/follow/send", { limit: "shared", note: "poor", ...child("spent") });
+    await whenCounted("poor", 1);
+
+    await finishes("Limited/follow", { limit: "shared" });
   });
 
   test("gives it to any other call while it awaits a permit", async () => {

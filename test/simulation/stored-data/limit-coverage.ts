@@ -33,8 +33,12 @@ const NAMES = {
     isPlaceholder: true,
     isYielded: true,
     mayOverspend: true,
+    minCost: true,
+    refusesWhenSpent: true,
   } satisfies Every<Sparse<Ticket>>,
-  held: { permit: true, askedMs: true, queuesWithStarts: true } satisfies Every<Sparse<HeldTicket>>,
+  held: { permit: true, askedMs: true, queuesWithStarts: true, isDeferred: true } satisfies Every<
+    Sparse<HeldTicket>
+  >,
   purpose: {
     run: true,
     kept: true,
@@ -42,9 +46,13 @@ const NAMES = {
     charge: true,
     placeholder: true,
   } satisfies Every<HeldTicket["purpose"]>,
-  permit: { cost: true, completionId: true, askedMs: true, dueMs: true } satisfies Every<
-    Sparse<Permit>
-  >,
+  permit: {
+    cost: true,
+    completionId: true,
+    askedMs: true,
+    dueMs: true,
+    maxWaitMs: true,
+  } satisfies Every<Sparse<Permit>>,
   // Only format 5 stores `wanted`.
   claims: {
     tickets: true,
@@ -59,9 +67,7 @@ const NAMES = {
     isInterrupted: true,
   } satisfies Every<Exclude<Sparse<Claims>, "wanted">>,
   block: { unit: true, untilMs: true, tag: true, needs: true } satisfies Every<Sparse<Block>>,
-  delay: { behind: true, deferred: true } satisfies Every<
-    NonNullable<TicketMessageOf<"queue-ticket">["delay"]>
-  >,
+  receipt: { isBehind: true, lacks: true } satisfies Every<Sparse<TicketMessageOf<"queue-ticket">>>,
   acquire: { cost: true, priority: true, maxWaitMs: true } satisfies Every<
     Sparse<Extract<PermitRequest, { kind: "acquire" }>>
   >,
@@ -99,7 +105,7 @@ function fieldsOfCommand(command: Command): readonly string[] {
       return command.rules.flatMap((rule) => (rule.kind === "waits" ? fieldsOf("rule", rule) : []));
     case "deliver":
       return command.items.flatMap(({ message }) =>
-        message.kind === "queue-ticket" ? `delay.${message.delay}` : [],
+        message.kind === "queue-ticket" ? fieldsOf("receipt", message) : [],
       );
     case "attempt-event":
       return command.events.flatMap((event) =>

@@ -31,7 +31,7 @@ const OTHER_HOME = 43;
 const LEASE_MS = 2_550;
 
 const RULES = [
-  ...["one", "busy", "full", "held"].map((path) => limitRule(path, { concurrency: 1 })),
+  ...["one", "busy", "full", "held", "spare"].map((path) => limitRule(path, { concurrency: 1 })),
   ...["two", "pair"].map((path) => limitRule(path, { concurrency: 2 })),
   ...["tokens", "debt"].map((path) => limitRule(path, { budgets: daily(1_000) })),
   limitRule("elsewhere", { concurrency: 1, maxWaiting: 10 }),
@@ -115,13 +115,18 @@ async function leaseAndPlaceholder(calls: LoopedPartition): Promise<void> {
   await calls.invoke("impatient", {});
   const request = { kind: "acquire", limit: "busy", cost: tokens(1), priority: 2 } as const;
   await calls.attempt("impatient", PIN, permitCall({ ...request, maxWaitMs: DAY_MS }, 1));
+  // A cancelled handler asks a home in another partition, which has not answered yet.
+  const invocationId = local("cleaning");
+  await calls.invoke("cleaning", {});
+  await calls.apply({ kind: "cancel-invocation", invocationId, requestId: undefined });
+  await calls.partition.attempt(invocationId, PIN, acquire(1, "elsewhere", 1, 1));
 }
 
 async function deferredCall(calls: LoopedPartition): Promise<void> {
   await calls.invoke("tokens-first", under("tokens", undefined, tokens(100)));
   const result = { kind: "success", value: new Uint8Array() } as const;
   await calls.attempt("tokens-first", PIN, command({ kind: "output", result, used: tokens(90) }));
-  await calls.invoke("tokens-large", under("tokens", undefined, tokens(1_000)));
+  await calls.invoke("tokens-large", under("tokens", "spare", tokens(1_000)));
 }
 
 /** A new leader's attempt pays for its permit into debt. The retry of a failed one waits. */
@@ -145,14 +150,16 @@ async function resumedCall(calls: LoopedPartition): Promise<void> {
 
 /** A home in another partition queues two tickets with a delay. A third send has no answer yet. */
 async function receipts(partition: TestPartition): Promise<void> {
-  for (const [at, delay] of (["behind", "deferred", undefined] as const).entries()) {
+  for (const [at, delay] of (
+    [{ isBehind: true }, { lacks: ["tokens", 10] }, undefined] as const
+  ).entries()) {
     const targetId = local(`sent-${at}`);
     const send = { ...under("elsewhere"), mode: "send" } as const;
     await partition.apply(invoke(targetId, send, requestId(90 + at)));
     if (delay === undefined) return;
     const claims = await partition.read((state) => state.limits.claims.get(targetId));
     const number = assertPresent(claims?.awaited, "the call waits for its ticket");
-    const message = { kind: "queue-ticket", targetId, number, delay } as const;
+    const message = { kind: "queue-ticket", targetId, number, ...delay } as const;
     const items = [{ sequence: at + 1, message }];
     await partition.apply({ kind: "deliver", producer: OTHER_HOME, items });
   }

@@ -5,7 +5,7 @@ import { formatTime } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import { describeStall, type Stall } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
-import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
+import { isWithin, mayList, type TokenRestrictions } from "#security/permissions/limits";
 import { seesLimit } from "#security/permissions/rule-limits";
 
 const CAUSES_MAX = 50;
@@ -18,8 +18,15 @@ export function causesOfStalls(
   schema: SchemaView,
 ): readonly Cause[] {
   const isShared = limits && findSharedLimits(schema);
+  // A group may count the calls of all keys of its service.
+  const seesCount = ({ kind, name, oldest: { target } }: Pick<Stall, "kind" | "name" | "oldest">) =>
+    limits === undefined ||
+    isShared === undefined ||
+    (kind === "group"
+      ? mayList(limits, target.service, target)
+      : seesLimit(limits, name, isShared));
   const isSeen = ({ kind, name, oldest, holders }: Stall) =>
-    (kind === "group" || isShared === undefined || seesLimit(limits, name, isShared)) &&
+    seesCount({ kind, name, oldest }) &&
     [oldest, ...holders.flatMap(({ call, awaited }) => (awaited ? [call, awaited] : [call]))].every(
       (call) => (call === undefined ? limits === undefined : isWithin(limits, call.target)),
     );

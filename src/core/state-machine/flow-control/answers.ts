@@ -15,7 +15,7 @@ import { answerSenders, changeClaims, claimsOf } from "./claims.ts";
 import { askNext, letGo } from "./collect.ts";
 import { applyAskTicket, applyReportTicket } from "./home/limit-home.ts";
 import { endLease, lengthenLease, placeholdersOf } from "./leases.ts";
-import { answerRequest, takePermit, withLeasedPermits } from "./permits.ts";
+import { answerRequest, noteQueued, takePermit, withLeasedPermits } from "./permits.ts";
 import { returnUnused } from "./returns.ts";
 import { type Collector, chargeOf } from "./ticket-plan.ts";
 import {
@@ -78,6 +78,7 @@ function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-t
   const { id, status, claims, held } = found;
   const collector = collectorOf(id, status);
   answerSenders(turn, collector);
+  if (held.permit !== undefined) noteQueued(turn, id, held);
   // The home may get the rule `waits` before this partition does.
   if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
   if (receipt.lacks !== undefined) {

@@ -6,7 +6,14 @@ import { answerSenders, ask, type Claimant, changeClaims, claimsOf, grantOf } fr
 import { startLease } from "./leases.ts";
 import { type Level, ruledLevels } from "./levels.ts";
 import { returnUnused } from "./returns.ts";
-import { type Collector, chargeOf, levelsOfPermit, ownPaths, planTickets } from "./ticket-plan.ts";
+import {
+  type Collector,
+  chargeOf,
+  isCancelled,
+  levelsOfPermit,
+  ownPaths,
+  planTickets,
+} from "./ticket-plan.ts";
 import {
   type Claims,
   type HeldTicket,
@@ -103,13 +110,16 @@ export function passesAtOnce(state: PartitionState, claims: Claims, next: Wanted
 export function askForPermit(
   turn: Turn,
   invocationId: InvocationId,
-  { name, path, priority, cost }: Permit,
+  { name, path, priority, cost, maxWaitMs }: Permit,
   isYielded?: boolean,
 ): void {
-  const slotLevels = levelsOfPermit(path, claimsOf(turn.state, invocationId));
-  const needs = { path, slotLevels, charge: chargeOf(cost), isYielded };
+  const { state } = turn;
+  const slotLevels = levelsOfPermit(path, claimsOf(state, invocationId));
+  // A handler may ignore its cancellation, so new permits never take it beyond a budget.
+  const refusesWhenSpent = (hasWaitRule(state) && isCancelled(state, invocationId)) || undefined;
+  const needs = { path, slotLevels, charge: chargeOf(cost), isYielded, refusesWhenSpent };
   const ticket = { invocationId, number: 0, priority, kind: "new", ...needs } as const;
-  ask(turn, { ticket, purpose: "permit", permit: name });
+  ask(turn, { ticket, purpose: "permit", permit: name }, { wantsReceipt: maxWaitMs !== undefined });
 }
 
 /** A pause or a lost lease may have taken the ticket of a permit that the handler waits for. */

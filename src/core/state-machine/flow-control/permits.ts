@@ -28,6 +28,9 @@ import { hasWaitRule, isHeld } from "./wait-rule.ts";
 /** Permits that one invocation may hold or wait for at a time. */
 export const PERMITS_MAX = 1_000;
 
+/** A request waits this long for the first answer of its home, however short its `max_wait` is. */
+const ANSWER_MS = 2_000;
+
 /** `null` as JSON. */
 const NULL = { kind: "success", value: Uint8Array.of(0x6e, 0x75, 0x6c, 0x6c) } as const;
 
@@ -64,9 +67,10 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
     const { limit: path, cost, maxWaitMs } = request;
     const priority = request.priority ?? issuer.status.metadata.flow?.priority ?? PRIORITIES.usual;
     const askedMs = hasWaitRule(turn.state) ? Math.floor(turn.nowMs) : undefined;
-    const dueMs = maxWaitMs && Math.ceil(turn.nowMs + maxWaitMs);
+    const dueMs = maxWaitMs && Math.ceil(turn.nowMs + Math.max(maxWaitMs, ANSWER_MS));
+    const shorter = maxWaitMs !== undefined && maxWaitMs < ANSWER_MS && { maxWaitMs };
     const name = `${id}.${completionId}`;
-    const permit = { name, path, cost, priority, completionId, askedMs, dueMs };
+    const permit = { name, path, cost, priority, completionId, askedMs, dueMs, ...shorter };
     changeClaims(turn, id, { permits: [...permits, permit] });
     askForPermit(turn, id, permit);
   }
@@ -174,6 +178,16 @@ export function withdrawRequests(
   returnUnused(turn, id, asked);
   changeClaims(turn, id, { permits: permits.filter(({ name }) => !names.has(name)) });
   return withdrawn;
+}
+
+/** The home has queued a request, so its own `max_wait` applies from here on. */
+export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldTicket): void {
+  const permits = claimsOf(turn.state, id).permits.map((each) => {
+    const { maxWaitMs, dueMs = 0 } = each;
+    if (each.name !== name || maxWaitMs === undefined) return each;
+    return { ...each, dueMs: dueMs - ANSWER_MS + maxWaitMs, maxWaitMs: undefined };
+  });
+  changeClaims(turn, id, { permits });
 }
 
 /** Fails the requests whose `max_wait` is over at a time. */

@@ -34,6 +34,8 @@ export interface Ticket {
   readonly isYielded?: boolean | undefined;
   /** Its call was cancelled or interrupted, so budgets charge it without stopping it. */
   readonly mayOverspend?: boolean | undefined;
+  /** It is for a new permit of a cancelled call, so a spent budget refuses it under any rule. */
+  readonly refusesWhenSpent?: boolean | undefined;
 }
 
 /** All three levels of a path. */
@@ -161,6 +163,8 @@ export interface Permit {
   readonly askedMs?: number | undefined;
   /** When the request fails because of its `max_wait`. */
   readonly dueMs?: number | undefined;
+  /** Set while `dueMs` is later than this, to let the home answer whether it has a permit free. */
+  readonly maxWaitMs?: number | undefined;
 }
 
 /** A send that waits for its answer. */

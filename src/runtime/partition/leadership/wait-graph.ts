@@ -65,6 +65,11 @@ export class WaitGraph {
     return graph;
   }
 
+  /** The levels that the invocations need which the search has found. */
+  get levels(): readonly string[] {
+    return [...this.#queuedAt.keys()];
+  }
+
   awaitsPermit(id: InvocationId): boolean {
     return this.#permitWaiters.has(id);
   }
@@ -94,7 +99,7 @@ export class WaitGraph {
   }
 
   async #findHolders(asker: Asker, offset: number): Promise<readonly InvocationId[]> {
-    const unknown = [...this.#queuedAt.keys()].filter((level) => !this.#holdersOf.has(level));
+    const unknown = this.levels.filter((level) => !this.#holdersOf.has(level));
     const levels = rotate(unknown, offset).slice(0, LEVELS_MAX);
     const query = { levels, grantsMax: HOLDERS_MAX, onlyFull: true };
     const full = await askGrants(asker, query).catch((error: unknown) => {

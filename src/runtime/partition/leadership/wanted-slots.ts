@@ -2,13 +2,14 @@
 import type { InvocationId } from "#core/model/index";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
 import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";
-import { limitPaths, type PartitionState } from "#core/state-machine/index";
+import { limitPaths, matchingRule, type PartitionState } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { inspectWaitEdges } from "./wait-edges.ts";
 import { type Asker, askLeader, WAIT_EDGES, WaitGraph } from "./wait-graph.ts";
 
 const WANTED_SLOTS = "limits.wanted-slots";
+const SPENT_BUDGETS = "limits.spent-budgets";
 /** Finding the holders of a level may read many tickets, so a partition seldom does that. */
 const DEEP_PAUSE_MS = 2_000;
 const deepSearchAtMs = new WeakMap<PartitionStore, number>();
@@ -24,16 +25,27 @@ const inspectWantedSlots: Inspector = ({ read }, levels) =>
       .map((level) => [level, limits.order.waitingAt(level)]);
   });
 
+/** Answers which of some levels have calls that wait for the next period of a budget. */
+const inspectSpentBudgets: Inspector = ({ read }, levels) =>
+  read(({ limits: { blocks, order } }) =>
+    (levels as readonly string[]).filter((level) =>
+      [blockName(level, "budget"), ...order.tagBlocksAt(level)].some(
+        (name) => blocks.get(name)?.cause === "budget",
+      ),
+    ),
+  );
+
 export const SLOT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map([
   [WANTED_SLOTS, inspectWantedSlots],
+  [SPENT_BUDGETS, inspectSpentBudgets],
   [WAIT_EDGES, inspectWaitEdges],
 ]);
 
 /**
  * Chooses the invocations that should suspend, among some whose handlers only wait. A holder of a
- * full level suspends if something that it waits for needs a slot there. A holder that waits for a
- * permit only borrows its slots, so one of those suspends for each ticket that waits. All others
- * keep their slots until they suspend by themselves, as on Restate.
+ * full level suspends if something that it waits for needs a slot there. Of the holders that wait
+ * for a permit, or for a call whose budget is spent, one suspends for each ticket that waits. All
+ * others keep their slots until they suspend by themselves, as on Restate.
  */
 export async function findInTheWay(
   { store, services }: { readonly store: PartitionStore; readonly services: Asker },
@@ -43,11 +55,7 @@ export async function findInTheWay(
   const held = await Promise.all(
     ids.map((id) => store.readStored((state) => freedBySuspension(state, id))),
   );
-  const byHome = Map.groupBy(new Set(held.flat()), (level) => services.partitionOf(homeOf(level)));
-  const answers = Array.from(byHome, ([partitionId, request]) =>
-    askLeader<Wanted>(services, { partitionId, name: WANTED_SLOTS, request }),
-  );
-  const waiting = new Map((await Promise.all(answers)).flat());
+  const waiting = new Map(await askHomes<Wanted>(services, WANTED_SLOTS, held.flat()));
   const isWanted = (level: string) => (waiting.get(level) ?? 0) > 0;
   const holders = ids
     .map((id, index) => ({ id, levels: held[index]?.filter(isWanted) ?? [] }))
@@ -57,10 +65,13 @@ export async function findInTheWay(
   const isDeep = nowMs - (deepSearchAtMs.get(store) ?? -Infinity) >= DEEP_PAUSE_MS;
   if (isDeep && roots.length > 0) deepSearchAtMs.set(store, nowMs);
   const graph = await WaitGraph.search(services, roots, isDeep);
+  const hasBudget = (level: string) => matchingRule(store.rules(), level)?.flow?.budgets.length;
+  const spent = await askHomes<string>(services, SPENT_BUDGETS, graph.levels.filter(hasBudget));
   const found = new Set<InvocationId>();
   for (const { id, levels } of holders) {
     const blocksItself = levels.some((level) => graph.dependsOn(id, level));
-    if (!blocksItself && !(graph.awaitsPermit(id) && levels.some(isWanted))) continue;
+    const onlyLeases = graph.awaitsPermit(id) || spent.some((level) => graph.dependsOn(id, level));
+    if (!blocksItself && !(onlyLeases && levels.some(isWanted))) continue;
     for (const level of levels) waiting.set(level, (waiting.get(level) ?? 0) - 1);
     found.add(id);
   }
@@ -77,4 +88,12 @@ function freedBySuspension(state: PartitionState, id: InvocationId): readonly st
     levelsOf(ticket.path).filter((_, at) => purpose === "run" && hasLevel(ticket.slotLevels, at)),
   );
   return [...direct, ...granted];
+}
+
+async function askHomes<Item>(services: Asker, name: string, levels: readonly string[]) {
+  const byHome = Map.groupBy(new Set(levels), (level) => services.partitionOf(homeOf(level)));
+  const answers = Array.from(byHome, ([partitionId, request]) =>
+    askLeader<Item>(services, { partitionId, name, request }),
+  );
+  return (await Promise.all(answers)).flat() as Item[];
 }

@@ -60,6 +60,7 @@ export class LimitWatch {
     const all = new RuleUses(0);
     const stuck: string[] = [];
     const spent: string[] = [];
+    let unnamed = 0;
     for (const partitionId of homesIn(this.#host)) {
       const home = ledHome(this.#host, partitionId);
       if (home === undefined) continue;
@@ -69,10 +70,10 @@ export class LimitWatch {
         for (const uses of [own, all]) uses.add(rows);
         const found = rows.filter((level) => isStuck(level, nowMs));
         stuck.push(...found.slice(0, NAMED_MAX - stuck.length).map(({ path }) => path));
-        const waiting = rows
-          .filter(({ resets_at }) => resets_at)
-          .slice(0, NAMED_MAX - spent.length);
-        spent.push(...waiting.map(({ path, resets_at }) => `${path} resets at ${resets_at}`));
+        const waiting = rows.filter(({ resets_at }) => resets_at);
+        const named = waiting.slice(0, NAMED_MAX - spent.length);
+        spent.push(...named.map(({ path, resets_at }) => `${path} resets at ${resets_at}`));
+        unnamed += waiting.length - named.length;
         after = next;
       }
       const kept = (this.#samples.get(partitionId) ?? []).filter(
@@ -83,7 +84,7 @@ export class LimitWatch {
     this.#samples = samples;
     this.uses = all.all;
     this.stuck = stuck;
-    this.spent = spent;
+    this.spent = unnamed === 0 ? spent : [...spent, `and ${unnamed} more`];
   }
 
   /** Joins the samples of all homes. It leaves out those that have no leader. */

@@ -40,7 +40,7 @@ export async function findStandstill(
     }
     if (calls.some((call) => moves(call, nowMs, isUnderPermit))) return undefined;
     const needs = calls.flatMap((call) => call.needs ?? []);
-    const next = await callsBehind(homes, needs.slice(0, CALLS_MAX), nowMs);
+    const next = await callsBehind(homes, needs.slice(0, CALLS_MAX), nowMs, isUnderPermit);
     if (next === undefined) return undefined;
     ids = [...new Set(next)].filter((id) => !seen.has(id)).slice(0, CALLS_MAX - found.size);
     for (const id of ids) seen.add(id);
@@ -64,6 +64,7 @@ async function callsBehind(
   homes: PartitionInspection,
   needs: readonly Need[],
   nowMs: number,
+  isUnderPermit: boolean,
 ): Promise<readonly InvocationId[] | undefined> {
   const ids = needs.flatMap((need) => (need.kind === "call" ? need.id : []));
   const seats = needs.filter((need) => need.kind === "group");
@@ -77,6 +78,8 @@ async function callsBehind(
   const wanted: (readonly string[])[] = [];
   for (const ticket of tickets) {
     const place = places.get(ticketName(ticket));
+    // The reset of a budget is like a timer, which may be too far away for a permit.
+    if (isUnderPermit && Date.parse(place?.resets_at ?? "") - nowMs >= STALL_MS) continue;
     if (place?.held_in !== undefined) wanted.push(levelsOf(place.path));
     else if (place?.cause === "concurrency") wanted.push([place.path]);
     else return undefined;

@@ -200,6 +200,7 @@ const attemptEvent = union<AttemptEvent>({
   fail: { failure },
 });
 
+const ids = list(invocationId);
 const timer = union<Timer>({
   sleep: { timeMs: uint, invocationId, completionId: uint, incarnation: uint },
   start: { timeMs: uint, invocationId },
@@ -273,6 +274,7 @@ const message = union<OutboxMessage>({
       isPlaceholder: optional(fc.boolean()),
       isYielded: optional(fc.boolean()),
       minCost: optional(fc.tuple(text, uint)),
+      refusesWhenSpent: optional(fc.boolean()),
       mayOverspend: optional(fc.boolean()),
       invocationId,
       number: uint,
@@ -496,16 +498,8 @@ const commands: Cases<Command> = {
     deduplicationId,
   },
   "update-rules": { rules: list(rule) },
-  "wake-limits": {
-    idle: list(text),
-    claimants: optional(list(invocationId)),
-    granted: optional(list(text)),
-  },
-  "review-claims": {
-    reviewed: list(invocationId),
-    held: list(invocationId),
-    neverStarted: list(invocationId),
-  },
+  "wake-limits": { idle: list(text), claimants: optional(ids), granted: optional(list(text)) },
+  "review-claims": { reviewed: ids, held: ids, neverStarted: ids },
   "tend-objects": { step: tendStep },
   "check-digest": {},
   "import-rows": { rows: fc.subarray([...EVERY_ROW]), requestId: optional(requestId) },

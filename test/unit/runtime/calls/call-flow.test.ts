@@ -35,8 +35,10 @@ const TOKENS = { "stet.limit": "openai/{$.tenant}", "stet.cost": "tokens={$.max}
 
 async function start(format = 5) {
   const sources = { clock: new FakeClock(), random: new CountingRandom() };
+  const unreadable: object[] = [];
   const registry = await SchemaRegistry.open({
     ...sources,
+    onUnreadable: (value) => void unreadable.push(value),
     documents: new MemoryDocuments(),
     defaults: STANDARD_SCHEMA_DEFAULTS,
     format: () => format,
@@ -77,7 +79,7 @@ async function start(format = 5) {
   };
   const permit = (handler: string, parameter: unknown, invokeTimeMs?: number) =>
     resolve({ service: "stet.limits", key: "", handler, parameter: json(parameter) }, invokeTimeMs);
-  return { registry, register, resolve, flowOf, permit };
+  return { registry, register, resolve, flowOf, permit, unreadable };
 }
 
 describe("a call", () => {
@@ -317,6 +319,17 @@ test("nothing of this is stored before the upgrade is finished", async () => {
   await expect(registry.modifyService("Model", { rate: "5/s" })).rejects.toMatchObject(early);
   expect(flowOf(json({}), [["stet-priority", "1"]])).toBeUndefined();
   expect(permit("acquire", { limit: "a" })).toMatchObject({ documentedCode: "RT0018" });
+});
+
+test("a release that is sent frees its permit whatever it says of its use", async () => {
+  const { permit, unreadable } = await start();
+  const release = (tokens: unknown, sentAtMs?: number) =>
+    permit("release", { permit: "p", used: { tokens } }, sentAtMs);
+
+  expect(release(1.5, 0)).toMatchObject({ request: { used: [["tokens", 2]] } });
+  expect(release(null, 0)).toMatchObject({ request: { kind: "release", used: [] } });
+  expect(release(null)).toMatchObject({ request: { kind: "invalid" } });
+  expect(unreadable).toMatchObject([{ service: "stet.limits", handler: "release" }]);
 });
 
 test("acquire takes max_wait once the upgrade is finished", async () => {

@@ -35,7 +35,7 @@ export function laneName(ticket: Ticket, needsUnits: boolean, tag?: string): str
   return tag === undefined ? lane : withTag(lane, tag);
 }
 
-/** A `yielded` ticket goes as early as one whose call has run, but may be refused like a new one. */
+/** A `yielded` ticket goes as early as one of a resumed call, but may be refused like a new one. */
 function kindOf({ kind, isYielded }: Ticket): string {
   if (isYielded !== true) return kind;
   return kind === "new" ? "yielded" : "again";

@@ -50,10 +50,10 @@ function findExcess({ charge }: Ticket, level: Level): Refusal | undefined {
   return { cause: "cost", rule: patternOf(level), message, retryAfterMs: 0 };
 }
 
-function findSpent(turn: Turn, { charge }: Ticket, level: Level): Refusal | undefined {
-  if (level.limits.refusesWhenSpent !== true) return undefined;
+function findSpent(turn: Turn, ticket: Ticket, level: Level): Refusal | undefined {
+  if (level.limits.refusesWhenSpent !== true && ticket.refusesWhenSpent !== true) return undefined;
   const reading = readingOf(turn, level);
-  const budget = findSpentBudget(reading, charge);
+  const budget = findSpentBudget(reading, ticket.charge);
   if (budget === undefined) return undefined;
   const { count, unit, per } = budget;
   const message = `The budget of ${nameOf(level)} is spent: ${count} ${unit} per ${per}`;

@@ -223,6 +223,20 @@ describe("permits", () => {
     expect(await slots(world, "model")).toBe(1);
   });
 
+  test("a short max_wait lets the home answer first", async () => {
+    const world = await LimitPartitions.open(rules);
+    world.isCutOff = true;
+    for (const name of ["first", "late"]) {
+      await world.call(name, undefined);
+      await world.attempt(name, acquire(1, "model", 0, 1));
+    }
+    await world.pass(500);
+    world.isCutOff = false;
+    await world.pass(0);
+    const both = [await answers(world, "first"), await answers(world, "late")];
+    expect(both).toEqual([["permit"], ["429"]]);
+  });
+
   test("max_wait withdraws a request, and a grant in time ends its timer", async () => {
     const world = await LimitPartitions.open(rules);
     for (const name of ["first", "late"]) {
@@ -336,6 +350,14 @@ describe("cancellations", () => {
     await end(world, "blocker");
     expect(await answers(world, "agent")).toEqual(["signal", "409"]);
     expect(await slots(world, "model")).toBe(0);
+  });
+
+  test("a new request fails if its budget is spent, and goes if it is not", async () => {
+    const world = await LimitPartitions.open([limitRule("model", { budgets: daily(10) })]);
+    await world.call("agent", undefined);
+    await cancel(world, "agent");
+    await world.attempt("agent", acquire(1, "model", 10), acquire(2, "model", 10));
+    expect(await answers(world, "agent")).toEqual(["signal", "permit", "429"]);
   });
 
   test("a retry that waits for a budget goes into debt, and still keeps the rate", async () => {
