@@ -45,8 +45,8 @@ const CHECKS: readonly Check[] = [
     command: [SIMULATION, "--kind", "features", "--seeds", "3", "--once"],
   },
   {
-    name: "simulated limits",
-    command: [SIMULATION, "--kind", "limits", "--from", "2", "--seeds", "40", "--once"],
+    name: "simulated product",
+    command: [SIMULATION, "--kind", "product", "--seeds", "120", "--once"],
   },
   {
     name: "simulated streams",
@@ -195,7 +195,7 @@ function closestTo(file: string): string {
   if (file.includes("schedule")) return "simulated schedules";
   if (file.includes("/streams/")) return "simulated streams";
   if (/\/objects\/|merge-catalogue/.test(file)) return "simulated objects";
-  if (/flow-control|attempt-starter/.test(file)) return "simulated limits";
+  if (/flow-control|attempt-starter/.test(file)) return "simulated product";
   if (/backup|change-feed|encryption|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";
 }

@@ -47,10 +47,15 @@ export function checkLeaders(
   }
 }
 
-/** What still has to happen in a partition, by the tables of its leader; undefined: nothing. */
+/**
+ * What still has to happen in a partition, by the tables of its leader; undefined: nothing.
+ *
+ * @param untilMs later timers do not count
+ */
 export async function findUnrest(
   servers: readonly SimServer[],
   partitionId: number,
+  untilMs = Number.POSITIVE_INFINITY,
 ): Promise<Unrest | undefined> {
   const leader = leaderOf(servers, partitionId);
   const host = leader?.host;
@@ -71,7 +76,7 @@ export async function findUnrest(
   }
   for await (const { instance } of tables.inbox()) found.push(`inbox of ${instance}`);
   for (const timer of await tables.timers(undefined, 100)) {
-    found.push(`timer ${JSON.stringify(timer)}`);
+    if (timer.timeMs <= untilMs) found.push(`timer ${JSON.stringify(timer)}`);
   }
   if (found.length === 0) return undefined;
   const text = `partition ${partitionId} at node ${leader?.nodeId}: ${found.slice(0, 5).join("; ")}`;

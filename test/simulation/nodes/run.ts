@@ -4,8 +4,9 @@ import { parseArgs } from "node:util";
 
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { FeatureSimulation } from "../features/feature-simulation.ts";
-import { LimitSimulation } from "../limits/limit-simulation.ts";
 import { ObjectSimulation } from "../objects/object-simulation.ts";
+import { Pairs, seedsForAllPairs } from "../product/pairs.ts";
+import { ProductSimulation } from "../product/product-simulation.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
 import { StreamSimulation } from "../streams/stream-simulation.ts";
 import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulation.ts";
@@ -28,9 +29,11 @@ Options:
                  majorities lost for good, and operators who recover the rest; features:
                  encryption, Kafka, events and the change feed through faults and restores;
                  backups: the same, with drills of 100 random moments; subscriptions: a Kafka that
-                 changes; limits: rates, budgets, turns and permits; streams: drafts of steps that
+                 changes; product (or limits, or waits): about half of all features at once, and
+                 whether each call that waits has a reason; streams: drafts of steps that
                  are retried, and their readers; objects: lists and expiry through changed
                  settings, restores and resizes (default: nodes and raft)
+  --cover        print seeds of --kind product that combine every pair of features, and run none
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
   --part N/M     with --whole: only the Nth of M parts, of both the hour and the year
@@ -44,6 +47,7 @@ Exit code: 0 when every seed passes, 1 otherwise, 2 on wrong usage.
 `;
 /** With at most so many seeds each prints what it did. */
 const REPORTED_SEEDS_MAX = 10;
+const PRODUCT_KINDS = ["product", "limits", "waits"];
 /** Simulations of whole machines. */
 const MACHINE_KINDS = new Set([
   "nodes",
@@ -52,7 +56,7 @@ const MACHINE_KINDS = new Set([
   "features",
   "backups",
   "subscriptions",
-  "limits",
+  ...PRODUCT_KINDS,
   "streams",
   "objects",
 ]);
@@ -73,6 +77,7 @@ async function main(): Promise<number> {
         whole: { type: "boolean", default: false },
         part: { type: "string" },
         threads: { type: "string", default: "1" },
+        cover: { type: "boolean", default: false },
         once: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
         help: { type: "boolean", default: false },
@@ -83,11 +88,16 @@ async function main(): Promise<number> {
     process.stdout.write(HELP);
     return 0;
   }
+  if (values.cover) {
+    print(seedsForAllPairs().join(", "));
+    return 0;
+  }
   const from = wholeNumber("--from", values.from);
   const seeds = wholeNumber("--seeds", values.seeds ?? (values.whole ? "1" : "1000000"), 1);
   const seconds = wholeNumber("--seconds", values.seconds);
   const limitMs = seconds === 0 ? Number.POSITIVE_INFINITY : seconds * 1_000;
-  const simulations = simulationsOf(values);
+  const pairs = new Pairs();
+  const simulations = simulationsOf(values, pairs);
   const startedAtMs = performance.now();
   let passed = 0;
   let failed = 0;
@@ -111,6 +121,7 @@ async function main(): Promise<number> {
     if (count % PROGRESS_SEEDS === 0) print(`${count} seeds, ${events} events, ${failed} failed`);
   }
   const elapsed = ((performance.now() - startedAtMs) / 1_000).toFixed(1);
+  if (PRODUCT_KINDS.includes(values.kind ?? "")) print(pairs.table());
   print(`${events} events in ${elapsed} s`);
   print(`${passed} passed, ${failed} failed`);
   return failed === 0 ? 0 : 1;
@@ -130,13 +141,10 @@ interface Wish {
   readonly part?: string | undefined;
 }
 
-function simulationsOf({
-  kind,
-  trace,
-  whole,
-  part,
-  threads: said,
-}: Wish): readonly [string, Simulate][] {
+function simulationsOf(
+  { kind, trace, whole, part, threads: said }: Wish,
+  pairs: Pairs,
+): readonly [string, Simulate][] {
   const onLine = trace ? { onLine: print } : {};
   if (!whole && part !== undefined) throw new UsageError("--part goes with --whole");
   if (whole && kind !== "schedules") throw new UsageError("--whole goes with --kind schedules");
@@ -152,6 +160,11 @@ function simulationsOf({
   };
   const options = whole ? { ...onLine, onProgress } : onLine;
   const paired = { ...onLine, threads };
+  const product: Simulate = (seed) => {
+    const simulation = new ProductSimulation(seed, paired);
+    pairs.add(simulation.plan);
+    return simulation.run();
+  };
   const all: readonly [string, Simulate][] = [
     ["nodes", (seed) => new NodeSimulation(seed, paired).run()],
     ["raft", (seed) => new RaftSimulation(seed).run()],
@@ -160,7 +173,7 @@ function simulationsOf({
     ["features", (seed) => new FeatureSimulation(seed, paired).run()],
     ["backups", (seed) => new FeatureSimulation(seed, { ...paired, drills: 100 }).run()],
     ["subscriptions", (seed) => new SubscriptionSimulation(seed, paired).run()],
-    ["limits", (seed) => new LimitSimulation(seed, paired).run()],
+    ...PRODUCT_KINDS.map((name): [string, Simulate] => [name, product]),
     ["streams", (seed) => new StreamSimulation(seed, paired).run()],
     ["objects", (seed) => new ObjectSimulation(seed, paired).run()],
     ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],

@@ -68,6 +68,8 @@ export class SimAttempt implements HandlerRunner {
   isCutAfterOutput = false;
   /** It suspends only when the server asks for that. */
   isPatient = false;
+  /** As the SDKs do, it tells the server what it awaits, and begins no step after a cancellation. */
+  followsSdk = false;
   readonly deployment: SimDeployment;
   readonly ledger: SimLedger;
   readonly #connection: HandlerConnection;
@@ -100,6 +102,11 @@ export class SimAttempt implements HandlerRunner {
     this.#handlers = world.handlers;
   }
 
+  /** The path of the request, which begins with that of the deployment's address. */
+  get path(): string {
+    return this.#connection.request.path;
+  }
+
   onBytes(bytes: Uint8Array): void {
     this.#frames.push(bytes);
     for (let frame = this.#frames.next(); frame !== undefined; frame = this.#frames.next()) {
@@ -125,6 +132,7 @@ export class SimAttempt implements HandlerRunner {
     await this.#command(COMMAND_TYPES.run, body);
     if (!this.#completions.has(id)) {
       await this.#step();
+      if (this.followsSdk) this.#firstOf([]);
       const made = effect();
       const value = encodeValue(made instanceof Promise ? await made : made);
       this.#send(
@@ -169,10 +177,24 @@ export class SimAttempt implements HandlerRunner {
       parameter: encodeValue(input),
       invocationIdNotificationIdx,
       resultCompletionId: id,
+      ...(target.scope === undefined ? {} : { scope: target.scope }),
       ...(target.idempotencyKey === undefined ? {} : { idempotencyKey: target.idempotencyKey }),
     }).finish();
     await this.#command(COMMAND_TYPES.call, body);
     return { kind: "completion", id };
+  }
+
+  /** The id of the invocation that a call has started. */
+  async idOf({ id }: Awaited): Promise<InvocationId> {
+    const result = await this.await({ kind: "completion", id: id - 1 });
+    if (result.kind !== "invocation-id") throw new Error(`A call has ${result.kind} as its id`);
+    return result.invocationId as InvocationId;
+  }
+
+  async cancel(targetInvocationId: InvocationId): Promise<void> {
+    const fields = { targetInvocationId, idx: CANCEL_SIGNAL, void: {} };
+    const body = restate.SendSignalCommandMessage.encode(fields).finish();
+    await this.#command(COMMAND_TYPES.sendSignal, body);
   }
 
   /** Sends without waiting; after a delay if there is one. */
@@ -266,11 +288,17 @@ export class SimAttempt implements HandlerRunner {
   async await(...any: readonly Awaited[]): Promise<NotificationResult> {
     const idleUntilMs = this.deployment.random.nextBelow(IDLE_MS_MAX);
     let isIdle = this.deployment.random.oneIn(SUSPEND_ONE_IN);
+    let isAnnounced = !this.followsSdk || this.#connection.version < 7;
     for (;;) {
       if (this.#isOver) throw new AttemptOver();
       const first = this.#firstOf(any);
       if (first !== undefined) return first;
       if (this.#isHalfClosed || (isIdle && !this.isPatient)) this.#suspend(any);
+      if (!isAnnounced) {
+        const fields = { awaitingOn: this.#futureOf(any) };
+        this.#send(CONTROL_TYPES.awaitingOn, restate.AwaitingOnMessage.encode(fields).finish());
+        isAnnounced = true;
+      }
       const waiting = new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -304,17 +332,20 @@ export class SimAttempt implements HandlerRunner {
     return first.arrived.result;
   }
 
-  #suspend(any: readonly Awaited[]): never {
+  #futureOf(any: readonly Awaited[]) {
     const ids = (kind: Awaited["kind"]): number[] =>
       any.flatMap((of) => (of.kind === kind ? [of.id] : []));
     const waitingCompletions = ids("completion");
     const signals = ids("signal");
     const waitingSignals = this.#isCancelTaken ? signals : [CANCEL_SIGNAL, ...signals];
-    const leaves = { waitingCompletions, waitingSignals };
+    return { waitingCompletions, waitingSignals, combinatorType: CombinatorType.FIRST_COMPLETED };
+  }
+
+  #suspend(any: readonly Awaited[]): never {
+    const awaitingOn = this.#futureOf(any);
+    const { waitingCompletions, waitingSignals } = awaitingOn;
     const fields =
-      this.#connection.version >= 7
-        ? { awaitingOn: { ...leaves, combinatorType: CombinatorType.FIRST_COMPLETED } }
-        : leaves;
+      this.#connection.version >= 7 ? { awaitingOn } : { waitingCompletions, waitingSignals };
     this.#send(CONTROL_TYPES.suspension, restate.SuspensionMessage.encode(fields).finish());
     this.#finish();
     throw new AttemptOver();
@@ -454,6 +485,8 @@ export interface CallTarget {
   readonly service: string;
   readonly handler: string;
   readonly key?: string;
+  /** Only calls take it, and sends do not. */
+  readonly scope?: string | undefined;
   readonly idempotencyKey?: string;
 }
 

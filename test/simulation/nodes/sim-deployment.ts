@@ -89,7 +89,7 @@ export class SimDeployment {
     this.#streams.set(process, streams);
     return {
       open: (request, handlers) => {
-        if (request.path === DISCOVERY_PATH) return this.#describe(process, handlers);
+        if (request.path.endsWith(DISCOVERY_PATH)) return this.#describe(process, handlers);
         const { receiver } = this;
         if (request.path === receiver?.path) return receiver.open(process, request, handlers);
         this.attemptCount++;

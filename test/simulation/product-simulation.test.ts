@@ -1,0 +1,24 @@
+// Method: random runs of whole nodes under virtual time, each with about half of all features; see
+// `ProductSimulation`. More seeds: `make sim KIND=product`.
+import { expect, test } from "vitest";
+import { Pairs } from "./product/pairs.ts";
+import { ProductSimulation } from "./product/product-simulation.ts";
+
+/** `make sim ARGS=--cover` prints new ones when the table of features has changed. */
+const SEEDS = [
+  2375, 1236, 1440, 130, 2510, 1790, 53, 936, 1112, 93, 1855, 30, 355, 928, 146, 69, 1621,
+];
+
+test("the seeds combine every pair of features", () => {
+  const pairs = new Pairs();
+
+  for (const seed of SEEDS) pairs.add(new ProductSimulation(seed).plan);
+
+  expect(pairs.missing).toEqual([]);
+});
+
+test.each(SEEDS)("seed %i keeps its limits, and no call waits without a reason", async (seed) => {
+  const { successes } = await new ProductSimulation(seed).run();
+
+  expect(successes).toBeGreaterThan(0);
+});

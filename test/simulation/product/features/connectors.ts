@@ -1,0 +1,219 @@
+/** Other ways in and out: schedules, Kafka, streams, links, events and the change feed. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { PageEnd } from "#core/api-types/change-feed";
+import type { ScheduleReply } from "#core/api-types/schedules";
+import type { InvocationId } from "#core/model/index";
+import { SECRETS } from "../../features/key-operator.ts";
+import { WebhookReceiver } from "../../features/webhook-receiver.ts";
+import { SimKafka } from "../../nodes/sim-kafka.ts";
+import { noteId } from "../client.ts";
+import type { Feature } from "../feature.ts";
+import { type Call, inputOf, type Job, MARK, routeOf, targetOf } from "../job.ts";
+import type { Run } from "../run.ts";
+
+const BROKER = "kafka-1";
+
+export const CONNECTOR_FEATURES: readonly Feature[] = [
+  {
+    name: "schedules",
+    // Today, a group takes the call of a schedule with another key and input than it fires with.
+    shape: { oneIn: 5, choice: "way in", excludes: ["group"] },
+    async setUp(run) {
+      for (const { job } of run.callsWith("schedules")) {
+        const at = [new Date(run.world.wallMs + 2_000 + job.startMs)];
+        const call = { call: routeOf(job), json: inputOf(job), limit_key: job.limitKey };
+        const { scope } = targetOf(job);
+        await run.administer(`PUT /stet/schedules/${job.name}`, { ...call, scope, at });
+      }
+    },
+    async enter(run, call) {
+      for (await run.pause(2_000); ; await run.pause(500)) {
+        const line = `GET /stet/schedules/${call.job.name}`;
+        const { running, results, calls } = await run.administer<ScheduleReply>(line);
+        if (calls > 1) throw new Error(`The schedule ${call.job.name} has made ${calls} calls`);
+        const [first] = [...running, ...results];
+        if (first === undefined) continue;
+        return noteId(run, call, first.invocation_id as InvocationId);
+      }
+    },
+  },
+  {
+    name: "Kafka",
+    oneIn: 3,
+    shape: {
+      oneIn: 4,
+      choice: "way in",
+      // Records have no scope, and today a group may take them out of order. Their ids are known
+      // only once they run, so none of them may have a reason to wait before.
+      excludes: ["scopes", "group", "keys", "tenant", "operation", "restart"],
+    },
+    configure({ world, plan }) {
+      const kafka = new SimKafka(world);
+      const broker = kafka.addBroker(BROKER);
+      for (const job of plan.jobs.filter(({ features }) => features.has("Kafka"))) {
+        broker.createTopic(job.name, 1);
+        const record = { key: job.name, value: JSON.stringify(inputOf(job)) };
+        const log = broker.topics.get(job.name)?.logs[0];
+        world.after(job.startMs + 1_000, () =>
+          log?.append([{ ...record, timestampMs: world.wallMs }]),
+        );
+      }
+      return { kafka };
+    },
+    async setUp(run) {
+      const properties = { "bootstrap.servers": BROKER };
+      await run.administer("POST /kafka-clusters", { name: "c", properties });
+      for (const { job } of run.callsWith("Kafka")) {
+        const [source, sink] = [`kafka://c/${job.name}`, `service://${routeOf(job)}`];
+        const options = { "auto.offset.reset": "earliest" };
+        await run.administer("POST /subscriptions", { source, sink, options });
+      }
+    },
+    async enter() {
+      // The broker has the record, also after a restore.
+    },
+  },
+  {
+    name: "streams",
+    shape: { oneIn: 3 },
+    async step(_run, { job }, attempt) {
+      const target = { service: "stet.streams", handler: "append", key: streamOf(job) };
+      await attempt.value(await attempt.call(target, `${job.name} ${attempt.invocationId}`));
+    },
+    async check(run) {
+      for (const [stream, calls] of Map.groupBy(run.callsWith("streams"), (it) =>
+        streamOf(it.job),
+      )) {
+        const reading = run.ask("ingress", `GET /stet.streams/${stream}?offset=-1`);
+        const { status, text } = await run.settle(reading);
+        const messages: string[] = status === 404 ? [] : JSON.parse(text);
+        const isOwn = (message: string) =>
+          calls.some(({ job }) => message.startsWith(`${job.name} `));
+        const isWhole = ran(calls).every((it) =>
+          messages.includes(`${it.job.name} ${it.finishedAs}`),
+        );
+        if (isWhole && messages.every(isOwn) && new Set(messages).size === messages.length)
+          continue;
+        throw new Error(`${stream} has ${messages} of ${calls.map(({ job }) => job.name)}`);
+      }
+    },
+  },
+  {
+    name: "links",
+    shape: { oneIn: 4 },
+    async step(run, call, attempt) {
+      const { id: awakeable, awaited } = attempt.awakeable();
+      const about = { awakeable, value: call.job.name, expires_in: "2d" };
+      const asked = await attempt.call({ service: "stet.links", handler: "resolve" }, about);
+      const { path } = (await attempt.value(asked)) as { path: string };
+      if (call.link !== path) run.begin(followLink(run, path));
+      call.link = path;
+      const value = await attempt.value(awaited);
+      if (value !== call.job.name) throw new Error(`The link of ${call.job.name} brings ${value}`);
+    },
+  },
+  {
+    name: "events",
+    oneIn: 3,
+    shape: { oneIn: 3 },
+    configure({ random }) {
+      const receiver = new WebhookReceiver(random.nextBelow(2 ** 31));
+      return { receiver: Object.assign(receiver, { secrets: [SECRETS[0]], failOneIn: 5 }) };
+    },
+    async setUp(run) {
+      await run.administer("PUT /stet/events/destinations/out", {
+        ...{ url: `http://receiver${run.options.receiver?.path}`, secret: SECRETS[0] },
+        ...{ retry_initial_interval: "200ms", retry_max_interval: "1s" },
+      });
+    },
+    step: (_run, { job }, attempt) =>
+      attempt.send(
+        { service: "stet.events.out", handler: "send", key: job.tenant },
+        { name: job.name, id: attempt.invocationId },
+      ),
+    async check(run) {
+      const receiver = run.options.receiver as WebhookReceiver;
+      const eventOf = ({ job, finishedAs }: Call) => ({ name: job.name, id: finishedAs });
+      const calls = run.callsWith("events");
+      // After a restore, a handler that is cancelled at another step gives its event another id.
+      const twice = run.isRestored ? [...calls, ...calls].map(eventOf) : [];
+      await run.bank.finish();
+      receiver.check(ran(calls).map(eventOf), twice);
+      if (receiver.violations.length > 0) throw new Error(receiver.violations.join("\n"));
+    },
+  },
+  {
+    name: "change feed",
+    oneIn: 3,
+    setUp: (run) => run.administer("PATCH /stet/change-feed", { services: ["Jobs", "Carts"] }),
+    async check(run) {
+      const ends = (await run.settle(readFeed(run))).filter(({ type }) => type === "completed");
+      for (const { job, id } of ran([...run.calls.values()])) {
+        const scopes = ends.filter((end) => end.invocation_id === id).map(({ scope }) => scope);
+        if (scopes.length === 1 && scopes[0] === targetOf(job).scope) continue;
+        throw new Error(
+          `The feed has the end of ${job.name} in the scopes ${JSON.stringify(scopes)}`,
+        );
+      }
+    },
+  },
+  {
+    name: "encryption",
+    oneIn: 3,
+    configure({ folder }) {
+      const masterKeyFile = join(folder, "master.key");
+      writeFileSync(masterKeyFile, "a".repeat(64));
+      const backup = { intervalMs: undefined, archiveIntervalMs: undefined };
+      return { encryption: { masterKeyFile }, backup };
+    },
+    async setUp(run) {
+      const isActive = (report: unknown) => (report as { state: string }).state === "active";
+      while (!isActive(await run.bank.cluster.operate("keys.list", {}))) await run.pause(200);
+    },
+    async check(run) {
+      const { last } = await run.bank.backUp();
+      if (last === undefined) throw new Error("The cluster makes no backup");
+      for (const [key, { bytes }] of run.bank.store.objects) {
+        if (Buffer.from(bytes).includes(MARK)) throw new Error(`${key} shows an input`);
+      }
+    },
+  },
+];
+
+/** The calls that have succeeded with a result of their own. */
+function ran(calls: readonly Call[]): Call[] {
+  return calls.filter(({ job, outcome }) => {
+    return outcome?.status === 200 && outcome.text.includes(`"${job.name}"`);
+  });
+}
+
+function streamOf({ isScoped, tenant }: Job): string {
+  return isScoped ? `@${tenant}/log` : `log-${tenant}`;
+}
+
+/** Today, a link that is posted again answers 409, also if the first answer was lost. */
+export async function followLink(run: Run, path: string): Promise<void> {
+  await run.pause(run.random.nextBelow(500));
+  const { status, text } = await run.ask("ingress", `POST ${path}`);
+  const isUndone = run.isRestored && status === 404;
+  if (status !== 200 && status !== 409 && !isUndone)
+    throw new Error(`A link gets ${status} ${text}`);
+}
+
+interface Change {
+  readonly type: string;
+  readonly scope?: string;
+  readonly invocation_id?: string;
+}
+
+async function readFeed(run: Run): Promise<Change[]> {
+  const changes: Change[] = [];
+  for (let end = { cursor: "oldest", is_current: false } as PageEnd; !end.is_current; ) {
+    const { text } = await run.ask("admin", `GET /stet/change-feed/changes?cursor=${end.cursor}`);
+    const lines = text.trimEnd().split("\n");
+    end = JSON.parse(lines.pop() as string);
+    changes.push(...lines.map((line) => JSON.parse(line)));
+  }
+  return changes;
+}

@@ -1,0 +1,180 @@
+/** Faults of nodes, up to the loss of the cluster. */
+import type { BackupStatus } from "#core/api-types/backups";
+import type { FaultKind } from "../../nodes/node-faults.ts";
+import type { SimServer } from "../../nodes/sim-server.ts";
+import { expectSuccess, start, startJob } from "../client.ts";
+import type { Feature } from "../feature.ts";
+import { type Job, jobOf, underLimit, underModel } from "../job.ts";
+import { CREDITS, TRAFFIC_MS } from "../plan.ts";
+import { RECOVERY_MS, type Run } from "../run.ts";
+import { followLink } from "./connectors.ts";
+
+const USUAL_FAULTS: readonly FaultKind[] = ["crash", "freeze", "handlers", "deployment-down"];
+const LEADER_FAULTS: readonly FaultKind[] = ["crash", "freeze", "transfer", "partition"];
+
+export const FAULT_FEATURES: readonly Feature[] = [
+  { name: "replicas", oneIn: 16, needs: ["faults"], configure: () => ({ machines: 3 }) },
+  {
+    // A rate stays full while leaders freeze and thaw, so that each late start is one too many.
+    name: "thaws",
+    oneIn: 24,
+    needs: ["replicas", "faults", "permits"],
+    prepare(plan) {
+      plan.declare(underLimit("paced", jobOf("")));
+      plan.addRule("paced", { rates: ["3/1s"], burst: ["3"] });
+    },
+    async disturb(run) {
+      run.isDisturbed = true;
+      const withPermit = { features: new Set(["permits"]), permits: ["paced/{tenant}"] };
+      const hasPermits = run.random.oneIn(2);
+      for (let i = 0; i < 45; i++) {
+        const job = jobOf(`paced${i}`, hasPermits ? withPermit : {});
+        run.beginTraffic(startJob(run, hasPermits ? job : underLimit("paced", job)));
+      }
+      for (let i = 0; i < 4; i++) {
+        await run.world.runFor(run.random.between(500, 1_500));
+        await run.world.runFor(await freezeAtWork(run));
+      }
+    },
+  },
+  {
+    name: "faults",
+    oneIn: 5,
+    disturb: injectFaults,
+  },
+  {
+    name: "node restart",
+    oneIn: 4,
+    prepare: (plan) => plan.addRule("model/thrifty", { budgets: [CREDITS, "1/1d"] }),
+    async probe(run) {
+      const job = underModel(jobOf("thrifty", { tenant: "thrifty", takesMs: 1_000 }));
+      const call = await run.settle(startJob(run, job));
+      await run.until(() => call.attempts > 0, "a call with a budget starts");
+      run.isDisturbed = true;
+      for (const server of run.bank.cluster.servers) {
+        if (run.random.oneIn(2)) server.crash();
+        else void server.stop();
+      }
+      const what = "a call that has spent its budget goes on after a restart of its node";
+      await run.until(() => call.outcome?.status === 200, what);
+    },
+  },
+  {
+    name: "restore",
+    oneIn: 5,
+    configure: () => ({ backup: { intervalMs: undefined, archiveIntervalMs: undefined } }),
+    traffic: backUp,
+    disturb: restore,
+  },
+];
+
+async function injectFaults(run: Run): Promise<void> {
+  const { world, random, plan } = run;
+  const { cluster } = run.bank;
+  const hasReplicas = plan.has("replicas");
+  run.isDisturbed = true;
+  for (const { job } of run.calls.values()) {
+    if (job.failure === undefined && random.oneIn(10)) job.failure = "cut";
+  }
+  const drawn = cluster.faults.kinds.filter((kind) => kind !== "clock" && random.oneIn(2));
+  const alone = drawn.filter((kind) => kind !== "add-machine");
+  cluster.faults.kinds = [...USUAL_FAULTS, ...(hasReplicas ? [...drawn, ...LEADER_FAULTS] : alone)];
+  const endMs = world.nowMs + random.between(TRAFFIC_MS, hasReplicas ? 10_000 : 5_000);
+  while (world.nowMs < endMs) {
+    await world.runFor(random.between(1, 1_000));
+    if (hasReplicas && random.oneIn(3)) await freezeAtWork(run);
+    else cluster.faults.act();
+  }
+  run.log("faults stop");
+  cluster.faults.heal();
+  cluster.startAll();
+}
+
+/**
+ * A leader freezes for longer than an election, while a record is on its way that may grant.
+ *
+ * @returns the time until it thaws
+ */
+async function freezeAtWork({ bank: { cluster }, world, random }: Run): Promise<number> {
+  const { servers } = cluster;
+  const isAtWork = (server: SimServer): boolean =>
+    (server.cluster?.groups() ?? []).some(
+      ({ role, lastIndex, commit }) => role === "leader" && commit < lastIndex,
+    );
+  let isLate = false;
+  world.after(1_000, () => (isLate = true));
+  await world.runUntil(() => isLate || servers.some(isAtWork), RECOVERY_MS);
+  const server = servers.find(isAtWork);
+  if (server === undefined) return 0;
+  await world.runFor(random.nextBelow(15) / 10);
+  const [{ run }, frozenMs] = [server, random.between(1_500, 3_000)];
+  cluster.log(`${server.name} freezes at work`);
+  server.freeze();
+  world.after(frozenMs, () => {
+    if (server.run === run) server.thaw();
+  });
+  return frozenMs;
+}
+
+/** Makes a backup in the middle of the traffic, and tries again if a fault ends it. */
+async function backUp(run: Run): Promise<void> {
+  const operate = async (service: string) => {
+    const { text } = await run.ask("admin", `POST /stet/cluster/${service}`, { json: {} });
+    return JSON.parse(text) as Partial<BackupStatus>;
+  };
+  await run.pause(run.random.between(300, TRAFFIC_MS));
+  run.backedUp = [...run.calls.values()].filter(({ outcome, parent }) => {
+    return outcome?.status === 200 && parent === undefined;
+  });
+  for (let status: Partial<BackupStatus> = {}; status.last === undefined; ) {
+    if (status.running === undefined) await operate("backups.create");
+    await run.pause(500);
+    status = await operate("backups.status");
+  }
+}
+
+/**
+ * The cluster is lost. Its backup is restored paused, and released service by service. Clients
+ * repeat all their calls, since they cannot know which of them the backup has.
+ */
+async function restore(run: Run): Promise<void> {
+  const { world, random, bank: lost } = run;
+  await run.awaitTraffic();
+  run.log("the cluster is lost");
+  run.isDisturbed = true;
+  for (const server of lost.cluster.servers) server.crash();
+  // Handlers notice that their connections are gone.
+  await world.runFor(2_000);
+  const calls = [...run.calls.values()];
+  for (const call of calls.filter((each) => !run.backedUp.includes(each))) {
+    Object.assign(call, {
+      id: undefined,
+      outcome: undefined,
+      isAwaited: false,
+      isCancelled: false,
+    });
+  }
+  const restorePartitions = random.oneIn(3) ? random.between(1, 4) : undefined;
+  const wish = { restoreBackup: "latest", restorePartitions, wallMs: world.wallMs };
+  await run.startCluster({ store: lost.store, restore: { ...wish, restore: "paused" } });
+  // Otherwise a node that restarts without its disks would restore a cluster of its own.
+  run.bank.snapshots.restore = "off";
+  await run.settle(run.putRules(run.rules));
+  if (run.bank.attempted.size > 0) throw new Error("A paused cluster has called a handler");
+
+  const release = (service: string, json: object) =>
+    run.settle(run.administer(`POST /stet/cluster/cluster.${service}`, json));
+  const isObject = random.oneIn(2);
+  const isHeld = ({ key }: Job) => (key !== undefined) !== isObject;
+  const attemptsOfHeld = () => calls.flatMap((it) => (isHeld(it.job) ? [it.attempts] : [])).join();
+  const before = attemptsOfHeld();
+  await release("releaseServices", { services: [isObject ? "Carts" : "Jobs"] });
+  const early = underModel(jobOf("early", { ...(isObject && { key: "early" }) }));
+  await expectSuccess(run, early, "a released service runs while another one is held");
+  if (attemptsOfHeld() !== before) throw new Error("A service that is held has had an attempt");
+  await release("release", {});
+  for (const call of calls.filter(({ parent }) => parent === undefined)) {
+    if (call.link !== undefined) run.begin(followLink(run, call.link));
+    if (!run.backedUp.includes(call)) run.beginTraffic(start(run, call));
+  }
+}

@@ -1,0 +1,20 @@
+import type { Feature } from "../feature.ts";
+import { CALL_FEATURES } from "./calls.ts";
+import { CONNECTOR_FEATURES } from "./connectors.ts";
+import { FAULT_FEATURES } from "./faults.ts";
+import { LIMIT_FEATURES } from "./limits.ts";
+import { LOAD_FEATURES } from "./loads.ts";
+import { OPERATOR_FEATURES } from "./operators.ts";
+
+/**
+ * The table of features. A new one needs one entry in one of these lists, and then the seeds that
+ * `make sim ARGS=--cover` prints go into `product-simulation.test.ts`.
+ */
+export const FEATURES: readonly Feature[] = [
+  ...LIMIT_FEATURES,
+  ...CALL_FEATURES,
+  ...CONNECTOR_FEATURES,
+  ...OPERATOR_FEATURES,
+  ...LOAD_FEATURES,
+  ...FAULT_FEATURES,
+];

@@ -1,0 +1,163 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SLOTS } from "#runtime/partition-store/flow-rows";
+import {
+  BLOCKS,
+  CLAIMS,
+  METERS,
+  NODES,
+  QUEUED,
+  TICKETS,
+} from "#runtime/partition-store/limit-rows";
+import type { RowLayout } from "#runtime/partition-store/row-layout";
+import { withSeededKeys } from "../features/seeded-crypto.ts";
+import { findUnrest, leaderOf } from "../nodes/node-checks.ts";
+import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";
+import { checkCharges } from "./charges.ts";
+import { expectSuccess, start } from "./client.ts";
+import { FEATURES } from "./features/index.ts";
+import { jobOf, LONG_MS, underModel } from "./job.ts";
+import { CREDITS, Plan } from "./plan.ts";
+import { awaitRest, unfinished } from "./rest.ts";
+import { RECOVERY_MS, Run } from "./run.ts";
+
+/** What a run amounted to. */
+export interface ProductReport {
+  readonly seed: number;
+  readonly features: string;
+  readonly virtualMs: number;
+  readonly events: number;
+  readonly calls: number;
+  readonly successes: number;
+  /** Calls that had a reason to wait when the traffic came to rest. */
+  readonly waiting: number;
+  /** Equal for two runs of the same seed. */
+  readonly trace: number;
+}
+
+const LEFT_OVER = [CLAIMS, TICKETS, QUEUED, NODES, BLOCKS, SLOTS] as RowLayout<string, unknown>[];
+/** In the end, an operator ends all that waits by design, in so many rounds at most. */
+const ROUNDS_MAX = 40;
+
+/**
+ * Whole nodes with about half of all features at once; `features/index.ts` has the table of them.
+ * Tenants call, operators interfere and nodes fail. Then, before any rule is raised, each call that
+ * has not ended needs a reason that the ledger bears out, and the calls of probes have to get
+ * through. At last all limits are lifted, everything ends, and the ledgers are checked. Clocks stay
+ * right, since a rate is only as true as they are.
+ */
+export class ProductSimulation {
+  readonly plan: Plan;
+  readonly #seed: number;
+  readonly #options: NodeSimulationOptions;
+
+  constructor(seed: number, options: NodeSimulationOptions = {}) {
+    [this.#seed, this.#options, this.plan] = [seed, options, new Plan(seed, FEATURES)];
+  }
+
+  /** Runs to the end; throws on the first violation. */
+  async run(): Promise<ProductReport> {
+    const folder = mkdtempSync(join(tmpdir(), "stet-product-"));
+    const run = new Run(this.#seed, this.plan, folder, this.#options);
+    const features = this.plan.features.map(({ name }) => name).join(", ");
+    const { world, calls } = run;
+    try {
+      const waiting = await withSeededKeys(world.random.fork(), () => play(run));
+      return {
+        ...{ seed: this.#seed, features, virtualMs: Math.round(world.nowMs) },
+        ...{ events: world.eventCount, calls: calls.size, waiting, trace: world.trace },
+        successes: [...calls.values()].filter(({ outcome }) => outcome?.status === 200).length,
+      };
+    } catch (error) {
+      const place = `at ${world.nowMs.toFixed(1)} ms, with ${features}`;
+      throw new Error(`${(error as Error).stack}\n    ${place}`, { cause: error });
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  }
+}
+
+/** Resolves with the number of calls that waited when the traffic came to rest. */
+async function play(run: Run): Promise<number> {
+  const { features, jobs, rules } = run.plan;
+  const calls = jobs.map((job) => run.add(job));
+  await run.startCluster();
+  await run.settle(run.putRules(rules));
+  for (const feature of features) await run.settle(Promise.resolve(feature.setUp?.(run)));
+
+  for (const call of calls) {
+    run.beginTraffic(run.pause(call.job.startMs).then(() => start(run, call)));
+  }
+  for (const feature of features) run.beginTraffic(Promise.resolve(feature.traffic?.(run)));
+  for (const feature of features) await feature.disturb?.(run);
+  await run.awaitTraffic();
+  await awaitRest(run, "after the traffic");
+  const waiting = unfinished(run).length;
+
+  const fresh = underModel(jobOf("fresh", { isScoped: true }));
+  await expectSuccess(run, fresh, "a call of an uninvolved tenant ends");
+  for (const feature of features) {
+    if (feature.probe !== undefined) run.log(`the probe of ${feature.name} begins`);
+    await feature.probe?.(run);
+  }
+  await awaitRest(run, "after the probes");
+
+  await finishAll(run);
+  for (const feature of features) await feature.check?.(run);
+  // Rules that change never allow more than those of the plan.
+  for (const ledger of run.ledgers) ledger.checkRules(rules);
+  await awaitEmptyTables(run);
+  await checkCharges(run);
+  await run.bank.cluster.converge();
+  run.bank.cluster.check();
+  return waiting;
+}
+
+/** Raises the budgets, resumes what is paused, and stops what would sleep for long. */
+async function finishAll(run: Run): Promise<void> {
+  run.hasOutage = false;
+  const tight = [...run.rules].filter(([, { budgets = [] }]) => budgets.length > 1);
+  const raised = tight.map(([pattern]) => [pattern, { budgets: [CREDITS] }] as const);
+  if (raised.length > 0) await run.settle(run.putRules(raised));
+  for (let round = 0; unfinished(run).length > 0; round++) {
+    if (round === ROUNDS_MAX) {
+      throw new Error(`These never end: ${unfinished(run).map(({ job }) => job.name)}`);
+    }
+    for (const call of unfinished(run).filter(({ id }) => id !== undefined)) {
+      if (call.operations.has("pause")) await run.settle(run.operate(call, "resume"));
+      if (!call.isAsleep && call.job.delayMs !== LONG_MS) continue;
+      const hasHeard = call.job.lingers || call.isCancelled;
+      await run.settle(run.operate(call, hasHeard ? "kill" : "cancel"));
+    }
+    await awaitRest(run, "when the limits are lifted");
+  }
+}
+
+/** No invocation, message, lock, timer or row of a limit is left. This alone reads the tables. */
+async function awaitEmptyTables(run: Run): Promise<void> {
+  const { servers, partitionIds } = run.bank.cluster;
+  const findRows = async (): Promise<string[]> => {
+    const found: string[] = [];
+    for (const partitionId of partitionIds) {
+      // The timers of long sleeps outlast their cancellation, and streams have one for retention.
+      const unrest = await findUnrest(servers, partitionId, run.world.wallMs + LONG_MS / 2);
+      if (unrest !== undefined) found.push(unrest.text);
+      const tables = leaderOf(servers, partitionId)?.host?.tables(partitionId);
+      for (const layout of LEFT_OVER) {
+        for await (const row of tables?.scan(layout) ?? []) {
+          found.push(`${layout.table} ${JSON.stringify(row)}`);
+        }
+      }
+      for await (const [path, { pending }] of tables?.scan(METERS) ?? []) {
+        if (pending.length > 0) found.push(`${path} waits for the start of ${pending}`);
+      }
+    }
+    return found;
+  };
+  for (const endMs = run.world.nowMs + RECOVERY_MS; ; await run.settle(run.pause(1_000))) {
+    const found = await run.settle(findRows());
+    if (found.length === 0) return;
+    if (run.world.nowMs > endMs) throw new Error(`Rows are left: ${found.join("\n")}`);
+  }
+}

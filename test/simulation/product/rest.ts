@@ -1,0 +1,195 @@
+/**
+ * Liveness and truth. Calls are at rest when each unfinished one waits for something that only
+ * time, an operator or its own budget can bring, or for a key, child or kept slot of such a call.
+ * The admin API says what each call waits for, and the ledger has to bear that out.
+ */
+import type { LimitUsage } from "#core/api-types/limits";
+import type { InvocationView, WaitingFor } from "#core/api-types/views";
+import { matesOf, mayBeStopped, noteOutcome, send } from "./client.ts";
+import { type Call, LONG_MS, MODEL, objectOf, pathOf, routeOf, slotsOf, usesModel } from "./job.ts";
+import { PATIENCE_MS, type Run } from "./run.ts";
+
+/** Handlers have done nothing for so long before anybody asks for reasons. */
+const QUIET_MS = 1_500;
+/** Calls that keep handlers busy for so long never end. */
+const BUSY_MS_MAX = 600_000;
+const ENDED = new Set(["succeeded", "failed", "cancelled", "killed"]);
+
+export function unfinished(run: Run): Call[] {
+  // A child exists once its parent has called it.
+  const isCalled = ({ parent, id }: Call) => parent === undefined || id !== undefined;
+  return [...run.calls.values()].filter((call) => call.outcome === undefined && isCalled(call));
+}
+
+/** Lets time pass until the calls are at rest; throws if some wait without a reason. */
+export async function awaitRest(run: Run, when: string): Promise<void> {
+  const { world } = run;
+  const startMs = world.nowMs;
+  run.log(`waiting for rest ${when}`);
+  for (let delayMs = 500; ; delayMs = Math.min(2 * delayMs, 10_000)) {
+    const isQuiet = () => world.nowMs > run.activeAtMs + QUIET_MS || unfinished(run).length === 0;
+    await run.until(isQuiet, `handlers come to rest ${when}`, BUSY_MS_MAX);
+    const askedAtMs = world.nowMs;
+    const objections = await run.settle(findObjections(run));
+    if (objections.length === 0 && run.activeAtMs < askedAtMs) return;
+    const isStuck = world.nowMs > Math.max(startMs, run.activeAtMs) + PATIENCE_MS;
+    if (isStuck || world.nowMs > startMs + BUSY_MS_MAX) {
+      throw new Error(`Calls stand still ${when}:\n  ${objections.join("\n  ")}`);
+    }
+    await run.settle(run.pause(delayMs));
+  }
+}
+
+/** What a level has used of each budget, by the name of the budget. */
+export async function readBudgets(run: Run) {
+  const { rules } = await run.administer<LimitUsage>("GET /stet/limits/usage?levels=20");
+  const levels = rules.flatMap((rule) => rule.levels);
+  return new Map(
+    levels.map(({ path, amounts }) => [path, amounts.filter(({ kind }) => kind === "budget")]),
+  );
+}
+
+export async function readView(run: Run, id: string): Promise<InvocationView | undefined> {
+  const { status, text } = await run.ask("admin", `GET /stet/invocations/${id}`);
+  if (status !== 200 && status !== 404) throw new Error(`The view of ${id} is ${status} ${text}`);
+  return status === 200 ? JSON.parse(text) : undefined;
+}
+
+async function findObjections(run: Run): Promise<string[]> {
+  const views = new Map<Call, InvocationView | undefined>();
+  for (const call of unfinished(run)) {
+    if (call.id === undefined && call.isAwaited) await send(run, call);
+    const view = call.id === undefined ? undefined : await readView(run, call.id);
+    const hasEnded = view === undefined ? call.id !== undefined : ENDED.has(view.state);
+    if (hasEnded && !call.isAwaited) await fetchOutcome(run, call, view);
+    else views.set(call, view);
+  }
+  if (views.size === 0) return [];
+  const judge = new Judge(run, views, await readBudgets(run));
+  return [...views].flatMap(([call, view]) => {
+    if (judge.isExcused(call)) return [];
+    const { job, attempts, operations } = call;
+    const limits = [...slotsOf(job), ...job.permits.map((each) => `permit ${pathOf(job, each)}`)];
+    const facts = [routeOf(job), ...limits, ...job.features, ...operations, `${attempts} attempts`];
+    const said = view?.sentence.map(({ text }) => text).join("") ?? "Stet does not know it";
+    return [`${job.name} (${facts.join(", ")}): ${said}`];
+  });
+}
+
+/** Notes the outcome of a call for which no client waits. */
+async function fetchOutcome(run: Run, call: Call, view: InvocationView | undefined) {
+  const { code: status = 404, message: text = "" } = view?.failure ?? {};
+  const isSuccess = view?.state === "succeeded";
+  const own = JSON.stringify({ name: call.job.name });
+  noteOutcome(run, call, isSuccess ? { status: 200, text: own } : { status, text });
+}
+
+/** Decides which calls may wait, from one round of views. */
+class Judge {
+  readonly #run: Run;
+  readonly #views: ReadonlyMap<Call, InvocationView | undefined>;
+  readonly #budgets: Awaited<ReturnType<typeof readBudgets>>;
+  readonly #excused = new Set<Call>();
+
+  constructor(
+    run: Run,
+    views: ReadonlyMap<Call, InvocationView | undefined>,
+    budgets: Awaited<ReturnType<typeof readBudgets>>,
+  ) {
+    [this.#run, this.#views, this.#budgets] = [run, views, budgets];
+    // A call is excused only by calls that were excused before it, so no circle excuses itself.
+    for (let count = -1; count < this.#excused.size; ) {
+      count = this.#excused.size;
+      for (const [call, view] of views) {
+        const waits = view?.waiting_for ?? [];
+        const isTrue = waits.length > 0 && waits.every((wait) => this.#isTrue(call, wait));
+        if (isTrue) this.#excused.add(call);
+      }
+    }
+  }
+
+  isExcused(call: Call): boolean {
+    return this.#excused.has(call);
+  }
+
+  #isTrue(call: Call, wait: WaitingFor): boolean {
+    const { job, isCancelled = false } = call;
+    switch (wait.kind) {
+      case "start":
+        return job.delayMs === LONG_MS && !isCancelled;
+      case "timer":
+        return call.isAsleep === true && (job.lingers || !isCancelled);
+      case "resume":
+        return call.operations.has("pause");
+      case "call":
+        return !isCancelled && this.#some((it) => it.parent === call && it.id === wait.called.id);
+      case "lock":
+        return !isCancelled && this.#isKeyHeld(call, wait.holder);
+      case "group":
+        return wait.mode === job.group && this.#waitsForGroup(call);
+      case "limit":
+        if (wait.cause === "concurrency") return wait.path === job.tenant && this.#isKept(call);
+        if (wait.cause !== "budget" || wait.path !== pathOf(job, MODEL)) return false;
+        return !isCancelled && this.#lacksBudget(call);
+      default:
+        return false;
+    }
+  }
+
+  #some(fits: (call: Call) => boolean): boolean {
+    return [...this.#excused].some(fits);
+  }
+
+  /** @param holder the invocation that Stet names; a batch is none of the calls */
+  #isKeyHeld({ job }: Call, holder?: { id: string; handler: string } | null): boolean {
+    const isNamed = ({ id, job: { group } }: Call) =>
+      holder === undefined ||
+      id === holder?.id ||
+      (group === "batch" && /batch/.test(`${holder?.handler}`));
+    const object = objectOf(job);
+    return object !== undefined && this.#some((it) => objectOf(it.job) === object && isNamed(it));
+  }
+
+  #waitsForGroup(call: Call): boolean {
+    if (matesOf(this.#run, call).some((mate) => this.#excused.has(mate))) return true;
+    if (call.job.group !== "batch") return false;
+    return this.#lacksBudget(call) || this.#isKept(call) || this.#isKeyHeld(call);
+  }
+
+  /** Calls that have run, and may wait, keep all slots of its scope until they end. */
+  #isKept({ job }: Call): boolean {
+    const { hold, concurrency = Number.POSITIVE_INFINITY } = this.#run.rules.get(job.tenant) ?? {};
+    const keepers = [...this.#excused].filter(
+      (other) => other.job.isScoped && other.job.tenant === job.tenant && this.#mayHaveRun(other),
+    );
+    return job.isScoped && hold === "until-end" && keepers.length >= concurrency;
+  }
+
+  /** Faults can end an attempt before it has reached its handler. */
+  #mayHaveRun(call: Call): boolean {
+    const isStarted = (this.#views.get(call)?.started_at ?? null) !== null;
+    return (
+      call.attempts > 0 || (isStarted && (this.#run.isDisturbed || mayBeStopped(this.#run, call)))
+    );
+  }
+
+  #lacksBudget(call: Call): boolean {
+    if (!usesModel(call.job)) return false;
+    const path = pathOf(call.job, MODEL);
+    const waiting = [...this.#views.keys()].filter(
+      ({ job }) => usesModel(job) && job.tenant === call.job.tenant,
+    );
+    return (this.#budgets.get(path) ?? []).some(({ name, count, used }) => {
+      if (name.includes("credits")) return false;
+      const costOf = (one: Call): number => {
+        if (!name.includes("tokens")) return 1;
+        const parts = one.job.group === "batch" ? matesOf(this.#run, one) : [one];
+        return parts.reduce((sum, { job }) => sum + job.tokens, 0);
+      };
+      const left = count - used;
+      // The last hundredth of a budget may be closed to all, once some call does not fit.
+      const isClosed = left - costOf(call) < count / 100 && waiting.some((it) => costOf(it) > left);
+      return costOf(call) > left || isClosed;
+    });
+  }
+}
