@@ -64,7 +64,8 @@ function noteAttempt(run: Run, call: Call, attempt: SimAttempt, first: Call): vo
   }
   // A batch is an invocation of its own, and a restore gives new ids to calls without a key.
   const isOwn = job.group !== "batch" && call.id !== undefined && !run.isRestored;
-  if (isOwn && call.id !== attempt.invocationId && !call.operations.has("restart-as-new")) {
+  const isRestarted = (call.parent ?? call).operations.has("restart-as-new");
+  if (isOwn && call.id !== attempt.invocationId && !isRestarted) {
     throw new Error(`${job.name} is ${call.id}, and also runs as ${attempt.invocationId}`);
   }
   if (job.group !== "batch") call.id ??= attempt.invocationId;

@@ -129,6 +129,10 @@ class Judge {
         return wait.mode === job.group && this.#waitsForGroup(call);
       case "limit":
         if (wait.cause === "concurrency") return wait.path === job.tenant && this.#isKept(call);
+        // Today, a call behind the placeholders of calls that lack its budget names only its scope.
+        if (wait.cause === null && job.isScoped && wait.path.split("/")[0] === job.tenant) {
+          return !isCancelled && job.limit === MODEL && this.#lacksBudget(call);
+        }
         if (wait.cause !== "budget" || wait.path !== pathOf(job, MODEL)) return false;
         return !isCancelled && this.#lacksBudget(call);
       default:

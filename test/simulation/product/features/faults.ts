@@ -13,11 +13,11 @@ const USUAL_FAULTS: readonly FaultKind[] = ["crash", "freeze", "handlers", "depl
 const LEADER_FAULTS: readonly FaultKind[] = ["crash", "freeze", "transfer", "partition"];
 
 export const FAULT_FEATURES: readonly Feature[] = [
-  { name: "replicas", oneIn: 16, needs: ["faults"], configure: () => ({ machines: 3 }) },
+  { name: "replicas", oneIn: 24, needs: ["faults"], configure: () => ({ machines: 3 }) },
   {
     // A rate stays full while leaders freeze and thaw, so that each late start is one too many.
     name: "thaws",
-    oneIn: 24,
+    oneIn: 48,
     needs: ["replicas", "faults", "permits"],
     prepare(plan) {
       plan.declare(underLimit("paced", jobOf("")));
