@@ -438,6 +438,30 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     to: "const ordered = paths.toReversed().flatMap(",
   },
   {
+    name: "a lease never ends",
+    file: "src/core/state-machine/flow-control/leases.ts",
+    from: "const FIRST_LEASE_MS = 2_000;",
+    to: "const FIRST_LEASE_MS = 2_000_000_000;",
+  },
+  {
+    name: "a lease does not double when it was lost",
+    file: "src/core/state-machine/flow-control/leases.ts",
+    from: "const DOUBLINGS_MAX = 20;",
+    to: "const DOUBLINGS_MAX = 0;",
+  },
+  {
+    name: "a lease ends without a placeholder in the scope",
+    file: "src/core/state-machine/flow-control/leases.ts",
+    from: "if (!hasSlots) return;",
+    to: "if (hasSlots || !hasSlots) return;",
+  },
+  {
+    name: "a large call blocks the budget of its whole level",
+    file: "src/core/state-machine/flow-control/home/obstacles.ts",
+    from: "if (leftOf(reading, budget) * BUDGET_STEPS < count) return",
+    to: "if (count > 0) return",
+  },
+  {
     name: "a stream keeps nothing of a journaled draft that a late run has discarded",
     file: "src/core/state-machine/streams/drafts.ts",
     from: "if (past?.isKept === false) appendAgain(edit, past);",
