@@ -53,6 +53,7 @@ const LONG_FILES: readonly string[] = [
 const LONG_UNIT_FILES: readonly string[] = [
   "simulation/node-simulation",
   "unit/runtime/partition-store/determinism",
+  "simulation/product-simulation",
   "simulation/feature-simulation",
   "simulation/backup-histories",
   "simulation/odd-requests",

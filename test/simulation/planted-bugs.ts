@@ -46,8 +46,12 @@ const CHECKS: readonly Check[] = [
   },
   {
     name: "simulated product",
-    command: [SIMULATION, "--kind", "product", "--seeds", "120", "--once"],
+    command: [SIMULATION, "--kind", "product", "--seeds", "60", "--once"],
   },
+  ...["fairness", "thaws"].map((feature) => ({
+    name: `simulated ${feature}`,
+    command: [SIMULATION, "--kind", "product", "--with", feature, "--seeds", "12", "--once"],
+  })),
   {
     name: "simulated streams",
     command: [SIMULATION, "--kind", "streams", "--seeds", "20", "--once"],
@@ -195,7 +199,9 @@ function closestTo(file: string): string {
   if (file.includes("schedule")) return "simulated schedules";
   if (file.includes("/streams/")) return "simulated streams";
   if (/\/objects\/|merge-catalogue/.test(file)) return "simulated objects";
-  if (/flow-control|attempt-starter/.test(file)) return "simulated product";
+  if (file.includes("attempt-starter")) return "simulated thaws";
+  if (file.includes("home/turns")) return "simulated fairness";
+  if (file.includes("flow-control")) return "simulated product";
   if (/backup|change-feed|encryption|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";
 }

@@ -5,9 +5,7 @@ import { Pairs } from "./product/pairs.ts";
 import { ProductSimulation } from "./product/product-simulation.ts";
 
 /** `make sim ARGS=--cover` prints new ones when the table of features has changed. */
-const SEEDS = [
-  2375, 1236, 1440, 130, 2510, 1790, 53, 936, 1112, 93, 1855, 30, 355, 928, 146, 69, 1621,
-];
+const SEEDS = [1300, 2917, 393, 580, 2025, 227, 1694, 1957, 1061];
 
 test("the seeds combine every pair of features", () => {
   const pairs = new Pairs();

@@ -5,6 +5,7 @@ import { parseArgs } from "node:util";
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { FeatureSimulation } from "../features/feature-simulation.ts";
 import { ObjectSimulation } from "../objects/object-simulation.ts";
+import { FEATURES } from "../product/features/index.ts";
 import { Pairs, seedsForAllPairs } from "../product/pairs.ts";
 import { ProductSimulation } from "../product/product-simulation.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
@@ -33,6 +34,7 @@ Options:
                  whether each call that waits has a reason; streams: drafts of steps that
                  are retried, and their readers; objects: lists and expiry through changed
                  settings, restores and resizes (default: nodes and raft)
+  --with FEATURE with --kind product: only the seeds that have this feature, such as restore
   --cover        print seeds of --kind product that combine every pair of features, and run none
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
                  one seed unless --seeds says more; takes some minutes, and says how far it is
@@ -77,6 +79,7 @@ async function main(): Promise<number> {
         whole: { type: "boolean", default: false },
         part: { type: "string" },
         threads: { type: "string", default: "1" },
+        with: { type: "string" },
         cover: { type: "boolean", default: false },
         once: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
@@ -102,7 +105,8 @@ async function main(): Promise<number> {
   let passed = 0;
   let failed = 0;
   let events = 0;
-  for (let seed = from; seed < from + seeds; seed++) {
+  const next = values.with === undefined ? (seed: number) => seed : seedFinderOf(values.with);
+  for (let count = 1, seed = next(from); count <= seeds; count++, seed = next(seed + 1)) {
     if (performance.now() - startedAtMs > limitMs || (values.once && failed > 0)) break;
     for (const [kind, simulate] of simulations) {
       try {
@@ -117,7 +121,6 @@ async function main(): Promise<number> {
         print(`Again, with a trace: make sim SEED=${seed} KIND=${kind}${args}`);
       }
     }
-    const count = seed - from + 1;
     if (count % PROGRESS_SEEDS === 0) print(`${count} seeds, ${events} events, ${failed} failed`);
   }
   const elapsed = ((performance.now() - startedAtMs) / 1_000).toFixed(1);
@@ -125,6 +128,17 @@ async function main(): Promise<number> {
   print(`${events} events in ${elapsed} s`);
   print(`${passed} passed, ${failed} failed`);
   return failed === 0 ? 0 : 1;
+}
+
+/** Returns what finds the first seed with a feature, from some seed on. */
+function seedFinderOf(feature: string): (from: number) => number {
+  const names = FEATURES.map(({ name }) => name);
+  if (!names.includes(feature)) throw new UsageError(`--with is one of: ${names.join(", ")}`);
+  return (from) => {
+    let seed = from;
+    while (!new ProductSimulation(seed).plan.has(feature)) seed++;
+    return seed;
+  };
 }
 
 /** What has to be said again beside seed and kind. */

@@ -80,7 +80,7 @@ export function noteOutcome(run: Run, call: Call, { status, text }: Outcome): vo
   }
 }
 
-function isPossible(run: Run, call: Call, { status, text }: Outcome): boolean {
+export function isPossible(run: Run, call: Call, { status, text }: Outcome): boolean {
   const { job } = call;
   const mates = matesOf(run, call);
   const mayConflict = mayBeStopped(run, call) || job.group === "refuse";

@@ -68,7 +68,7 @@ function noteAttempt(run: Run, call: Call, attempt: SimAttempt, first: Call): vo
   if (isOwn && call.id !== attempt.invocationId && !isRestarted) {
     throw new Error(`${job.name} is ${call.id}, and also runs as ${attempt.invocationId}`);
   }
-  if (job.group !== "batch") call.id ??= attempt.invocationId;
+  if (job.group !== "batch" && !isOwn && !isRestarted) call.id = attempt.invocationId;
   call.attempts++;
   call.lastPath = attempt.path;
   run.activeAtMs = run.world.nowMs;

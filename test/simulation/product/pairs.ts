@@ -38,18 +38,19 @@ export class Pairs {
   }
 }
 
-/** Few seeds that combine every pair. It prefers those with one machine, which cost far less. */
+/** Seeds that combine every pair, and together take little time. */
 export function seedsForAllPairs(): readonly number[] {
   const candidates = Array.from({ length: CANDIDATES }, (_, at) => {
     const plan = new Plan(at + 1, FEATURES);
-    return { seed: at + 1, pairs: [...pairsOf(plan)], cost: plan.has("replicas") ? 4 : 1 };
+    return { seed: at + 1, pairs: [...pairsOf(plan)], cost: costOf(plan) };
   });
   const seeds: number[] = [];
   for (const missing = new Set(ALL); missing.size > 0; ) {
     for (const each of candidates) each.pairs = each.pairs.filter((pair) => missing.has(pair));
-    const best = candidates.reduce((one, other) =>
-      other.pairs.length / other.cost > one.pairs.length / one.cost ? other : one,
-    );
+    // The first seed has the most pairs at any price, since those of rare features need it anyway.
+    const worthOf = ({ pairs, cost }: (typeof candidates)[number]) =>
+      pairs.length / (seeds.length === 0 ? 1 : cost);
+    const best = candidates.reduce((one, other) => (worthOf(other) > worthOf(one) ? other : one));
     if (best.pairs.length === 0) {
       const names = [...missing].map((pair) => featuresOf(pair).map(({ name }) => name));
       throw new Error(`No seed up to ${CANDIDATES} combines ${names.join("; ")}`);
@@ -58,6 +59,11 @@ export function seedsForAllPairs(): readonly number[] {
     seeds.push(best.seed);
   }
   return seeds;
+}
+
+/** A rough measure of processor time. Features are rare because they are costly. */
+function costOf({ features }: Plan): number {
+  return features.reduce((sum, { oneIn = 2, probe }) => sum + oneIn - 2 + Number(!!probe), 10);
 }
 
 function pairsOf({ features, jobs }: Plan): ReadonlySet<number> {

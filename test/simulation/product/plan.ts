@@ -23,6 +23,8 @@ type Metadata = Readonly<Record<string, string>>;
 export const CREDITS = "1000000000000credits/1mo";
 export const TRAFFIC_MS = 3_000;
 const JOBS = 24;
+/** The multiples of this seed have all features. */
+const FULL_EVERY = 100;
 const DAY_MS = 86_400_000;
 
 /** What a seed has drawn: features, rules, services and calls. It follows from the seed alone. */
@@ -41,7 +43,7 @@ export class Plan {
       new SimRandom(crc32(`${name} ${seed}`)).oneIn(oneIn),
     );
     const needed = drawn.flatMap(({ name, needs = [], shape }) => [name, ...needs, shape?.on]);
-    this.features = table.filter(({ name }) => needed.includes(name));
+    this.features = table.filter(({ name }) => seed % FULL_EVERY === 0 || needed.includes(name));
     const random = new SimRandom(seed);
     this.#random = random;
     // From 2 s on, an invocation gives its slots away until its retry.

@@ -5,7 +5,8 @@
  */
 import type { LimitUsage } from "#core/api-types/limits";
 import type { InvocationView, WaitingFor } from "#core/api-types/views";
-import { matesOf, mayBeStopped, noteOutcome, send } from "./client.ts";
+import type { InvocationId } from "#core/model/index";
+import { isPossible, matesOf, mayBeStopped, noteOutcome, send } from "./client.ts";
 import { type Call, LONG_MS, MODEL, objectOf, pathOf, routeOf, slotsOf, usesModel } from "./job.ts";
 import { PATIENCE_MS, type Run } from "./run.ts";
 
@@ -60,7 +61,13 @@ async function findObjections(run: Run): Promise<string[]> {
   for (const call of unfinished(run)) {
     if (call.id === undefined && call.isAwaited) await send(run, call);
     const view = call.id === undefined ? undefined : await readView(run, call.id);
-    const hasEnded = view === undefined ? call.id !== undefined : ENDED.has(view.state);
+    const isGone = call.id !== undefined && isPossible(run, call, { status: 404, text: "" });
+    const hasEnded = view === undefined ? isGone : ENDED.has(view.state);
+    // After a restore, a parent that stays suspended does not tell the id of its child again.
+    for (const wait of view?.waiting_for ?? []) {
+      if (wait.kind !== "call" || call.job.child === undefined) continue;
+      run.callOf(call.job.child.name).id ??= wait.called.id as InvocationId;
+    }
     if (hasEnded && !call.isAwaited) await fetchOutcome(run, call, view);
     else views.set(call, view);
   }
@@ -129,11 +136,9 @@ class Judge {
         return wait.mode === job.group && this.#waitsForGroup(call);
       case "limit":
         if (wait.cause === "concurrency") return wait.path === job.tenant && this.#isKept(call);
-        // Today, a call behind the placeholders of calls that lack its budget names only its scope.
-        if (wait.cause === null && job.isScoped && wait.path.split("/")[0] === job.tenant) {
-          return !isCancelled && job.limit === MODEL && this.#lacksBudget(call);
-        }
-        if (wait.cause !== "budget" || wait.path !== pathOf(job, MODEL)) return false;
+        // A call that stays in its scope behind others that wait for its limit is told no cause.
+        if (wait.cause !== "budget" && wait.held_in?.split("/")[0] !== job.tenant) return false;
+        if (wait.path !== pathOf(job, MODEL)) return false;
         return !isCancelled && this.#lacksBudget(call);
       default:
         return false;

@@ -9,7 +9,8 @@ import { CREDITS, TRAFFIC_MS } from "../plan.ts";
 import { RECOVERY_MS, type Run } from "../run.ts";
 import { followLink } from "./connectors.ts";
 
-const USUAL_FAULTS: readonly FaultKind[] = ["crash", "freeze", "handlers", "deployment-down"];
+const HANDLER_FAULTS: readonly FaultKind[] = ["handlers", "deployment-down"];
+const USUAL_FAULTS: readonly FaultKind[] = ["crash", "freeze", ...HANDLER_FAULTS];
 const LEADER_FAULTS: readonly FaultKind[] = ["crash", "freeze", "transfer", "partition"];
 
 export const FAULT_FEATURES: readonly Feature[] = [
@@ -17,7 +18,7 @@ export const FAULT_FEATURES: readonly Feature[] = [
   {
     // A rate stays full while leaders freeze and thaw, so that each late start is one too many.
     name: "thaws",
-    oneIn: 48,
+    oneIn: 100,
     needs: ["replicas", "faults", "permits"],
     prepare(plan) {
       plan.declare(underLimit("paced", jobOf("")));
@@ -79,6 +80,10 @@ async function injectFaults(run: Run): Promise<void> {
   const drawn = cluster.faults.kinds.filter((kind) => kind !== "clock" && random.oneIn(2));
   const alone = drawn.filter((kind) => kind !== "add-machine");
   cluster.faults.kinds = [...USUAL_FAULTS, ...(hasReplicas ? [...drawn, ...LEADER_FAULTS] : alone)];
+  if (plan.has("fairness")) {
+    // A turn whose attempt fails is lost to the ledger, which counts shares where handlers start.
+    cluster.faults.kinds = cluster.faults.kinds.filter((kind) => !HANDLER_FAULTS.includes(kind));
+  }
   const endMs = world.nowMs + random.between(TRAFFIC_MS, hasReplicas ? 10_000 : 5_000);
   while (world.nowMs < endMs) {
     await world.runFor(random.between(1, 1_000));
@@ -106,7 +111,7 @@ async function freezeAtWork({ bank: { cluster }, world, random }: Run): Promise<
   await world.runUntil(() => isLate || servers.some(isAtWork), RECOVERY_MS);
   const server = servers.find(isAtWork);
   if (server === undefined) return 0;
-  await world.runFor(random.nextBelow(15) / 10);
+  await world.runFor(random.nextBelow(12) / 8);
   const [{ run }, frozenMs] = [server, random.between(1_500, 3_000)];
   cluster.log(`${server.name} freezes at work`);
   server.freeze();
@@ -147,12 +152,9 @@ async function restore(run: Run): Promise<void> {
   await world.runFor(2_000);
   const calls = [...run.calls.values()];
   for (const call of calls.filter((each) => !run.backedUp.includes(each))) {
-    Object.assign(call, {
-      id: undefined,
-      outcome: undefined,
-      isAwaited: false,
-      isCancelled: false,
-    });
+    Object.assign(call, { outcome: undefined, isAwaited: false, isCancelled: false });
+    // The backup may have a record's call at its end, and then nobody would tell its id again.
+    if (!call.job.features.has("Kafka")) call.id = undefined;
   }
   const restorePartitions = random.oneIn(3) ? random.between(1, 4) : undefined;
   const wish = { restoreBackup: "latest", restorePartitions, wallMs: world.wallMs };

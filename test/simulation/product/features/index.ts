@@ -5,12 +5,14 @@ import { FAULT_FEATURES } from "./faults.ts";
 import { LIMIT_FEATURES } from "./limits.ts";
 import { LOAD_FEATURES } from "./loads.ts";
 import { OPERATOR_FEATURES } from "./operators.ts";
+import { WAY_IN_FEATURES } from "./ways-in.ts";
 
 /**
  * The table of features. A new one needs one entry in one of these lists, and then the seeds that
  * `make sim ARGS=--cover` prints go into `product-simulation.test.ts`.
  */
 export const FEATURES: readonly Feature[] = [
+  ...WAY_IN_FEATURES,
   ...LIMIT_FEATURES,
   ...CALL_FEATURES,
   ...CONNECTOR_FEATURES,

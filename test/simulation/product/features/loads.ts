@@ -1,9 +1,9 @@
 /** Patterns of load that random calls seldom make. Each has limits of its own. */
+import type { LimitUsage } from "#core/api-types/limits";
 import type { ClusterOverview } from "#core/api-types/server";
 import { expectSuccess, startJob } from "../client.ts";
 import type { Feature } from "../feature.ts";
 import { type Call, type Job, jobOf, underLimit } from "../job.ts";
-import { readView } from "../rest.ts";
 import { RECOVERY_MS, type Run } from "../run.ts";
 
 const WEIGHTS = { a: 2, b: 3, c: 4 };
@@ -21,6 +21,7 @@ export const LOAD_FEATURES: readonly Feature[] = [
       plan.addRule("fair", { concurrency: 2, rates: ["60/1s"] });
       for (const [key, weight] of Object.entries(WEIGHTS)) plan.addRule(`fair/${key}`, { weight });
     },
+    setUp: queueTurns,
     traffic: takeTurns,
   },
   {
@@ -80,7 +81,7 @@ function awaitSuccesses(run: Run, calls: readonly Call[], what: string): Promise
 }
 
 /** Three tenants and a lower priority all have a backlog when their limit opens. */
-async function takeTurns(run: Run): Promise<void> {
+async function queueTurns(run: Run): Promise<void> {
   const each = run.random.oneIn(8) ? 32 : 6;
   const jobsOf = (tenant: string, length: number, more = {}) =>
     Array.from({ length }, (_, i) =>
@@ -92,7 +93,11 @@ async function takeTurns(run: Run): Promise<void> {
     ...jobsOf("low", each + 4, { priority: 4 }),
   ]);
   await run.pause(1_000);
+}
+
+async function takeTurns(run: Run): Promise<void> {
   const { ledger } = run;
+  const each = [...run.calls.keys()].filter((name) => name.startsWith("turn-a")).length / WEIGHTS.a;
   const turns = () => ledger.under("fair").filter(({ isFirst }) => isFirst);
   // In so many turns, no tenant runs out of calls.
   const [before, contested] = [turns().length, Math.floor(8.5 * each)];
@@ -149,12 +154,10 @@ async function workOffBacklog(run: Run): Promise<void> {
     backlog.push(await run.settle(startJob(run, bulk)));
   }
   await run.settle(run.pause(6_000));
-  const views = await run.settle(Promise.all(backlog.map(({ id }) => readView(run, `${id}`))));
-  const atShared = views.filter((view) => /"path":"shared/.test(JSON.stringify(view?.waiting_for)));
-  if (atShared.length > BACKLOG.slots) {
-    throw new Error(
-      `${atShared.length} calls of a scope with ${BACKLOG.slots} slots wait elsewhere`,
-    );
+  const usage = await run.settle(run.administer<LimitUsage>("GET /stet/limits/usage?rule=shared"));
+  const queued = usage.rules[0]?.waiting;
+  if (queued !== BACKLOG.slots) {
+    throw new Error(`${queued} calls of a scope with ${BACKLOG.slots} slots wait at their limit`);
   }
   await awaitSuccesses(run, backlog, "a backlog is worked off");
   const order = run.ledger.under("bulk").map(({ name }) => Number(name.slice("bulk".length)));

@@ -1,0 +1,71 @@
+/** Other ways than HTTP in which calls arrive. */
+import type { ScheduleReply } from "#core/api-types/schedules";
+import type { InvocationId } from "#core/model/index";
+import { SimKafka } from "../../nodes/sim-kafka.ts";
+import { noteId } from "../client.ts";
+import type { Feature } from "../feature.ts";
+import { inputOf, routeOf, targetOf } from "../job.ts";
+
+const BROKER = "kafka-1";
+
+export const WAY_IN_FEATURES: readonly Feature[] = [
+  {
+    name: "schedules",
+    // Today, a group takes the call of a schedule with another key and input than it fires with.
+    shape: { oneIn: 6, choice: "way in", excludes: ["group"] },
+    async setUp(run) {
+      for (const { job } of run.callsWith("schedules")) {
+        const at = [new Date(run.world.wallMs + 2_000 + job.startMs)];
+        const call = { call: routeOf(job), json: inputOf(job), limit_key: job.limitKey };
+        const { scope } = targetOf(job);
+        await run.administer(`PUT /stet/schedules/${job.name}`, { ...call, scope, at });
+      }
+    },
+    async enter(run, call) {
+      for (await run.pause(2_000); ; await run.pause(500)) {
+        const line = `GET /stet/schedules/${call.job.name}`;
+        const { running, results, calls } = await run.administer<ScheduleReply>(line);
+        if (calls > 1) throw new Error(`The schedule ${call.job.name} has made ${calls} calls`);
+        const [first] = [...running, ...results];
+        if (first === undefined) continue;
+        return noteId(run, call, first.invocation_id as InvocationId);
+      }
+    },
+  },
+  {
+    name: "Kafka",
+    oneIn: 3,
+    shape: {
+      oneIn: 6,
+      choice: "way in",
+      // Records have no scope, and today a group may take them out of order. Their ids are known
+      // only once they run, so none of them may have a reason to wait before.
+      excludes: ["scopes", "group", "keys", "tenant", "operation", "restart"],
+    },
+    configure({ world, plan }) {
+      const kafka = new SimKafka(world);
+      const broker = kafka.addBroker(BROKER);
+      for (const job of plan.jobs.filter(({ features }) => features.has("Kafka"))) {
+        broker.createTopic(job.name, 1);
+        const record = { key: job.name, value: JSON.stringify(inputOf(job)) };
+        const log = broker.topics.get(job.name)?.logs[0];
+        world.after(job.startMs + 1_000, () =>
+          log?.append([{ ...record, timestampMs: world.wallMs }]),
+        );
+      }
+      return { kafka };
+    },
+    async setUp(run) {
+      const properties = { "bootstrap.servers": BROKER };
+      await run.administer("POST /kafka-clusters", { name: "c", properties });
+      for (const { job } of run.callsWith("Kafka")) {
+        const [source, sink] = [`kafka://c/${job.name}`, `service://${routeOf(job)}`];
+        const options = { "auto.offset.reset": "earliest" };
+        await run.administer("POST /subscriptions", { source, sink, options });
+      }
+    },
+    async enter() {
+      // The broker has the record, also after a restore.
+    },
+  },
+];
