@@ -18,6 +18,7 @@ export async function checkCharges(run: Run): Promise<void> {
       call.job.group === undefined &&
       !call.job.features.has("max_wait") &&
       !mayBeStopped(run, call) &&
+      (call.parent ?? call).operations.size === 0 &&
       call.operations.size === 0;
     const sumOf = (some: readonly Call[]) => some.reduce((sum, { job }) => sum + job.credits, 0);
     const doubtful = own.filter((call) => !isCertain(call));

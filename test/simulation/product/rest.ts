@@ -7,8 +7,21 @@ import type { LimitUsage } from "#core/api-types/limits";
 import type { InvocationView, WaitingFor } from "#core/api-types/views";
 import type { InvocationId } from "#core/model/index";
 import { isPossible, matesOf, mayBeStopped, noteOutcome, send } from "./client.ts";
-import { type Call, LONG_MS, MODEL, objectOf, pathOf, routeOf, slotsOf, usesModel } from "./job.ts";
+import {
+  areMates,
+  type Call,
+  LONG_MS,
+  MODEL,
+  objectOf,
+  pathOf,
+  routeOf,
+  slotsOf,
+  targetOf,
+  usesModel,
+} from "./job.ts";
 import { PATIENCE_MS, type Run } from "./run.ts";
+
+type LimitWait = Extract<WaitingFor, { readonly kind: "limit" }>;
 
 /** Handlers have done nothing for so long before anybody asks for reasons. */
 const QUIET_MS = 1_500;
@@ -72,6 +85,7 @@ async function findObjections(run: Run): Promise<string[]> {
     else views.set(call, view);
   }
   if (views.size === 0) return [];
+  await addBatches(run, views);
   const judge = new Judge(run, views, await readBudgets(run));
   return [...views].flatMap(([call, view]) => {
     if (judge.isExcused(call)) return [];
@@ -81,6 +95,32 @@ async function findObjections(run: Run): Promise<string[]> {
     const said = view?.sentence.map(({ text }) => text).join("") ?? "Stet does not know it";
     return [`${job.name} (${facts.join(", ")}): ${said}`];
   });
+}
+
+/** A batch is an invocation that no client has called. Those that views name are judged too. */
+async function addBatches(run: Run, views: Map<Call, InvocationView | undefined>): Promise<void> {
+  const seen = new Set<string | null | undefined>(Array.from(views.keys(), ({ id }) => id));
+  for (const [call, view] of views) {
+    for (const id of view?.waiting_for.flatMap(namedIn) ?? []) {
+      const found = seen.has(id) ? undefined : await readView(run, id);
+      seen.add(id);
+      const member = [...run.calls.values()].find(({ job }) => {
+        const { handler, scope = null, key = null } = targetOf(job);
+        const isTarget = handler === found?.handler && scope === found.scope && key === found.key;
+        return job.group === "batch" && job.tenant === call.job.tenant && isTarget;
+      });
+      if (member === undefined) continue;
+      const job = { ...member.job, name: `the batch ${id}` };
+      const attempts = Number(found?.started_at !== null);
+      views.set({ job, id: id as InvocationId, attempts, operations: new Set() }, found);
+    }
+  }
+}
+
+function namedIn(wait: WaitingFor): readonly string[] {
+  if (wait.kind === "lock") return wait.holder ? [wait.holder.id] : [];
+  if (wait.kind === "group") return wait.runner ? [wait.runner] : [];
+  return wait.kind === "limit" ? (wait.holders ?? []).map(({ id }) => id) : [];
 }
 
 /** Notes the outcome of a call for which no client waits. */
@@ -131,11 +171,11 @@ class Judge {
       case "call":
         return !isCancelled && this.#some((it) => it.parent === call && it.id === wait.called.id);
       case "lock":
-        return !isCancelled && this.#isKeyHeld(call, wait.holder);
+        return !isCancelled && this.#isKeyHeld(call, wait.holder?.id);
       case "group":
-        return wait.mode === job.group && this.#waitsForGroup(call);
+        return wait.mode === job.group && this.#some((other) => areMates(job, other.job));
       case "limit":
-        if (wait.cause === "concurrency") return wait.path === job.tenant && this.#isKept(call);
+        if (wait.cause === "concurrency") return this.#isKept(call, wait);
         // A call that stays in its scope behind others that wait for its limit is told no cause.
         if (wait.cause !== "budget" && wait.held_in?.split("/")[0] !== job.tenant) return false;
         if (wait.path !== pathOf(job, MODEL)) return false;
@@ -149,37 +189,28 @@ class Judge {
     return [...this.#excused].some(fits);
   }
 
-  /** @param holder the invocation that Stet names; a batch is none of the calls */
-  #isKeyHeld({ job }: Call, holder?: { id: string; handler: string } | null): boolean {
-    const isNamed = ({ id, job: { group } }: Call) =>
-      holder === undefined ||
-      id === holder?.id ||
-      (group === "batch" && /batch/.test(`${holder?.handler}`));
+  #isKeyHeld({ job }: Call, holder: string | undefined): boolean {
     const object = objectOf(job);
-    return object !== undefined && this.#some((it) => objectOf(it.job) === object && isNamed(it));
+    const isHolder = (other: Call) => other.id === holder && objectOf(other.job) === object;
+    return object !== undefined && this.#some(isHolder);
   }
 
-  #waitsForGroup(call: Call): boolean {
-    if (matesOf(this.#run, call).some((mate) => this.#excused.has(mate))) return true;
-    if (call.job.group !== "batch") return false;
-    return this.#lacksBudget(call) || this.#isKept(call) || this.#isKeyHeld(call);
-  }
-
-  /** Calls that have run, and may wait, keep all slots of its scope until they end. */
-  #isKept({ job }: Call): boolean {
-    const { hold, concurrency = Number.POSITIVE_INFINITY } = this.#run.rules.get(job.tenant) ?? {};
+  /** Calls that have run, and may wait, keep all slots of a level of its scope until they end. */
+  #isKept({ job }: Call, { path, holders = [] }: LimitWait): boolean {
+    const { hold, concurrency = Number.POSITIVE_INFINITY } = this.#run.rules.get(path) ?? {};
     const keepers = [...this.#excused].filter(
-      (other) => other.job.isScoped && other.job.tenant === job.tenant && this.#mayHaveRun(other),
+      (other) => other.job.isScoped && other.job.tenant === path && this.#mayHaveRun(other),
     );
-    return job.isScoped && hold === "until-end" && keepers.length >= concurrency;
+    const isFull = hold === "until-end" && keepers.length >= concurrency;
+    const areNamed = holders.every(({ id }) => keepers.some((keeper) => keeper.id === id));
+    return job.isScoped && path === job.tenant && isFull && areNamed;
   }
 
-  /** Faults can end an attempt before it has reached its handler. */
+  /** A fault or an operator can end an attempt before it has reached its handler. */
   #mayHaveRun(call: Call): boolean {
     const isStarted = (this.#views.get(call)?.started_at ?? null) !== null;
-    return (
-      call.attempts > 0 || (isStarted && (this.#run.isDisturbed || mayBeStopped(this.#run, call)))
-    );
+    const mayBeUnseen = this.#run.isDisturbed || call.operations.size > 0;
+    return call.attempts > 0 || (isStarted && (mayBeUnseen || mayBeStopped(this.#run, call)));
   }
 
   #lacksBudget(call: Call): boolean {

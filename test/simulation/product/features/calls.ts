@@ -118,7 +118,7 @@ export const CALL_FEATURES: readonly Feature[] = [
 ];
 
 function groupOf(mode: GroupMode, metadata: Readonly<Record<string, string>>): Feature {
-  // The run of a batch is no call of the ledger, so nothing but limits and keys may hold it up.
+  // The ledger notes permits, children and links for a call, and a batch is none of its calls.
   const excludes = mode === "batch" ? ["permits", "children", "links"] : [];
   return {
     name: mode,

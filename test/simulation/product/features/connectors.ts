@@ -10,6 +10,27 @@ import type { Run } from "../run.ts";
 
 export const CONNECTOR_FEATURES: readonly Feature[] = [
   {
+    name: "encryption",
+    oneIn: 3,
+    configure({ folder }) {
+      const masterKeyFile = join(folder, "master.key");
+      writeFileSync(masterKeyFile, "a".repeat(64));
+      const backup = { intervalMs: undefined, archiveIntervalMs: undefined };
+      return { encryption: { masterKeyFile }, backup };
+    },
+    async setUp(run) {
+      const isActive = (report: unknown) => (report as { state: string }).state === "active";
+      while (!isActive(await run.bank.cluster.operate("keys.list", {}))) await run.pause(200);
+    },
+    async check(run) {
+      const { last } = await run.bank.backUp();
+      if (last === undefined) throw new Error("The cluster makes no backup");
+      for (const [key, { bytes }] of run.bank.store.objects) {
+        if (Buffer.from(bytes).includes(MARK)) throw new Error(`${key} shows an input`);
+      }
+    },
+  },
+  {
     name: "streams",
     shape: { oneIn: 3 },
     async step(_run, { job }, attempt) {
@@ -92,27 +113,6 @@ export const CONNECTOR_FEATURES: readonly Feature[] = [
         throw new Error(
           `The feed has the end of ${job.name} in the scopes ${JSON.stringify(scopes)}`,
         );
-      }
-    },
-  },
-  {
-    name: "encryption",
-    oneIn: 3,
-    configure({ folder }) {
-      const masterKeyFile = join(folder, "master.key");
-      writeFileSync(masterKeyFile, "a".repeat(64));
-      const backup = { intervalMs: undefined, archiveIntervalMs: undefined };
-      return { encryption: { masterKeyFile }, backup };
-    },
-    async setUp(run) {
-      const isActive = (report: unknown) => (report as { state: string }).state === "active";
-      while (!isActive(await run.bank.cluster.operate("keys.list", {}))) await run.pause(200);
-    },
-    async check(run) {
-      const { last } = await run.bank.backUp();
-      if (last === undefined) throw new Error("The cluster makes no backup");
-      for (const [key, { bytes }] of run.bank.store.objects) {
-        if (Buffer.from(bytes).includes(MARK)) throw new Error(`${key} shows an input`);
       }
     },
   },

@@ -12,10 +12,12 @@ import { WAY_IN_FEATURES } from "./ways-in.ts";
  * `make sim ARGS=--cover` prints go into `product-simulation.test.ts`.
  */
 export const FEATURES: readonly Feature[] = [
+  // These are set up first, so that they miss no call.
+  ...CONNECTOR_FEATURES,
+  // These shape calls before the many that they exclude.
   ...WAY_IN_FEATURES,
   ...LIMIT_FEATURES,
   ...CALL_FEATURES,
-  ...CONNECTOR_FEATURES,
   ...OPERATOR_FEATURES,
   ...LOAD_FEATURES,
   ...FAULT_FEATURES,
