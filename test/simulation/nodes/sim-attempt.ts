@@ -68,7 +68,7 @@ export class SimAttempt implements HandlerRunner {
   isCutAfterOutput = false;
   /** It suspends only when the server asks for that. */
   isPatient = false;
-  /** As the SDKs do, it tells the server what it awaits, and begins no step after a cancellation. */
+  /** Like an SDK, it says what it awaits, and begins no step after a cancellation. */
   followsSdk = false;
   readonly deployment: SimDeployment;
   readonly ledger: SimLedger;

@@ -1,7 +1,7 @@
 /** Clients that call over HTTP, and judge whether an outcome can be that of their own call. */
 import type { InvocationId } from "#core/model/index";
 import { areMates, type Call, inputOf, type Job, type Outcome, routeOf } from "./job.ts";
-import type { Answer, Run } from "./run.ts";
+import { type Answer, BUSY_MS_MAX, IDLE_MS_MAX, type Run } from "./run.ts";
 
 /** Starts a call, and lets a client wait for its outcome. Resolves when it is under way. */
 export async function start(run: Run, call: Call): Promise<void> {
@@ -25,10 +25,13 @@ export async function startJob(run: Run, job: Job): Promise<Call> {
   return call;
 }
 
-/** Starts a job, and throws unless it succeeds soon. */
+/** Starts a job, and throws if handlers stand still before it has succeeded. */
 export async function expectSuccess(run: Run, job: Job, what: string): Promise<Call> {
   const call = await run.settle(startJob(run, job));
-  await run.until(() => call.outcome?.status === 200, what);
+  const startMs = run.world.nowMs;
+  const isIdle = () => run.world.nowMs > Math.max(startMs, run.activeAtMs) + IDLE_MS_MAX;
+  await run.until(() => call.outcome !== undefined || isIdle(), what, BUSY_MS_MAX);
+  if (call.outcome?.status !== 200) throw new Error(`It is not true that ${what}`);
   return call;
 }
 

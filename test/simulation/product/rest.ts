@@ -19,14 +19,12 @@ import {
   targetOf,
   usesModel,
 } from "./job.ts";
-import { PATIENCE_MS, type Run } from "./run.ts";
+import { BUSY_MS_MAX, IDLE_MS_MAX, type Run } from "./run.ts";
 
 type LimitWait = Extract<WaitingFor, { readonly kind: "limit" }>;
 
 /** Handlers have done nothing for so long before anybody asks for reasons. */
 const QUIET_MS = 1_500;
-/** Calls that keep handlers busy for so long never end. */
-const BUSY_MS_MAX = 600_000;
 const ENDED = new Set(["succeeded", "failed", "cancelled", "killed"]);
 
 export function unfinished(run: Run): Call[] {
@@ -46,7 +44,7 @@ export async function awaitRest(run: Run, when: string): Promise<void> {
     const askedAtMs = world.nowMs;
     const objections = await run.settle(findObjections(run));
     if (objections.length === 0 && run.activeAtMs < askedAtMs) return;
-    const isStuck = world.nowMs > Math.max(startMs, run.activeAtMs) + PATIENCE_MS;
+    const isStuck = world.nowMs > Math.max(startMs, run.activeAtMs) + IDLE_MS_MAX;
     if (isStuck || world.nowMs > startMs + BUSY_MS_MAX) {
       throw new Error(`Calls stand still ${when}:\n  ${objections.join("\n  ")}`);
     }
@@ -81,8 +79,8 @@ async function findObjections(run: Run): Promise<string[]> {
       if (wait.kind !== "call" || call.job.child === undefined) continue;
       run.callOf(call.job.child.name).id ??= wait.called.id as InvocationId;
     }
-    if (hasEnded && !call.isAwaited) await fetchOutcome(run, call, view);
-    else views.set(call, view);
+    if (!hasEnded || call.isAwaited) views.set(call, view);
+    else if (call.outcome === undefined) noteEnd(run, call, view);
   }
   if (views.size === 0) return [];
   await addBatches(run, views);
@@ -124,7 +122,7 @@ function namedIn(wait: WaitingFor): readonly string[] {
 }
 
 /** Notes the outcome of a call for which no client waits. */
-async function fetchOutcome(run: Run, call: Call, view: InvocationView | undefined) {
+function noteEnd(run: Run, call: Call, view: InvocationView | undefined): void {
   const { code: status = 404, message: text = "" } = view?.failure ?? {};
   const isSuccess = view?.state === "succeeded";
   const own = JSON.stringify({ name: call.job.name });

@@ -8,8 +8,12 @@ import type { Call, Job, Operation } from "./job.ts";
 import type { Plan, Rule } from "./plan.ts";
 import { UseLedger } from "./use-ledger.ts";
 
-/** Without faults, whatever is going to happen happens within this time. */
-export const PATIENCE_MS = 45_000;
+/** Shorter than the minute after which Stet suspends any handler that only waits. */
+const PATIENCE_MS = 45_000;
+/** A handler that awaits something outside its limits keeps its slots for that minute. */
+export const IDLE_MS_MAX = 60_000 + PATIENCE_MS;
+/** Calls that keep handlers busy for so long never end. */
+export const BUSY_MS_MAX = 1_200_000;
 /** A cluster has recovered from any faults after this time. */
 export const RECOVERY_MS = 180_000;
 
@@ -50,8 +54,9 @@ export class Run {
       handlers: handlersOf(this),
       settings: {
         ...{ threads, partitionCount, concurrentAttemptsMax: 1_000 },
-        // Digests and small buffers are for replicas, and cost a single machine time for nothing.
-        ...(!plan.has("replicas") && { digestIntervalMs: 0, compactionBytes: 2 ** 20 }),
+        // Runs idle for minutes, in which frequent digests would take most of the time.
+        digestIntervalMs: plan.has("replicas") ? 30_000 : 0,
+        ...(!plan.has("replicas") && { compactionBytes: 2 ** 20 }),
       },
     };
     for (const feature of plan.features) Object.assign(this.options, feature.configure?.(this));

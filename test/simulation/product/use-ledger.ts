@@ -8,7 +8,7 @@ export interface Use {
   readonly path: string;
   /** When the handler was free to begin it. */
   readonly startMs: number;
-  /** It counts against rates. Otherwise it only needs a slot, as a later step of an attempt does. */
+  /** It counts against rates. A later step of an attempt does not, and only needs a slot. */
   readonly isStart: boolean;
   /** 0 if the provider has refused it. */
   readonly words: number;

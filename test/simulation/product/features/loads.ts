@@ -82,7 +82,8 @@ function awaitSuccesses(run: Run, calls: readonly Call[], what: string): Promise
 
 /** Three tenants and a lower priority all have a backlog when their limit opens. */
 async function queueTurns(run: Run): Promise<void> {
-  const each = run.random.oneIn(8) ? 32 : 6;
+  // Long queues measure shares more exactly, and take too long beside the calls of `thaws`.
+  const each = !run.plan.has("thaws") && run.random.oneIn(8) ? 32 : 6;
   const jobsOf = (tenant: string, length: number, more = {}) =>
     Array.from({ length }, (_, i) =>
       underLimit("fair", jobOf(`turn-${tenant}${i}`, { tenant, ...more })),
@@ -116,7 +117,7 @@ async function takeTurns(run: Run): Promise<void> {
   }
 }
 
-/** Others keep a scope and a limit full, and never free both at once. A call that needs both starts. */
+/** Others keep a scope and a limit full, never freeing both at once. A call gets both. */
 async function passCrowds(run: Run): Promise<void> {
   const inScope = { tenant: "busy", isScoped: true };
   let isOver = false;
@@ -135,7 +136,7 @@ async function passCrowds(run: Run): Promise<void> {
   isOver = true;
 }
 
-/** The backlog of a scope stays in its own queue and in order, and leaves a shared limit to others. */
+/** A scope's backlog stays in its own queue and in order, and leaves a shared limit to others. */
 async function workOffBacklog(run: Run): Promise<void> {
   const shared = (name: string, more: Partial<Job>) => underLimit("shared", jobOf(name, more));
   const slow = [0, 1, 2, 3, 4].map((i) => shared(`slow${i}`, { tenant: "slow", isScoped: true }));
@@ -166,7 +167,10 @@ async function workOffBacklog(run: Run): Promise<void> {
   }
 }
 
-/** Handlers that await a service outside their scope keep their slots, as they do on Restate. */
+/**
+ * Handlers that await a service outside their scope keep their slots, as they do on Restate.
+ * Those that await a child in their own scope do not.
+ */
 async function awaitOtherService(run: Run): Promise<void> {
   const parents = Array.from({ length: 5 }, (_, i) => {
     const child = jobOf(`query${i}`, { takesMs: 1_000 });
@@ -177,6 +181,14 @@ async function awaitOtherService(run: Run): Promise<void> {
   const open = () => calls.filter((it) => it.attempts > 0 && it.finishedAs === undefined).length;
   await run.until(() => open() > 2 || calls.every((it) => it.outcome), "holders end");
   if (open() > 2) throw new Error(`${open()} handlers are under way in a scope with 2 slots`);
+
+  const inScope = { tenant: "database", isScoped: true, features: new Set(["children"]) };
+  const nested = [0, 1].map((i) => {
+    const child = jobOf(`inner${i}`, { tenant: "database", isScoped: true });
+    return jobOf(`outer${i}`, { ...inScope, child, takesMs: 100 });
+  });
+  const outer = await run.settle(startAll(run, nested));
+  await run.until(() => outer.every((it) => it.outcome), "parents give their slots to children");
 }
 
 /** Two handlers take two permits in opposite orders. Health says so, and names them. */

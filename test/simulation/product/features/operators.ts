@@ -110,7 +110,7 @@ async function operateSoon(run: Run, call: Call, operation: Operation): Promise<
   await run.operate(call, operation);
 }
 
-/** A handler is cancelled while it waits for a permit, and lives on. The permit goes to the next. */
+/** A handler that is cancelled in `acquire` lives on. The permit goes to the next one. */
 async function cancelInAcquire(run: Run): Promise<void> {
   const jobAtGate = (name: string, more = {}) =>
     jobOf(name, { features: new Set(["permits"]), permits: ["gate/{tenant}"], ...more });
