@@ -4,6 +4,8 @@ import { Plan } from "./plan.ts";
 
 /** `seedsForAllPairs` chooses among so many seeds. */
 const CANDIDATES = 3_000;
+/** It has all features, and takes less time than most such seeds. */
+const FULL_SEED = 400;
 /** Each pair as a number, from the positions of its features in the table. */
 const ALL = FEATURES.flatMap((_, row) => FEATURES.slice(0, row).map((_, at) => pairOf(row, at)));
 /** The pairs that only count when they shape the same call. */
@@ -44,13 +46,13 @@ export function seedsForAllPairs(): readonly number[] {
     const plan = new Plan(at + 1, FEATURES);
     return { seed: at + 1, pairs: [...pairsOf(plan)], cost: costOf(plan) };
   });
-  const seeds: number[] = [];
-  for (const missing = new Set(ALL); missing.size > 0; ) {
+  const seeds = [FULL_SEED];
+  const missing = new Set(ALL).difference(pairsOf(new Plan(FULL_SEED, FEATURES)));
+  while (missing.size > 0) {
     for (const each of candidates) each.pairs = each.pairs.filter((pair) => missing.has(pair));
-    // The first seed has the most pairs at any price, since those of rare features need it anyway.
-    const worthOf = ({ pairs, cost }: (typeof candidates)[number]) =>
-      pairs.length / (seeds.length === 0 ? 1 : cost);
-    const best = candidates.reduce((one, other) => (worthOf(other) > worthOf(one) ? other : one));
+    const best = candidates.reduce((one, other) =>
+      other.pairs.length / other.cost > one.pairs.length / one.cost ? other : one,
+    );
     if (best.pairs.length === 0) {
       const names = [...missing].map((pair) => featuresOf(pair).map(({ name }) => name));
       throw new Error(`No seed up to ${CANDIDATES} combines ${names.join("; ")}`);
