@@ -5,7 +5,7 @@ import { Pairs } from "./product/pairs.ts";
 import { ProductSimulation } from "./product/product-simulation.ts";
 
 /** `make sim ARGS=--cover` prints new ones when the table of features has changed. */
-const SEEDS = [400, 1955, 622, 1259, 2071, 1032, 1071, 320, 1852, 1343, 601, 1528];
+const SEEDS = [2200, 2525, 1059, 684, 1871, 1419, 13, 1259, 1639];
 
 test("the seeds combine every pair of features", () => {
   const pairs = new Pairs();
