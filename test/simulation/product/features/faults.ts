@@ -6,9 +6,12 @@ import { expectSuccess, start, startJob } from "../client.ts";
 import type { Feature } from "../feature.ts";
 import { type Job, jobOf, underLimit, underModel } from "../job.ts";
 import { CREDITS, TRAFFIC_MS } from "../plan.ts";
+import { awaitRest } from "../rest.ts";
 import { RECOVERY_MS, type Run } from "../run.ts";
 import { followLink } from "./connectors.ts";
 
+/** Under a full rate, the first record after such a gap is the next grant. */
+const GRANT_GAP_MS = 150;
 const HANDLER_FAULTS: readonly FaultKind[] = ["handlers", "deployment-down"];
 const USUAL_FAULTS: readonly FaultKind[] = ["crash", "freeze", ...HANDLER_FAULTS];
 const LEADER_FAULTS: readonly FaultKind[] = ["crash", "freeze", "transfer", "partition"];
@@ -24,18 +27,20 @@ export const FAULT_FEATURES: readonly Feature[] = [
       plan.declare(underLimit("paced", jobOf("")));
       plan.addRule("paced", { rates: ["3/1s"], burst: ["3"] });
     },
-    async disturb(run) {
-      run.isDisturbed = true;
+    // Among other traffic, the record on its way would seldom be the grant.
+    async probe(run) {
       const withPermit = { features: new Set(["permits"]), permits: ["paced/{tenant}"] };
-      const hasPermits = run.random.oneIn(2);
       for (let i = 0; i < 45; i++) {
-        const job = jobOf(`paced${i}`, hasPermits ? withPermit : {});
+        const hasPermits = run.random.oneIn(3);
+        const job = jobOf(`paced${i}`, { mode: "call", ...(hasPermits && withPermit) });
         run.beginTraffic(startJob(run, hasPermits ? job : underLimit("paced", job)));
       }
       for (let i = 0; i < 4; i++) {
         await run.world.runFor(run.random.between(500, 1_500));
-        await run.world.runFor(await freezeAtWork(run));
+        await run.world.runFor(await freezeAtWork(run, GRANT_GAP_MS));
       }
+      await run.awaitTraffic();
+      await awaitRest(run, "after leaders have thawed");
     },
   },
   {
@@ -98,17 +103,27 @@ async function injectFaults(run: Run): Promise<void> {
 /**
  * A leader freezes for longer than an election, while a record is on its way that may grant.
  *
+ * @param quietMs no other record has been on its way for so long
  * @returns the time until it thaws
  */
-async function freezeAtWork({ bank: { cluster }, world, random }: Run): Promise<number> {
+async function freezeAtWork(
+  { bank: { cluster }, world, random }: Run,
+  quietMs = 0,
+): Promise<number> {
   const { servers } = cluster;
   const isAtWork = (server: SimServer): boolean =>
     (server.cluster?.groups() ?? []).some(
       ({ role, lastIndex, commit }) => role === "leader" && commit < lastIndex,
     );
-  let isLate = false;
-  world.after(1_000, () => (isLate = true));
-  await world.runUntil(() => isLate || servers.some(isAtWork), RECOVERY_MS);
+  let [isLate, workedAtMs] = [false, world.nowMs];
+  world.after(quietMs === 0 ? 1_000 : 3_000, () => (isLate = true));
+  const beginsWork = (): boolean => {
+    if (!servers.some(isAtWork)) return false;
+    const gapMs = world.nowMs - workedAtMs;
+    workedAtMs = world.nowMs;
+    return gapMs >= quietMs;
+  };
+  await world.runUntil(() => isLate || beginsWork(), RECOVERY_MS);
   const server = servers.find(isAtWork);
   if (server === undefined) return 0;
   await world.runFor(random.nextBelow(12) / 8);
