@@ -51,6 +51,20 @@ async function handle(run: Run, attempt: SimAttempt, input: unknown): Promise<un
   return Array.isArray(input) ? calls.map(({ job }) => resultOf(job)) : resultOf(first.job);
 }
 
+/** A handler without steps. Its start counts also if the server ends the attempt at once. */
+export function countingStarts(run: Run): Handler {
+  return async (attempt, input) => {
+    const call = run.callOf((input as { name: string }).name);
+    const { job } = call;
+    noteAttempt(run, call, attempt, call);
+    const start = { name: job.name, startMs: run.world.nowMs, isFirst: call.attempts === 1 };
+    for (const path of slotsOf(job))
+      run.ledger.uses.push({ ...start, path, isStart: true, words: 0 });
+    call.finishedAs = attempt.invocationId;
+    return resultOf(job);
+  };
+}
+
 function noteAttempt(run: Run, call: Call, attempt: SimAttempt, first: Call): void {
   const { job } = call;
   const { service, handler, key = "" } = targetOf(job);

@@ -4,6 +4,7 @@ import type { FaultKind } from "../../nodes/node-faults.ts";
 import type { SimServer } from "../../nodes/sim-server.ts";
 import { expectSuccess, start, startJob } from "../client.ts";
 import type { Feature } from "../feature.ts";
+import { countingStarts } from "../handler.ts";
 import { type Job, jobOf, underLimit, underModel } from "../job.ts";
 import { CREDITS, TRAFFIC_MS } from "../plan.ts";
 import { awaitRest } from "../rest.ts";
@@ -27,6 +28,7 @@ export const FAULT_FEATURES: readonly Feature[] = [
       plan.declare(underLimit("paced", jobOf("")));
       plan.addRule("paced", { rates: ["3/1s"], burst: ["3"] });
     },
+    handlers: (run) => ({ "Jobs/run_paced": countingStarts(run) }),
     // Among other traffic, the record on its way would seldom be the grant.
     async probe(run) {
       const withPermit = { features: new Set(["permits"]), permits: ["paced/{tenant}"] };

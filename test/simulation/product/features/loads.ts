@@ -3,6 +3,7 @@ import type { LimitUsage } from "#core/api-types/limits";
 import type { ClusterOverview } from "#core/api-types/server";
 import { expectSuccess, startJob } from "../client.ts";
 import type { Feature } from "../feature.ts";
+import { countingStarts } from "../handler.ts";
 import { type Call, type Job, jobOf, underLimit } from "../job.ts";
 import { RECOVERY_MS, type Run } from "../run.ts";
 
@@ -21,6 +22,7 @@ export const LOAD_FEATURES: readonly Feature[] = [
       plan.addRule("fair", { concurrency: 2, rates: ["60/1s"] });
       for (const [key, weight] of Object.entries(WEIGHTS)) plan.addRule(`fair/${key}`, { weight });
     },
+    handlers: (run) => ({ "Jobs/run_fair": countingStarts(run) }),
     setUp: queueTurns,
     traffic: takeTurns,
   },
