@@ -16,7 +16,15 @@ test("the seeds combine every pair of features", () => {
 });
 
 test.each(SEEDS)("seed %i keeps its limits, and no call waits without a reason", async (seed) => {
-  const { successes } = await new ProductSimulation(seed).run();
+  const { successes, waiting } = await new ProductSimulation(seed).run();
 
+  // The run is worth something.
   expect(successes).toBeGreaterThan(0);
+  if (seed === SEEDS[0]) expect(waiting).toBeGreaterThan(0);
+});
+
+test("a seed replays", async () => {
+  const first = await new ProductSimulation(3).run();
+
+  expect(await new ProductSimulation(3).run()).toEqual(first);
 });
