@@ -83,6 +83,7 @@ const ticketCodec = message<Ticket>({
   mayOverspend: optional(11, bool),
   minCost: optional(12, unitCodec),
   refusesWhenSpent: optional(13, bool),
+  nextCost: optionalList(14, unitCodec),
 });
 
 const outcomeCodec = union<TicketOutcome>({
@@ -167,6 +168,7 @@ export const permitCodec = message<Permit>({
   askedMs: optional(6, uint),
   dueMs: optional(7, uint),
   maxWaitMs: optional(8, uint),
+  calleeId: optional(9, invocationIdCodec),
 });
 
 const senderCodec = message<Sender>({

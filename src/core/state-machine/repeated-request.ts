@@ -1,10 +1,13 @@
 import {
   type Failure,
+  failureOf,
   type InvocationId,
   type InvocationResult,
   RESULT_LOST,
+  RETRY_AFTER,
 } from "#core/model/index";
 import type { Command, CommandOf } from "./command.ts";
+import { hasWaitRule } from "./flow-control/wait-rule.ts";
 import { reply } from "./messages.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { Turn } from "./turn.ts";
@@ -65,8 +68,7 @@ export function noteEnd(
   }: { readonly submission: string | undefined; readonly result: InvocationResult },
 ): void {
   if (submission === undefined) return;
-  const isKept = result.kind === "failure" && isShort(result.failure);
-  const failure = isKept ? result.failure : undefined;
+  const failure = result.kind === "failure" ? keptOf(turn, result.failure) : undefined;
   turn.state.endedRequests.add({ invocationId, submission, failure }, turn.nowMs);
 }
 
@@ -81,8 +83,13 @@ export function noteJoin(
   turn.state.endedRequests.add({ invocationId, submission, failure: undefined }, turn.nowMs);
 }
 
-function isShort({ message, metadata, stacktrace }: Failure): boolean {
-  return message.length <= FAILURE_LENGTH_MAX && metadata === undefined && stacktrace === undefined;
+function keptOf({ state }: Turn, failure: Failure): Failure | undefined {
+  const { code, message, metadata, stacktrace } = failure;
+  const isShort = message.length <= FAILURE_LENGTH_MAX;
+  if (isShort && metadata === undefined && stacktrace === undefined) return failure;
+  // A call that a limit has refused in its group never ran, so its repeat must not hear otherwise.
+  const isRefusal = code === 429 && metadata?.[0]?.[0] === RETRY_AFTER && hasWaitRule(state);
+  return isRefusal ? failureOf(code, "Too many calls wait for a limit: try again") : undefined;
 }
 
 /** Answers a request that comes again after its invocation has ended; false for all others. */

@@ -30,6 +30,7 @@ const NAMES = {
   ticket: {
     charge: true,
     nextLimit: true,
+    nextCost: true,
     isPlaceholder: true,
     isYielded: true,
     mayOverspend: true,
@@ -51,6 +52,7 @@ const NAMES = {
     completionId: true,
     askedMs: true,
     dueMs: true,
+    calleeId: true,
     maxWaitMs: true,
   } satisfies Every<Sparse<Permit>>,
   // Only format 5 stores `wanted`.

@@ -1,5 +1,6 @@
 import type { InvocationId } from "#core/model/index";
-import { NOTIFICATION_TYPES } from "#core/model/index";
+import { CANCEL_SIGNAL, NOTIFICATION_TYPES } from "#core/model/index";
+import { cancelLateRequest } from "../flow-control/permits.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
@@ -7,9 +8,10 @@ import type { Issuer, JournalCommandOf } from "./issuer.ts";
 /** Sends a signal; nothing comes back, and the receiver need not exist. */
 export function applySendSignal(
   turn: Turn,
-  _issuer: Issuer,
+  issuer: Issuer,
   { targetId, signal, result }: JournalCommandOf<"send-signal">,
 ): void {
+  if (signal === CANCEL_SIGNAL) cancelLateRequest(turn, issuer, targetId);
   send(turn, { kind: "signal", targetId, signal, result });
 }
 

@@ -11,15 +11,33 @@ import { ruledLevels } from "./levels.ts";
 import { answerRequest, expireRequests, withdrawRequests } from "./permits.ts";
 import { returnOnHold, returnUnused } from "./returns.ts";
 import { isCancelled, keptLevels } from "./ticket-plan.ts";
-import type { Claims, HeldTicket, Permit } from "./tickets.ts";
+import { type Claims, type HeldTicket, isRetaken, type Permit, rootOf } from "./tickets.ts";
 
 /** A timer that has moved or has fired before does nothing. */
 export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): void {
   const claims = turn.state.limits.claims.get(id);
   if (claims === undefined || deadlineOf(claims) !== timeMs) return;
   const status = turn.state.invocations.get(id) as InvocationStatus;
-  if (claims.leaseUntilMs === timeMs) endLease(turn, collectorOf(id, status), "expired");
+  if (claims.leaseUntilMs === timeMs) {
+    const stale = queuedForOwnSlots(claims);
+    returnUnused(turn, id, stale);
+    endLease(turn, collectorOf(id, status), "expired");
+    if (stale.length > 0) continueWaiting(turn, id, status);
+  }
   expireRequests(turn, id, timeMs);
+}
+
+/**
+ * The waiting tickets of a retry that has some of its permits of the same limit. They must not keep
+ * their position, or they would take the slots that it gives back for another such call.
+ */
+function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
+  const retaken = tickets.filter(isRetaken);
+  const queued = retaken.filter(({ state }) => state === "asked");
+  const roots = queued.map(({ ticket }) => rootOf(ticket.path));
+  const hasSome = (held: HeldTicket) =>
+    !queued.includes(held) && roots.includes(rootOf(held.ticket.path));
+  return retaken.some(hasSome) ? queued : [];
 }
 
 /**

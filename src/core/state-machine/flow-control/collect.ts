@@ -17,6 +17,8 @@ import {
 import {
   type Claims,
   type HeldTicket,
+  hasLevel,
+  isRetaken,
   isUndelivered,
   levelsOf,
   type Permit,
@@ -62,22 +64,37 @@ function planAnew(turn: Turn, collector: Collector): readonly WantedTicket[] {
   const paths = ownPaths(state.rules(), metadata);
   const outdated = claimsOf(state, id).tickets.filter(
     ({ purpose, ticket }) =>
-      (purpose === "run" || purpose === "kept") && !paths.includes(ticket.path),
+      purpose !== "permit" && purpose !== "charge" && !paths.includes(ticket.path),
   );
   returnUnused(turn, id, outdated);
   return planTickets(state, collector, claimsOf(state, id));
 }
 
-function askFirst(turn: Turn, collector: Collector, [next, ...later]: readonly WantedTicket[]) {
+function askFirst(turn: Turn, collector: Collector, wanted: readonly WantedTicket[]): boolean {
+  const { state } = turn;
   const { id } = collector;
-  const claims = claimsOf(turn.state, id);
-  const wantsReceipt = claims.senders !== undefined || next?.ticket.isYielded === true;
+  const hasLeases = hasWaitRule(state);
+  const { tickets } = claimsOf(state, id);
+  const queued = tickets.find((held) => hasLeases && held.state === "asked" && isRetaken(held));
   const awaited =
-    next && ask(turn, next, { isForced: passesAtOnce(turn.state, claims, next), wantsReceipt });
-  const hasLeases = hasWaitRule(turn.state);
-  changeClaims(turn, id, { awaited, wanted: hasLeases ? [] : later });
-  if (hasLeases && next !== undefined) startLease(turn, collector);
-  return next === undefined;
+    queued?.ticket.number ?? askAll(turn, id, hasLeases ? wanted : wanted.slice(0, 1));
+  changeClaims(turn, id, { awaited, wanted: hasLeases ? [] : wanted.slice(1) });
+  if (hasLeases && awaited !== undefined) startLease(turn, collector);
+  return awaited === undefined;
+}
+
+/** Returns the number of the first ticket. One that will pass at once waits for the others. */
+function askAll(turn: Turn, id: InvocationId, wanted: readonly WantedTicket[]): number | undefined {
+  let first: number | undefined;
+  for (const next of wanted) {
+    const claims = claimsOf(turn.state, id);
+    const isForced = passesAtOnce(turn.state, claims, next);
+    if (isForced && first !== undefined) break;
+    const wantsReceipt = claims.senders !== undefined || next.ticket.isYielded === true;
+    const number = ask(turn, next, { isForced, wantsReceipt });
+    first ??= number;
+  }
+  return first;
 }
 
 /** An attempt must not wait for what it has just taken itself, and keeps until it runs. */
@@ -85,25 +102,28 @@ export function passesAtOnce(state: PartitionState, claims: Claims, next: Wanted
   const { path, charge, isYielded } = next.ticket;
   // After a lost lease, the charge of a permit may come first. It gives no right to a slot.
   if (isYielded === true && next.purpose === "run") return false;
+  if (next.purpose === "permit" && hasWaitRule(state)) return fillsLevel(state, claims, next);
   const taken = claims.tickets.filter(
     (held) => held.state === "granted" && rootOf(held.ticket.path) === rootOf(path),
   );
-  if (next.purpose !== "permit") {
-    const isCharged = (held: HeldTicket) => held.ticket.charge.length > 0;
-    return (
-      charge.length > 0 && taken.some((held) => isCharged(held) && !isUndelivered(claims, held))
-    );
-  }
-  const permits = taken.filter(({ purpose }) => purpose === "permit");
-  if (!hasWaitRule(state)) return permits.length > 0;
-  // With leases it can wait for each slot, unless a lowered limit is too small for its permits.
-  return ruledLevels(state.rules(), path).some(
-    ({ path: level, rule }) =>
-      rule !== undefined &&
-      permits.length >= rule.concurrency &&
-      permits.filter(({ ticket }) => levelsOf(ticket.path).includes(level)).length >=
-        rule.concurrency,
+  if (next.purpose === "permit") return taken.some(({ purpose }) => purpose === "permit");
+  const isCharged = (held: HeldTicket) => held.ticket.charge.length > 0;
+  return charge.length > 0 && taken.some((held) => isCharged(held) && !isUndelivered(claims, held));
+}
+
+/** Whether a lowered limit is too small for one more of the permits that the journal has. */
+function fillsLevel(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
+  const others = claims.tickets.filter(
+    (held) => held !== next && (isRetaken(held) || held.state !== "asked"),
   );
+  return ruledLevels(state.rules(), next.ticket.path).some(({ path, depth, rule }) => {
+    const takesSlot = ({ purpose, ticket }: WantedTicket) =>
+      purpose === "permit" &&
+      levelsOf(ticket.path)[depth] === path &&
+      hasLevel(ticket.slotLevels, depth);
+    const count = others.filter((held) => takesSlot(held) && !isUndelivered(claims, held)).length;
+    return rule !== undefined && takesSlot(next) && count >= rule.concurrency;
+  });
 }
 
 /** Asks for a permit that a handler waits for; the attempt goes on meanwhile. */

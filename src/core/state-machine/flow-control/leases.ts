@@ -10,10 +10,10 @@ import { ANY_CONCURRENCY, type InvocationId, type Units } from "#core/model/inde
 import type { PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { ask, awaitedTicket, changeClaims, claimsOf } from "./claims.ts";
-import { ruledLevels } from "./levels.ts";
+import { type Level, ruledLevels } from "./levels.ts";
 import { returnUnused } from "./returns.ts";
 import { type Collector, ownPaths } from "./ticket-plan.ts";
-import { type Claims, type HeldTicket, isUndelivered } from "./tickets.ts";
+import { type Claims, type HeldTicket, isRetaken, isUndelivered } from "./tickets.ts";
 
 const FIRST_LEASE_MS = 2_000;
 /** The longest lease is about 24 days. */
@@ -40,8 +40,7 @@ export function leasedTickets(
     if (held.state === "asked" || held.purpose === "placeholder") return false;
     if (held.purpose === "kept") return isFirst;
     if (held.purpose !== "permit" || isUndelivered(claims, held)) return true;
-    const isTakenAgain = held.state === "granted" && held.ticket.charge.length === 0;
-    return claims.owesStart && (awaitsUnits || isTakenAgain);
+    return claims.owesStart && (awaitsUnits || isRetaken(held));
   });
 }
 
@@ -98,9 +97,12 @@ export function endLease(
 
 /**
  * A deferred call that loses its grant waits for another period. So its next lease lasts about as
- * long as it has waited, up to some minutes.
+ * long as it has waited, up to some minutes, unless the grant has slots or rates that others need.
  */
-export function lengthenLease(turn: Turn, id: InvocationId, { askedMs = 0 }: HeldTicket): void {
+export function lengthenLease(turn: Turn, id: InvocationId, held: HeldTicket): void {
+  const { askedMs = 0, ticket } = held;
+  const levels = ruledLevels(turn.state.rules(), ticket.path);
+  if (levels.some((level) => hasSlots(level) || level.limits.rates.length > 0)) return;
   let { lostLeases = 0 } = claimsOf(turn.state, id);
   const wantedMs = Math.min(turn.nowMs - askedMs, DEFERRED_LEASE_MS_MAX);
   while (FIRST_LEASE_MS * 2 ** (lostLeases + 1) <= wantedMs) lostLeases++;
@@ -116,14 +118,15 @@ function leavePlaceholder(
   const [first] = ofScope;
   if (first === undefined) return;
   const { invocationId, path, priority } = first.ticket;
-  const hasSlots = ruledLevels(turn.state.rules(), path).some(
-    ({ rule }) => rule !== undefined && rule.concurrency !== ANY_CONCURRENCY,
-  );
-  if (!hasSlots) return;
+  if (!ruledLevels(turn.state.rules(), path).some(hasSlots)) return;
   const slotLevels = ofScope.reduce((levels, { ticket }) => levels | ticket.slotLevels, 0);
   const needs = { path, slotLevels, charge: [], nextLimit, minCost, isPlaceholder: true };
   const ticket = { invocationId, number: 0, priority, kind: "again", ...needs } as const;
   ask(turn, { ticket, purpose: "placeholder", permit: undefined }, { isForced: true });
+}
+
+function hasSlots({ rule }: Level): boolean {
+  return rule !== undefined && rule.concurrency !== ANY_CONCURRENCY;
 }
 
 export function placeholdersOf({ tickets }: Claims): readonly HeldTicket[] {

@@ -1,6 +1,7 @@
 /** The built-in service for permits: requests, their answers, and their withdrawal. */
 import { assert } from "#base/assert";
 import {
+  CANCELED,
   type Failure,
   failureOf,
   type InvocationId,
@@ -21,7 +22,7 @@ import { changeClaims, claimsOf, grantOf } from "./claims.ts";
 import { askForPermit } from "./collect.ts";
 import { startLease } from "./leases.ts";
 import { returnPermit, returnUnused } from "./returns.ts";
-import { ownPaths } from "./ticket-plan.ts";
+import { isCancelled, ownPaths } from "./ticket-plan.ts";
 import { type HeldTicket, isUndelivered, type Permit } from "./tickets.ts";
 import { hasWaitRule, isHeld } from "./wait-rule.ts";
 
@@ -69,11 +70,41 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
     const askedMs = hasWaitRule(turn.state) ? Math.floor(turn.nowMs) : undefined;
     const dueMs = maxWaitMs && Math.ceil(turn.nowMs + Math.max(maxWaitMs, ANSWER_MS));
     const shorter = maxWaitMs !== undefined && maxWaitMs < ANSWER_MS && { maxWaitMs };
+    const late = askedMs !== undefined && isCancelled(turn.state, id) && { calleeId: invocationId };
     const name = `${id}.${completionId}`;
-    const permit = { name, path, cost, priority, completionId, askedMs, dueMs, ...shorter };
+    const permit = {
+      name,
+      path,
+      cost,
+      priority,
+      completionId,
+      askedMs,
+      dueMs,
+      ...shorter,
+      ...late,
+    };
     changeClaims(turn, id, { permits: [...permits, permit] });
     askForPermit(turn, id, permit);
   }
+}
+
+/**
+ * A handler may ask for a permit just before it sees its cancellation, and never look at the answer.
+ * Its SDK then cancels that call, which gives the permit back. The SDK cancels all earlier calls as
+ * well, but the handler may be using their permits.
+ */
+export function cancelLateRequest(turn: Turn, issuer: Issuer, calleeId: InvocationId): void {
+  const { id, status, draft } = issuer;
+  if (status.metadata.hasClaims !== true) return;
+  const { permits, tickets } = claimsOf(turn.state, id);
+  const permit = permits.find((each) => each.calleeId === calleeId);
+  if (permit === undefined) return;
+  const own = tickets.filter((held) => held.permit === permit.name);
+  returnUnused(turn, id, own);
+  changeClaims(turn, id, { permits: permits.filter((each) => each !== permit) });
+  if (permit.completionId === undefined) return;
+  const result = { kind: "failure", failure: CANCELED } as const;
+  draft.appendCompletion(NOTIFICATION_TYPES.call, permit.completionId, result);
 }
 
 /**
@@ -91,11 +122,13 @@ export function takePermit(
   const { metadata } = status;
   const { permits, awaited, owesStart } = claimsOf(state, id);
   const permit = permits.find(({ name }) => name === held.permit);
+  if (hasWaitRule(state) && awaited !== undefined) {
+    startLease(turn, { id, metadata, isFirst: false });
+    return;
+  }
   assert(permit?.completionId !== undefined, "a handler waits for the permit");
   if (!hasWaitRule(state)) {
     deliverPermit(turn, id, status, permit);
-  } else if (awaited !== undefined) {
-    startLease(turn, { id, metadata, isFirst: false });
   } else if (status.kind === "suspended") {
     const { notifications } = state.journals.index(id);
     const mayWait = ownPaths(state.rules(), metadata).length > 0 || owesStart;
@@ -103,6 +136,8 @@ export function takePermit(
     if (wakes || isHeld(state.rules(), metadata.target.service)) resume(turn, id, status);
     else deliverPermit(turn, id, status, permit);
   } else if (status.kind === "invoked" && !owesStart) {
+    // A held call has no attempt. The one after its release takes its permits again, like a retry.
+    if (isHeld(state.rules(), metadata.target.service)) returnUnused(turn, id, [held]);
     deliverPermit(turn, id, status, permit);
   } else {
     // The call backs off or stands in a paused queue, and asks again when it starts.
@@ -140,8 +175,9 @@ export function withLeasedPermits<Facts extends StartedFacts>(
 }
 
 function markDelivered(turn: Turn, id: InvocationId, delivered: readonly Permit[]): void {
+  const answered = { completionId: undefined, dueMs: undefined, maxWaitMs: undefined };
   const permits = claimsOf(turn.state, id).permits.map((each) =>
-    delivered.includes(each) ? { ...each, completionId: undefined, dueMs: undefined } : each,
+    delivered.includes(each) ? { ...each, ...answered } : each,
   );
   changeClaims(turn, id, { permits, lostLeases: undefined });
 }
@@ -183,8 +219,8 @@ export function withdrawRequests(
 /** The home has queued a request, so its own `max_wait` applies from here on. */
 export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldTicket): void {
   const permits = claimsOf(turn.state, id).permits.map((each) => {
-    const { maxWaitMs, dueMs = 0 } = each;
-    if (each.name !== name || maxWaitMs === undefined) return each;
+    const { maxWaitMs, dueMs } = each;
+    if (each.name !== name || maxWaitMs === undefined || dueMs === undefined) return each;
     return { ...each, dueMs: dueMs - ANSWER_MS + maxWaitMs, maxWaitMs: undefined };
   });
   changeClaims(turn, id, { permits });

@@ -6,10 +6,12 @@ import { answerSenders, type Claimant, changeClaims, claimsOf, deleteClaims } fr
 import {
   type HeldTicket,
   homeOf,
+  isRetaken,
   type Reservation,
   type Settlement,
   type TicketOutcome,
 } from "./tickets.ts";
+import { hasWaitRule } from "./wait-rule.ts";
 
 /** What is reported of tickets. */
 interface Return {
@@ -135,7 +137,9 @@ export function returnOnPause(turn: Turn, id: InvocationId): void {
 export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean): void {
   const { tickets, awaited, owesStart, isInterrupted } = claimsOf(turn.state, id);
   const selects = (held: HeldTicket): boolean =>
-    held.ticket.number === awaited || (isGranted(held) && held.purpose !== "kept");
+    held.ticket.number === awaited ||
+    isRetaken(held) ||
+    (isGranted(held) && held.purpose !== "kept");
   if (!tickets.some(selects)) return;
   if (neverStarted) returnUnused(turn, id, tickets.filter(isOfAttempt));
   halt(turn, id, selects);
@@ -143,12 +147,15 @@ export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean
 }
 
 function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
-  const { owesStart, awaited, used } = claimsOf(turn.state, id);
+  const { owesStart, awaited, used, reservations } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;
+  // If a new leader has counted the attempt as lost, the use in its output settles the next one.
+  const isSettled = hasStarted && reservations.some(({ permit }) => permit === undefined);
+  const unsettled = isSettled || !hasWaitRule(turn.state) ? [] : used;
   // Its handler may have finished, and then it ends without another attempt.
   const settles = { selects: ({ permit }: Reservation) => permit === undefined, used };
   giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
-  const cleared = { wanted: [], reservations: [], awaited: undefined, used: [] };
+  const cleared = { wanted: [], reservations: [], awaited: undefined, used: unsettled };
   changeClaims(turn, id, { ...cleared, leaseUntilMs: undefined, owesStart: true });
 }
 

@@ -62,7 +62,8 @@ export function ownPaths(
 
 /**
  * A call asks its scope, then its limit, and then the limits of its permits. Only format 5 gets the
- * whole list: with leases, the call plans again after each ticket.
+ * whole list. With leases, the call plans again after each ticket, and asks only for the permits of
+ * one limit together: two calls that took turns at those could each keep half of its slots.
  */
 export function planTickets(
   state: PartitionState,
@@ -81,9 +82,14 @@ export function planTickets(
   }
   const own = [...kept, ...runs];
   const ordered = paths.flatMap((path) => own.filter(({ ticket }) => ticket.path === path));
-  const [next] = ordered.length > 0 ? ordered : wantPermits(permitPlan);
+  const [next, ...later] = ordered.length > 0 ? ordered : wantPermits(permitPlan);
   if (next === undefined) return [];
-  return [{ ...next, ticket: { ...next.ticket, ...waitFieldsOf(plan, next.ticket, paths) } }];
+  const root = rootOf(next.ticket.path);
+  const together = later.filter((each) => each.permit && rootOf(each.ticket.path) === root);
+  return [next, ...together].map((each) => ({
+    ...each,
+    ticket: { ...each.ticket, ...waitFieldsOf(plan, each.ticket, paths) },
+  }));
 }
 
 function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly string[]) {
@@ -92,8 +98,11 @@ function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly stri
   const isNewInScope = isFirst && !isYielded && ticket.path === scoped;
   const mayOverspend =
     !isFirst && ticket.charge.length > 0 && (claims.isInterrupted || isCancelled(state, id));
+  const nextLimit = isNewInScope ? limit : undefined;
+  const hidesCost = nextLimit !== undefined && ticket.charge.length === 0;
   return {
-    nextLimit: isNewInScope ? limit : undefined,
+    nextLimit,
+    nextCost: hidesCost ? chargeOf(plan.metadata.flow?.cost ?? []) : undefined,
     isYielded: isYielded || undefined,
     mayOverspend: mayOverspend || undefined,
   };

@@ -26,6 +26,8 @@ export interface Ticket {
   readonly kind: "new" | "patient" | "again";
   /** In a ticket of a scope: the limit that the call asks next. See `leases.ts`. */
   readonly nextLimit?: string | undefined;
+  /** What the call will ask of `nextLimit`, if this ticket has no charge that shows it. */
+  readonly nextCost?: Units | undefined;
   /** Its slots count only against new tickets with the same `nextLimit` and priority. */
   readonly isPlaceholder?: boolean | undefined;
   /** The call of this placeholder is deferred, so it counts only against tickets as costly. */
@@ -163,6 +165,8 @@ export interface Permit {
   readonly askedMs?: number | undefined;
   /** When the request fails because of its `max_wait`. */
   readonly dueMs?: number | undefined;
+  /** The id of its call of `acquire`, if the journal had the cancel signal by then. */
+  readonly calleeId?: InvocationId | undefined;
   /** Set while `dueMs` is later than this, to let the home answer whether it has a permit free. */
   readonly maxWaitMs?: number | undefined;
 }
@@ -205,6 +209,11 @@ export interface Claims {
 export function isUndelivered({ permits }: Claims, { state, permit }: HeldTicket): boolean {
   if (state === "asked" || permit === undefined) return false;
   return permits.some(({ name, completionId }) => name === permit && completionId !== undefined);
+}
+
+/** Whether a ticket takes the slots again for a permit that the journal has. */
+export function isRetaken({ state, purpose, ticket }: HeldTicket): boolean {
+  return state !== "started" && purpose === "permit" && ticket.charge.length === 0;
 }
 
 /** The place of an invocation whose tickets wait for it; those of other queues begin at 1. */

@@ -12,6 +12,7 @@ import {
 import { acceptRequest } from "../accept-request.ts";
 import { completeUnstarted } from "../completion.ts";
 import { hasRun } from "../flow-control/admission.ts";
+import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { noteChange } from "../note-change.ts";
 import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
@@ -103,10 +104,14 @@ function callHandler(
  * has the key, so a new call or a patch would wait as long, for an object that stays anyway.
  */
 export function dropWaitingExpiry(turn: Turn, service: string, ownerId: InvocationId): void {
-  if (turn.state.catalogue.services().get(service)?.running.includes(ownerId) !== true) return;
+  const { running = [], handler } = turn.state.catalogue.services().get(service) ?? {};
+  // A restore into other partitions forgets which handlers of expiry are under way.
+  const looksUp = handler !== undefined && hasWaitRule(turn.state);
+  if (!looksUp && !running.includes(ownerId)) return;
   const status = turn.state.invocations.get(ownerId);
+  if (status?.kind !== "inboxed" || hasRun(status) || status.metadata.isExpiry !== true) return;
   // Calls of format 5 have no flow, and their logs must give the same rows.
-  if (status?.kind !== "inboxed" || hasRun(status) || status.metadata.flow === undefined) return;
+  if (!looksUp && status.metadata.flow === undefined) return;
   completeUnstarted(turn, ownerId, status, { kind: "failure", failure: CANCELED });
 }
 

@@ -271,6 +271,7 @@ const message = union<OutboxMessage>({
     targetId: invocationId,
     ticket: fc.record({
       nextLimit: optional(text),
+      nextCost: optional(fc.array(fc.tuple(text, uint), { minLength: 1, maxLength: 2 })),
       isPlaceholder: optional(fc.boolean()),
       isYielded: optional(fc.boolean()),
       minCost: optional(fc.tuple(text, uint)),

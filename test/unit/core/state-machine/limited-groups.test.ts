@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { groupedCall } from "#fixtures/grouped-calls";
-import { limitRule } from "#fixtures/limit-partitions";
-import { KEPT } from "#fixtures/partition-commands";
+import { limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
+import { KEPT, NOT_KEPT, requestId } from "#fixtures/partition-commands";
 import { GroupCluster, idOf } from "./group-cluster.ts";
 
 const flow = { limit: "model", cost: [] } as const;
@@ -12,7 +12,7 @@ const RECORD = { flow, invokedBy: { kind: "subscription", subscriptionId: "sub_1
 /** The limit refuses every call that may be refused. */
 async function withFullLimit(): Promise<GroupCluster> {
   const cluster = await GroupCluster.start();
-  const rules = [limitRule("model", { concurrency: 1, maxWaiting: 0 })];
+  const rules = [limitRule("model", { concurrency: 1, maxWaiting: 0 }), WAIT_RULE];
   await cluster.plain.applyEverywhere({ kind: "update-rules", rules });
   await cluster.call("holder", {}, "0", { flow });
   return cluster;
@@ -45,6 +45,20 @@ test("a record of a subscription runs if a limit refuses the call after it", asy
   const refused = expect.stringMatching(/^429/);
   expect([..."abc"].map((name) => cluster.answerOf(name))).toEqual([refused, "2", refused]);
   expect(await cluster.leftovers()).toEqual([]);
+});
+
+test("the repeat of a batched call that a limit has refused hears that it never ran", async () => {
+  const cluster = await withFullLimit();
+  const change = { flow, retention: NOT_KEPT };
+  const request = groupedCall(idOf("a"), { batch: "max=1, max-wait=1s" }, "[1]", change);
+  const partition = cluster.plain.of(request.id);
+  const sent = { request, mode: "call", requestId: requestId(1, partition.epoch) } as const;
+  for (const _ of ["first", "again"]) {
+    await cluster.apply(partition, { kind: "invoke", ...sent, submission: "" });
+    await cluster.settle();
+  }
+
+  expect(cluster.answerOf("a")).toMatch(/^429 .* and 429 /);
 });
 
 test("a restart that takes the result of its group gives up its permits", async () => {

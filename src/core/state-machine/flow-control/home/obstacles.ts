@@ -72,7 +72,7 @@ function findPlaceholderBlock(
     if (!hasLevel(ticket.slotLevels, depth)) continue;
     const common = placeholderTag(depth, ticket);
     const ofDeferred = minCostsAt(turn, blockName(path, common))
-      .filter(([unit, count]) => count <= countOf(ticket.charge, unit))
+      .filter(([unit, count]) => count <= countOf(ticket.nextCost ?? ticket.charge, unit))
       .map((minCost) => placeholderTag(depth, ticket, minCost));
     const tag = [common, ...ofDeferred].find((each) => isFilled(turn, level, each));
     if (tag === undefined) continue;

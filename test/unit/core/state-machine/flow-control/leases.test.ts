@@ -1,10 +1,15 @@
 // Method: records are applied directly to the partition of the calls and to that of the homes.
 import { describe, expect, test } from "vitest";
-import { type CallFlow, decodeNotification, NOTIFICATION_TYPES } from "#core/model/index";
+import {
+  CANCEL_SIGNAL,
+  type CallFlow,
+  decodeNotification,
+  NOTIFICATION_TYPES,
+} from "#core/model/index";
 import { ASK, acquire, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 import { effectsOf } from "#fixtures/partition";
-import { command, END, local, output, suspend, target } from "#fixtures/partition-commands";
+import { command, END, local, output, remote, suspend, target } from "#fixtures/partition-commands";
 
 /** The first lease with all of its jitter. */
 const LEASE_MS = 2_550;
@@ -294,26 +299,29 @@ describe("large calls", () => {
     expect(world.started).toEqual(["first", "small"]);
   });
 
-  test("a backlog of large calls stays in its scope, and fills no shared queue", async () => {
-    const world = await LimitPartitions.open([
-      limitRule("s", { concurrency: 2 }),
-      limitRule("model", { maxWaiting: 5 }),
-      limitRule("model/*", { budgets: daily(1_000) }),
-    ]);
-    await world.call("first", cost(950, "model/s"));
-    const backlog = Array.from({ length: 10 }, (_, at) => `large${at}`);
-    for (const [at, name] of backlog.entries())
-      await callIn(world, "s", name, cost(70 + at, "model/s"));
-    await callIn(world, "s", "small", cost(40, "model/s"));
-    await world.pass(60_000);
-    expect(world.started).toEqual(["first", "small"]);
-    expect(await world.home.read(({ limits }) => limits.order.waitingAt("model"))).toBe(2);
+  test.each([false, true])(
+    "a backlog of large calls stays in its scope; kept: %s",
+    async (holdsUntilEnd) => {
+      const world = await LimitPartitions.open([
+        limitRule("s", { concurrency: 2, holdsUntilEnd }),
+        limitRule("model", { maxWaiting: 5 }),
+        limitRule("model/*", { budgets: daily(1_000) }),
+      ]);
+      await world.call("first", cost(950, "model/s"));
+      const backlog = Array.from({ length: 10 }, (_, at) => `large${at}`);
+      for (const [at, name] of backlog.entries())
+        await callIn(world, "s", name, cost(70 + at, "model/s"));
+      await callIn(world, "s", "small", cost(40, "model/s"));
+      await world.pass(60_000);
+      expect(world.started).toEqual(["first", "small"]);
+      expect(await world.home.read(({ limits }) => limits.order.waitingAt("model"))).toBe(2);
 
-    for (const name of world.started) await end(world, name);
-    await world.pass(DAY_MS);
-    for (const name of backlog) await end(world, name);
-    expect(await world.leftRows()).toEqual([]);
-  });
+      for (const name of world.started) await end(world, name);
+      await world.pass(DAY_MS);
+      for (const name of backlog) await end(world, name);
+      expect(await world.leftRows()).toEqual([]);
+    },
+  );
 
   test("a deferred call keeps its grant while its scope is busy for minutes", async () => {
     const rules = [limitRule("s", { concurrency: 1 }), limitRule("model", { budgets: daily(100) })];
@@ -325,6 +333,22 @@ describe("large calls", () => {
     await world.pass(DAY_MS - (world.nowMs % DAY_MS) + 300_000);
     await end(world, "long");
     expect(world.started).toEqual(["first", "long", "a", "large"]);
+  });
+
+  test("a deferred call does not keep a shared slot while its scope is busy", async () => {
+    const shared = [
+      limitRule("model", { concurrency: 1 }),
+      limitRule("model/*", { budgets: daily(100) }),
+    ];
+    const world = await LimitPartitions.open([limitRule("s", { concurrency: 1 }), ...shared]);
+    await world.call("first", cost(50, "model/s"));
+    await end(world, "first");
+    await callIn(world, "s", "large", cost(100, "model/s"));
+    await callIn(world, "s", "long");
+    await world.pass(DAY_MS - (world.nowMs % DAY_MS) + 100);
+    await world.call("other", cost(1, "model/t"));
+    await world.pass(LEASE_MS);
+    expect(world.started).toEqual(["first", "long", "other"]);
   });
 
   test("max-wait counts from the arrival of a deferred call", async () => {
@@ -350,6 +374,21 @@ describe("cancellations", () => {
     await end(world, "blocker");
     expect(await answers(world, "agent")).toEqual(["signal", "409"]);
     expect(await slots(world, "model")).toBe(0);
+  });
+
+  test("the SDK's cancel of acquire frees a permit from after the signal, and no other", async () => {
+    const world = await LimitPartitions.open([limitRule("model", { concurrency: 2 })]);
+    await world.call("agent", undefined);
+    await world.attempt("agent", acquire(1, "model"));
+    await cancel(world, "agent");
+    await world.attempt("agent", acquire(2, "model"), acquire(3, "model"));
+    for (const number of [3, 2, 1]) {
+      const signal = { signal: CANCEL_SIGNAL, result: { kind: "void" } } as const;
+      const targetId = remote(`permit-${number}`);
+      await world.attempt("agent", command({ kind: "send-signal", targetId, ...signal }));
+    }
+    expect(await answers(world, "agent")).toEqual(["permit", "signal", "permit", "409"]);
+    expect(await slots(world, "model")).toBe(1);
   });
 
   test("a new request fails if its budget is spent, and goes if it is not", async () => {
@@ -435,6 +474,49 @@ describe("changes of rules", () => {
     await world.call("child", MODEL);
     await world.setRules([limitRule("model", { concurrency: 1 })]);
     expect(world.started).toEqual(["parent", "child"]);
+  });
+
+  test("a call that a short form moves into its own scope keeps no placeholder", async () => {
+    const rules = [limitRule("s", { concurrency: 2 }), limitRule("model", { concurrency: 1 })];
+    const world = await LimitPartitions.open(rules);
+    const { service, handler } = target();
+    const moveTo = (path: string) =>
+      world.setRules(rules, { handlerLimits: [{ service, handler, path }] });
+    await moveTo("model");
+    await world.call("blocker", undefined);
+    await callIn(world, "s", "a");
+    await world.pass(LEASE_MS);
+    await moveTo("s/x");
+    await end(world, "blocker");
+    const claims = await world.calls.read(({ limits }) => limits.claims.get(local("a")));
+    expect(claims?.tickets.map(({ purpose }) => purpose)).toEqual(["run"]);
+  });
+
+  test("a held call that was running keeps no permit that comes later", async () => {
+    const rules = [limitRule("model", { concurrency: 1 })];
+    const world = await LimitPartitions.open(rules);
+    await world.call("free", MODEL, { target: target({ service: "Free" }) });
+    await world.call("held", undefined);
+    await world.attempt("held", acquire(1, "model"));
+    await world.setRules(rules, { released: ["Free"] });
+    await end(world, "free");
+    expect(await slots(world, "model")).toBe(0);
+
+    await world.setRules(rules);
+    await world.attempt("held", ASK);
+    expect([await answers(world, "held"), await slots(world, "model")]).toEqual([["permit"], 1]);
+  });
+
+  test("a pause before the last attempt keeps the use that the output names", async () => {
+    const world = await LimitPartitions.open([limitRule("model", { budgets: daily(100) })]);
+    await world.call("a", { ...MODEL, cost: tokens(10) });
+    const result = { kind: "success", value: new Uint8Array() } as const;
+    await world.attempt("a", command({ kind: "output", result, used: tokens(3) }), failed());
+    const operation = { invocationId: local("a"), requestId: undefined };
+    await world.apply({ kind: "pause-invocation", ...operation });
+    await world.apply({ kind: "resume-invocation", ...operation, pinChange: { kind: "keep" } });
+    await world.attempt("a", END);
+    expect(await spent(world, "model")).toBe(13);
   });
 
   test("the calls of a held service wait aside, and keep their order", async () => {

@@ -1,10 +1,12 @@
 import { afterEach, expect, test } from "vitest";
 import { failureOf, type InvocationId } from "#core/model/index";
 import { EXPIRY_HANDLERS_MAX } from "#core/state-machine/objects/expiry";
-import { listsOf, type NoteSettings, ObjectPartition } from "#fixtures/object-partition";
+import { limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
+import { listsOf, type NoteSettings, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { CRAMPED, effectsOf, START_MS, TestPartition } from "#fixtures/partition";
-import { command, END, KEPT, local, output, PIN } from "#fixtures/partition-commands";
+import { command, END, invoke, KEPT, local, output, PIN } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
+import { PlainCluster } from "../../../backup/resize/plain-cluster.ts";
 
 const K = "acme/Note/k";
 const PERIOD = 100_000;
@@ -236,4 +238,22 @@ test("only so many handlers run at a time, and the other objects get a later tur
   await notes.end("/Note/0");
 
   await expectTurnIn(PERIOD / 10);
+});
+
+test("a call replaces a handler of expiry that waits for its limit, also after a resize", async () => {
+  const cluster = await PlainCluster.empty(1);
+  notes = new ObjectPartition(cluster.partitions[0] as TestPartition);
+  const rules = [noteRule(HANDLED), limitRule("model", { concurrency: 1 }), WAIT_RULE];
+  await notes.apply({ kind: "update-rules", rules });
+  await notes.walk();
+  await notes.write(K, { status: "open" });
+  const flow = { limit: "model", cost: [] };
+  await notes.apply(invoke(local("holder"), { flow }));
+  await notes.pass(PERIOD, flow);
+  const expiring = (await notes.owner(K)) as InvocationId;
+  expect(await notes.partition.status(expiring)).toBe("inboxed");
+
+  notes.partition = (await cluster.resized(1)).partitions[0] as TestPartition;
+
+  expect([await notes.call(K)]).toEqual([await notes.owner(K)]);
 });
