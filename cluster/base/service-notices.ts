@@ -29,8 +29,9 @@ export const SERVICE_NOTICES = {
   VALUE_UNREADABLE: {
     component: "invoker",
     severity: "notice",
-    meaning: "A template could not read its value in the last hour",
-    action: "Correct the template and register the service again, or have callers send the value",
+    meaning: "Stet could not read a value for a limit or group in the last hour",
+    action:
+      "Correct the template or the handler and register it again, or have callers send the value",
     holdsMs: HOUR_MS,
   },
   STREAM_OUTSIDE_SCOPE: {

@@ -452,8 +452,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a lease ends without a placeholder in the scope",
     file: "src/core/state-machine/flow-control/leases.ts",
-    from: "if (!hasSlots) return;",
-    to: "if (hasSlots || !hasSlots) return;",
+    from: "path).some(hasSlots)) return;",
+    to: "path).some(() => false)) return;",
   },
   {
     name: "a large call blocks the budget of its whole level",

@@ -145,8 +145,9 @@ export class CallResolver {
       return refused(precondition("RT0018", reason));
     }
     const mode = command.kind === "call" ? "call" : isLater ? "delayed" : "send";
+    const sender = { service: caller?.target.service ?? "", handler: caller?.target.handler ?? "" };
     const report = (detail: string) =>
-      schema().onUnreadable?.({ service, handler, metadata: "used", detail });
+      schema().onUnreadable?.({ ...sender, metadata: service, detail });
     const request = readPermitRequest(command.request, mode, report);
     if (request.kind === "acquire" && request.maxWaitMs && schema().allowsWaits?.() === false) {
       const reason = `${LIMITS_SERVICE} takes max_wait after "stet cluster finish-upgrade"`;

@@ -27,7 +27,7 @@ const decoder = new TextDecoder();
 /**
  * A wrong request is `invalid`, and its problem quotes nothing of it.
  *
- * @param report hears of a wrong `used` in a release that no handler awaits
+ * @param report hears what is wrong with a request that no handler awaits
  */
 export function readPermitRequest(
   request: CallRequest,
@@ -43,6 +43,7 @@ export function readPermitRequest(
     handler === "acquire" ? readAcquire(members) : readRelease(members, mode === "send" && report);
   const found = findCallProblem(request, mode) ?? read(membersOf(parameter));
   if (typeof found !== "string") return found;
+  if (mode !== "call") report(`Stet has ignored its ${handler}: ${found}`);
   return { kind: "invalid", problem: `${LIMITS_SERVICE}/${handler}: ${found}` };
 }
 
@@ -88,20 +89,20 @@ function readMaxWait(value: unknown): number | string | undefined {
   return '"max_wait" must be a duration from 1ms to 365d, as a text like "30s"';
 }
 
-/** A send hears of no refusal, so it frees the slot of its permit also if its `used` is wrong. */
+/** A send hears of no refusal, so it frees the slot of its permit also if the rest is wrong. */
 function readRelease(
   members: Members | undefined,
   report: ((problem: string) => void) | false,
 ): PermitRequest | string {
   const { permit, used, ...others } = members ?? {};
   const isPermit = typeof permit === "string" && permit.length <= PERMIT_LENGTH_MAX;
-  if (!isPermit || Object.keys(others).length > 0) {
-    return `send JSON like ${RELEASE_EXAMPLE}, with the permit that acquire has returned`;
-  }
-  const units = readUnits("used", isObject(used) ? roundedUp(used) : used);
+  const form = `send JSON like ${RELEASE_EXAMPLE}, with the permit that acquire has returned`;
+  if (!isPermit) return form;
+  const hasOthers = Object.keys(others).length > 0;
+  const units = hasOthers ? form : readUnits("used", isObject(used) ? roundedUp(used) : used);
   if (typeof units !== "string") return { kind: "release", permit, used: units };
   if (report === false) return units;
-  report(`${units}, so such permits keep their cost`);
+  report(`Its release has freed the slot, but the permit keeps its cost: ${units}`);
   return { kind: "release", permit, used: [] };
 }
 
@@ -115,7 +116,8 @@ function readUnits(member: string, value: unknown): Units | string {
   if (value === undefined || value === null) return [];
   const units = isObject(value) ? Object.entries(value) : undefined;
   if (units === undefined || !units.every(isAmount)) {
-    return `"${member}" must give whole numbers from 0 on, like {"tokens": 4000}`;
+    const numbers = member === "cost" ? "whole numbers" : "numbers";
+    return `"${member}" must give ${numbers} from 0 on, like {"tokens": 4000}`;
   }
   if (units.length > UNITS_MAX) return `"${member}" can name at most ${UNITS_MAX} units`;
   const problem = units.map(([unit]) => findUnitProblem(unit)).find((each) => each !== undefined);

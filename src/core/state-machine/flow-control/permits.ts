@@ -89,7 +89,7 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
 }
 
 /**
- * A handler may ask for a permit just before it sees its cancellation, and never look at the answer.
+ * A handler may ask for a permit just before it sees its cancellation, and never read the answer.
  * Its SDK then cancels that call, which gives the permit back. The SDK cancels all earlier calls as
  * well, but the handler may be using their permits.
  */

@@ -68,6 +68,7 @@ async function start(format = 5) {
       invokeTimeMs === undefined
         ? { kind: "call", ...common, completionId: 2 }
         : { kind: "one-way-call", ...common, invokeTimeMs },
+      { target: { service: "Agent", handler: "ask", scope: undefined } },
     );
     if (resolved.ok === undefined) throw new Error("These calls need no lookup");
     return resolved.ok ? resolved.command : resolved.refusal;
@@ -329,7 +330,12 @@ test("a release that is sent frees its permit whatever it says of its use", asyn
   expect(release(1.5, 0)).toMatchObject({ request: { used: [["tokens", 2]] } });
   expect(release(null, 0)).toMatchObject({ request: { kind: "release", used: [] } });
   expect(release(null)).toMatchObject({ request: { kind: "invalid" } });
-  expect(unreadable).toMatchObject([{ service: "stet.limits", handler: "release" }]);
+  expect(permit("release", { permit: "p", usage: {} }, 0)).toMatchObject({
+    request: { kind: "release" },
+  });
+  permit("release", {}, 0);
+  const reported = { service: "Agent", handler: "ask", metadata: "stet.limits" };
+  expect(unreadable).toMatchObject([reported, reported, reported]);
 });
 
 test("acquire takes max_wait once the upgrade is finished", async () => {

@@ -252,8 +252,13 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
 /** Refuses the first ticket of a lane, and returns its path. */
 function expireHead(turn: Turn, lane: string): string {
   const path = pathOfNode(lane);
-  const level = strictestWait(ruledLevels(turn.state.rules(), path)) as Level;
-  refuseWaiting(turn, headOf(turn.state, lane), capRefusal("max-wait", level));
+  const levels = ruledLevels(turn.state.rules(), path);
+  const head = headOf(turn.state, lane);
+  const refusal = capRefusal("max-wait", strictestWait(levels) as Level);
+  const block = hasWaitRule(turn.state) ? findObstacle(turn, head.ticket, levels) : undefined;
+  const resetMs = block?.tag === "budget" ? block.untilMs : undefined;
+  const retryAfterMs = resetMs === undefined ? refusal.retryAfterMs : resetMs - turn.nowMs;
+  refuseWaiting(turn, head, { ...refusal, retryAfterMs });
   return path;
 }
 

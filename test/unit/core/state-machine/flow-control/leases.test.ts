@@ -351,6 +351,16 @@ describe("large calls", () => {
     expect(world.started).toEqual(["first", "long", "other"]);
   });
 
+  test("a call that has waited too long for a spent budget hears the time of its reset", async () => {
+    const rule = limitRule("model", { budgets: daily(100), maxWaitMs: 5_000 });
+    const world = await LimitPartitions.open([rule]);
+    for (const name of ["first", "late"]) await world.call(name, cost(100));
+    await world.pass(5_000);
+    const metadata = [["retry-after", `${(DAY_MS - (world.nowMs % DAY_MS)) / 1_000}`]];
+    const { reply } = effectsOf(world.effects, "reply").at(-1) ?? {};
+    expect(reply).toMatchObject({ result: { failure: { code: 429, metadata } } });
+  });
+
   test("max-wait counts from the arrival of a deferred call", async () => {
     const rule = limitRule("model", { concurrency: 1, budgets: daily(100), maxWaitMs: 5_000 });
     const world = await LimitPartitions.open([rule]);

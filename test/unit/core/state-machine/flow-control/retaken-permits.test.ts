@@ -1,4 +1,4 @@
-// Method: records are applied directly. A call that was paused or has failed takes its permits again.
+// Method: records are applied directly. A paused or failed call takes its permits again.
 import { expect, test } from "vitest";
 import { ASK, acquire, failed, STARTED } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
