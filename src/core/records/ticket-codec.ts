@@ -149,6 +149,7 @@ const heldCodec = message<HeldTicket>({
   askedMs: optional(6, uint),
   queuesWithStarts: optional(7, bool),
   isDeferred: optional(8, bool),
+  mayBeUsed: optional(9, bool),
 });
 
 const reservationCodec = message<Reservation>({

@@ -37,9 +37,13 @@ const NAMES = {
     minCost: true,
     refusesWhenSpent: true,
   } satisfies Every<Sparse<Ticket>>,
-  held: { permit: true, askedMs: true, queuesWithStarts: true, isDeferred: true } satisfies Every<
-    Sparse<HeldTicket>
-  >,
+  held: {
+    permit: true,
+    askedMs: true,
+    queuesWithStarts: true,
+    isDeferred: true,
+    mayBeUsed: true,
+  } satisfies Every<Sparse<HeldTicket>>,
   purpose: {
     run: true,
     kept: true,

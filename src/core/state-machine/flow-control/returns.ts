@@ -34,13 +34,14 @@ const isGranted = ({ state }: HeldTicket): boolean => state !== "asked";
 const isOfAttempt = ({ purpose }: HeldTicket): boolean => purpose === "run" || purpose === "charge";
 
 function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
-  const { selects, ends, hasStarted, outcome, settles } = returned;
+  const { selects, ends, outcome, settles } = returned;
   const claims = claimsOf(turn.state, id);
   let closed = claims.reservations.filter((each) => settles?.selects(each));
   const reservations = claims.reservations.filter((each) => !closed.includes(each));
   const tickets: HeldTicket[] = [];
   const report = (about: Pick<Reservation, "number" | "path">, held?: HeldTicket): void => {
     const { number, path } = about;
+    const hasStarted = returned.hasStarted || held?.mayBeUsed === true;
     const own = closed.filter((each) => each.number === number);
     closed = closed.filter((each) => each.number !== number);
     // The home itself returns the charge of a ticket that never started.
@@ -94,6 +95,11 @@ export function returnOnSuspension(turn: Turn, id: InvocationId): void {
   giveBack(turn, id, { selects: isOfAttempt, ends: all, hasStarted: true, outcome: PASSED });
   // The handler may not have seen a permit that was granted during the attempt.
   reportStarts(turn, id, claimsOf(turn.state, id).goIndex);
+  const { tickets } = claimsOf(turn.state, id);
+  const isLate = ({ state, ticket }: HeldTicket) => state === "granted" && ticket.charge.length > 0;
+  if (!hasWaitRule(turn.state) || !tickets.some(isLate)) return;
+  const marked = tickets.map((held) => (isLate(held) ? { ...held, mayBeUsed: true } : held));
+  changeClaims(turn, id, { tickets: marked });
 }
 
 /**

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { ASK, acquire, failed, STARTED } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
-import { END, local, output } from "#fixtures/partition-commands";
+import { END, local, output, suspend } from "#fixtures/partition-commands";
 
 const slots = (world: LimitPartitions, path: string) =>
   world.home.read(({ flow }) => flow.slotsInUse(path));
@@ -85,4 +85,17 @@ test("permits wait for an upper level, though they take no slot where their call
   await resume(world, "a");
 
   expect(await slots(world, "m")).toBe(4);
+});
+
+test("a permit that an attempt may have used counts, though the next attempt never starts", async () => {
+  const rates = [{ unit: "calls", count: 2, periodMs: 10_000, burst: 2 }];
+  const world = await LimitPartitions.open([limitRule("m", { rates })]);
+  await world.call("a", undefined);
+  await world.attempt("a", acquire(1, "m"));
+  await world.attempt("a", suspend(1));
+  await world.attempt("a", failed({ neverStarted: true }));
+
+  for (const name of ["b", "c"]) await world.call(name, { limit: "m", cost: [] });
+  await world.pass(9_000);
+  expect(await world.calls.status(local("c"))).toBe("inboxed");
 });
