@@ -1,13 +1,17 @@
 // `make cluster`: starts, serves from every node, loses one, starts it again and stops. What the
 // README tells people to try is tried.
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { createInterface, type Interface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { deployFiles, readDeployFile } from "#fixtures/deploy/files";
 import { waitForAnswers } from "#fixtures/sample/registration";
@@ -93,6 +97,34 @@ function isAlive(pid: number): boolean {
   }
 }
 
+/** One call spends a budget, one waits for it, one is refused, and two wait in a group. */
+async function useLimitsAndStreams(): Promise<void> {
+  const { admin, ingress } = node(0);
+  const handler = (metadata: Record<string, string>) =>
+    restate.handlers.handler(
+      { metadata },
+      async (_context: restate.Context, _input: unknown) => {},
+    );
+  const handlers = {
+    ask: handler({ "stet.limit": "model", "stet.cost": "tokens={$.tokens}" }),
+    index: handler({ "stet.debounce": "quiet=1h" }),
+  };
+  const services = [restate.service({ name: "Pages", handlers })];
+  const server = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  await exchange("POST", `${admin}/deployments`, { uri: `http://127.0.0.1:${port}` });
+  const env = { ...process.env, RESTATE_ADMIN_URL: admin };
+  await promisify(execFile)(LAUNCHER, ["rules", "set", "model", "--budget", "1tokens/1mo"], {
+    env,
+  });
+  await call(0, "Pages/ask", { tokens: 1 });
+  for (const tokens of [1, 2]) await exchange("POST", `${ingress}/Pages/ask/send`, { tokens });
+  for (const page of [1, 2]) await call(0, "Pages/index/send", page);
+  await exchange("GET", `${ingress}/stet.streams/missing`);
+}
+
 describe("a cluster on this machine", () => {
   test("has three nodes, each with addresses of its own", () => {
     expect(nodes.map(({ name }) => name)).toEqual(["stet-1", "stet-2", "stet-3"]);
@@ -140,7 +172,10 @@ describe("a cluster on this machine", () => {
       onTestFinished(close);
       await exchange("POST", `${node(0).admin}/deployments`, { uri, release: {} });
     }
+    await useLimitsAndStreams();
     await expect.poll(report).toMatch(/^stet_backup_age_seconds/m);
+    await expect.poll(report).toMatch(/^stet_limit_waiting_calls\{.*rule="model".* 1$/m);
+    await expect.poll(report).toMatch(/^stet_group_waiting_calls\{.*service="Pages".* 2$/m);
     const reported = await report();
     const asked = deployFiles("monitoring/grafana/dashboards").flatMap((path) => [
       // Of the matchers, the only one whose values the server chooses and the file does not.

@@ -139,8 +139,11 @@ async function interruptedAttempt(calls: LoopedPartition): Promise<void> {
   await calls.attempt("interrupted", ASK);
 }
 
-/** A call that has slept waits for its slot again. */
+/** A call sleeps with a permit that it has just got. Another waits for its slot again. */
 async function resumedCall(calls: LoopedPartition): Promise<void> {
+  await calls.invoke("sleeping", {});
+  await calls.attempt("sleeping", PIN, acquire(1, "tokens", 1));
+  await calls.attempt("sleeping", suspend(9));
   await calls.invoke("resumed", under("full"));
   await calls.attempt("resumed", PIN, STARTED, suspend(9));
   await calls.invoke("full-holder", under("full"));

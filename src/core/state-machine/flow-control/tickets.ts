@@ -139,7 +139,7 @@ export interface HeldTicket extends WantedTicket {
   readonly askedMs?: number | undefined;
   /** A budget has let smaller tickets pass it. */
   readonly isDeferred?: boolean | undefined;
-  /** An attempt that has suspended since may have used its permit, so its charge is not returned. */
+  /** An attempt may have used its permit before it suspended, so its charge is not returned. */
   readonly mayBeUsed?: boolean | undefined;
   /** It needs no units, but shares a lane with starts, since no level counted units at the time. */
   readonly queuesWithStarts?: boolean | undefined;
