@@ -35,6 +35,8 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs a destination of events": [/^stet_event_/],
   "needs a token with a rate": [/^stet_identity_rate_limited_total$/],
   "needs a rule of flow control": [/^stet_limit_/, /^stet_template_/],
+  "needs a group": [/^stet_group/],
+  "needs a paused invocation": [/^stet_paused_invocations$/],
   "needs a running release": [/^stet_release_share_ratio$/],
   "needs a stream": [/^stet_stream_/],
   "needs an object that expires": [/^stet_objects_expired_total$/],

@@ -132,7 +132,7 @@ test.each([
 
   expect(ran).toHaveLength(inputs.length);
   expect(await notices()).toContain(why);
-  expect(await notices()).toContain(`service Jobs/${handler}, setting stet.group: A template`);
+  expect(await notices()).toContain(`service Jobs/${handler}, setting stet.group: Stet could not read`);
 });
 
 test("calls that have the name still share a run, and an hour without others ends the notice", async () => {
@@ -140,7 +140,7 @@ test("calls that have the name still share a run, and an hour without others end
 
   expect(await resultsOf("report", inputs)).toEqual([inputs[0], inputs[0]]);
 
-  expect(await notices()).not.toContain("A template could not read");
+  expect(await notices()).not.toContain("could not read a value");
 });
 
 test("{scope} is the scope of the call, whatever its input says", async () => {

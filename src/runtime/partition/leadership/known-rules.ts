@@ -37,9 +37,12 @@ export class KnownRules {
    */
   async catchUp(leader: Leader, stored: readonly PartitionRule[]): Promise<void> {
     if (this.#rules === undefined || isSameBook(this.#rules, stored)) return;
-    this.#waiting.add(leader);
-    if (!(await this.refresh())) return;
-    this.#waiting.delete(leader);
+    // A new partition has nothing to lose, and every book has the rule `waits`.
+    if (stored.length > 0 || this.#rules.some(({ kind }) => kind !== "waits")) {
+      this.#waiting.add(leader);
+      if (!(await this.refresh())) return;
+      this.#waiting.delete(leader);
+    }
     if (!isSameBook(this.#rules, stored)) leader.updateRules(this.#rules);
   }
 }
