@@ -31,11 +31,14 @@ export class SimStorage {
   }
 
   /** The process has ended: of what was not durable a prefix survives. */
-  async crash(): Promise<void> {
-    const { durable, pending } = this;
-    const survivors = pending.slice(0, this.#random.nextBelow(pending.length + 1));
+  crash(): void {
+    this.harden(this.#random.nextBelow(this.pending.length + 1));
     this.pending = [];
-    for (const batch of survivors) await durable.write(batch);
+  }
+
+  /** Makes the oldest batches durable at once: the next process may open the disk in this turn. */
+  harden(count: number): void {
+    for (const batch of this.pending.splice(0, count)) void this.durable.write(batch);
   }
 
   /** Gets what is durable in another one, in place of its own rows. */
@@ -120,7 +123,7 @@ export class SimEngine implements KeyValueEngine {
       await this.#live.write(batch);
       this.#storage.pending.push(copyOf(batch));
       // The engine may write by itself, and nobody is told.
-      if (this.#random.oneIn(10)) await this.#harden(this.#storage.pending.length);
+      if (this.#random.oneIn(10)) this.#storage.harden(this.#storage.pending.length);
     });
     this.#writes = written;
     return written;
@@ -130,7 +133,7 @@ export class SimEngine implements KeyValueEngine {
     await this.#writes;
     const count = this.#storage.pending.length;
     await this.#pause(this.#random.between(1, 30));
-    await this.#harden(count);
+    this.#storage.harden(count);
   }
 
   async statistics(properties: readonly string[]): Promise<EngineStatistics> {
@@ -156,11 +159,6 @@ export class SimEngine implements KeyValueEngine {
     await this.#live.write(batch);
     this.#storage.pending.push(batch);
     return true;
-  }
-
-  async #harden(count: number): Promise<void> {
-    const hardened = this.#storage.pending.splice(0, count);
-    for (const batch of hardened) await this.#storage.durable.write(batch);
   }
 
   async #read<T>(ask: () => Promise<T>): Promise<T> {

@@ -187,7 +187,7 @@ export class SimServer {
     run.process.kill();
     this.log.crash();
     this.snapshots.crash();
-    void this.storage.crash();
+    this.storage.crash();
     this.#clear(run);
   }
 
