@@ -46,6 +46,7 @@ const LONG_FILES: readonly string[] = [
   "events/webhooks",
   "snapshots/restore",
   "encryption/scope-keys",
+  "streams/protocol-one-node",
 ].map((name) => `test/integration/${name}.test.ts`);
 
 /** The files of `make test` and `make simulation` that take five seconds or more, longest first. */

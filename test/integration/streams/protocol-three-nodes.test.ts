@@ -1,9 +1,7 @@
 // The Durable Streams protocol on three nodes, and what Stet adds to it. Needs the built server.
 import { once } from "node:events";
-import { request as httpRequest } from "node:http";
 import { connect, createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { json } from "node:stream/consumers";
 import { DurableStream, IdempotentProducer } from "@durable-streams/client";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -15,7 +13,6 @@ import { EventReader } from "./event-reader.ts";
 import { startNodes } from "./stream-nodes.ts";
 
 const JSON_TYPE = { "content-type": "application/json" };
-const TEXT_TYPE = { "content-type": "text/plain" };
 const SSE = "offset=-1&live=sse";
 const nodes: NodeProcess[] = [];
 /** The port of streams of the first node. */
@@ -24,8 +21,8 @@ let published: string;
 const step = { begin: Promise.withResolvers<string>(), draft: Promise.withResolvers<string>() };
 
 function callStream<T>(context: restate.Context, key: string, method: string, parameter: object) {
-  const serde = restate.serde.json as restate.Serde<unknown>;
-  const serdes = { inputSerde: serde, outputSerde: serde };
+  const json = restate.serde.json as restate.Serde<unknown>;
+  const serdes = { inputSerde: json, outputSerde: json };
   const call = { service: "stet.streams", key, method, parameter, ...serdes };
   return context.genericCall(call) as Promise<T>;
 }
@@ -185,44 +182,6 @@ test.each([
   const refusal = await jsonOf(send(method, urlOf(name), body, headers));
 
   expect(refusal).toMatchObject({ code, message: expect.stringContaining(cause) });
-});
-
-/** The text of the data events of a response. Each event is decoded by itself, as in a browser. */
-async function textOf(response: Response): Promise<string> {
-  const events = (await response.text()).split("\n\n");
-  return events.map((event) => /^event: data\ndata:(.*)/.exec(event)?.[1] ?? "").join("");
-}
-
-test("events carry whole characters, wherever appends split them and readers resume", async () => {
-  const url = `${nodes[0]?.ingress}/stet.streams/split`;
-  const follow = (offset: string | null) => fetch(`${url}?offset=${offset}&live=sse`);
-  await fetch(url, { method: "PUT", headers: TEXT_TYPE });
-  const text = "aé€😀z";
-  const live = [await follow("-1")];
-  const offsets: (string | null)[] = [];
-
-  for (const byte of Buffer.from(text)) {
-    const body = Uint8Array.of(byte);
-    const { headers } = await fetch(url, { method: "POST", headers: TEXT_TYPE, body });
-    offsets.push(headers.get("stream-next-offset"));
-    live.push(await follow("-1"));
-  }
-  await fetch(url, { method: "POST", headers: { "stream-closed": "true" } });
-
-  expect(await Promise.all(live.map(textOf))).toEqual(live.map(() => text));
-  const resumed = await Promise.all(offsets.map((offset) => follow(offset).then(textOf)));
-  expect(resumed.join()).toBe("é€😀z,é€😀z,€😀z,€😀z,€😀z,😀z,😀z,😀z,😀z,z,");
-});
-
-test("an append of unknown length is refused as soon as it is too large", async () => {
-  const headers = { ...TEXT_TYPE, "transfer-encoding": "chunked" };
-  const append = httpRequest(`${nodes[0]?.ingress}/stet.streams/long`, { method: "PUT", headers });
-
-  append.write("x".repeat(1024 * 1024 + 1));
-
-  const [response] = await once(append, "response");
-  expect(await json(response)).toMatchObject({ message: expect.stringMatching("max-append-size") });
-  append.destroy();
 });
 
 describe("the port of streams", () => {
