@@ -11,7 +11,7 @@ export interface ScopeRule {
 }
 
 export interface CallingHandler {
-  readonly target: Pick<InvocationTarget, "service" | "scope"> & { readonly handler?: string };
+  readonly target: Pick<InvocationTarget, "service" | "handler" | "scope">;
   /** Of its own service, in the deployment that it runs on. */
   readonly scopeRule?: ScopeRule | undefined;
 }

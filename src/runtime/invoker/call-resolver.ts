@@ -75,7 +75,7 @@ export class CallResolver {
   }
 
   /** Turns ids and names of a decoded command into what the partition needs. */
-  resolve(command: WireCommand, caller?: CallingHandler): ResolvedCommand | LateCommand {
+  resolve(command: WireCommand, caller: CallingHandler): ResolvedCommand | LateCommand {
     switch (command.kind) {
       case "call":
       case "one-way-call":
@@ -92,17 +92,14 @@ export class CallResolver {
     }
   }
 
-  #resolveAnyCall(
-    command: CallCommand,
-    caller: CallingHandler | undefined,
-  ): ResolvedCommand | LateCommand {
+  #resolveAnyCall(command: CallCommand, caller: CallingHandler): ResolvedCommand | LateCommand {
     const { invocationIdCompletionId } = command;
     let { request } = command;
     const entry = this.#findHandler(request.service, request.handler);
     if (entry === undefined) return this.#resolveUnregistered(command, caller);
     const { scopeRule } = entry.resolved;
     if (scopeRule !== undefined && !request.scope && entry.allowsFlow()) {
-      const scope = scopeRule.inherits ? caller?.target.scope : undefined;
+      const scope = scopeRule.inherits ? caller.target.scope : undefined;
       if (scope === undefined && scopeRule.isRequired) {
         const advice = scopeRule.inherits ? "and the caller has none" : "so give the call one";
         return this.#invalid(command, `${describeMissingScope(request.service)}, ${advice}`);
@@ -131,7 +128,7 @@ export class CallResolver {
 
   #resolveUnregistered(
     command: CallCommand,
-    caller: CallingHandler | undefined,
+    caller: CallingHandler,
   ): ResolvedCommand | LateCommand {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
@@ -145,10 +142,11 @@ export class CallResolver {
       return refused(precondition("RT0018", reason));
     }
     const mode = command.kind === "call" ? "call" : isLater ? "delayed" : "send";
-    const sender = { service: caller?.target.service ?? "", handler: caller?.target.handler ?? "" };
-    const report = (detail: string) =>
-      schema().onUnreadable?.({ ...sender, metadata: service, detail });
-    const request = readPermitRequest(command.request, mode, report);
+    const { request, unheard } = readPermitRequest(command.request, mode);
+    if (unheard !== undefined) {
+      const sender = { service: caller.target.service, handler: caller.target.handler };
+      schema().onUnreadable?.({ ...sender, metadata: service, detail: unheard });
+    }
     if (request.kind === "acquire" && request.maxWaitMs && schema().allowsWaits?.() === false) {
       const reason = `${LIMITS_SERVICE} takes max_wait after "stet cluster finish-upgrade"`;
       return refused(precondition("RT0018", reason));
@@ -163,7 +161,7 @@ export class CallResolver {
   #builtIn(
     command: CallCommand,
     builtIn: BuiltInCalls,
-    caller?: CallingHandler,
+    caller: CallingHandler,
   ): ResolvedCommand | LateCommand {
     const ids = this.#withoutCallee(command);
     const isSend = command.kind !== "call";
@@ -306,11 +304,11 @@ function badField(field: string, reason: string): CommandRefusal {
 function resolveAttach(
   command: Extract<WireCommand, { readonly kind: "attach-invocation" | "get-invocation-output" }>,
   schema: SchemaView,
-  caller: CallingHandler | undefined,
+  caller: CallingHandler,
 ): ResolvedCommand {
   const { kind, target, completionId } = command;
   if (target.kind !== "invocation") {
-    const scope = scopeOfAttach(schema, target, caller?.target.scope);
+    const scope = scopeOfAttach(schema, target, caller.target.scope);
     const targetId = invocationIdOf({ ...target, scope });
     return accepted({ kind, targetId, completionId });
   }

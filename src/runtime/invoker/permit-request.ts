@@ -24,27 +24,32 @@ const ACQUIRE_EXAMPLE =
 const RELEASE_EXAMPLE = '{"permit": "...", "used": {"tokens": 1200}}';
 const decoder = new TextDecoder();
 
-/**
- * A wrong request is `invalid`, and its problem quotes nothing of it.
- *
- * @param report hears what is wrong with a request that no handler awaits
- */
-export function readPermitRequest(
-  request: CallRequest,
-  mode: PermitMode,
-  report: (problem: string) => void = () => {},
-): PermitRequest {
-  const { handler, parameter } = request;
+export interface ReadPermitRequest {
+  /** A wrong request is `invalid`, and its problem quotes nothing of it. */
+  readonly request: PermitRequest;
+  /** What is wrong with a request whose answer no handler awaits. */
+  readonly unheard?: string;
+}
+
+export function readPermitRequest(call: CallRequest, mode: PermitMode): ReadPermitRequest {
+  const { handler, parameter } = call;
   if (handler !== "acquire" && handler !== "release") {
     const problem = `${LIMITS_SERVICE} has only the handlers acquire and release`;
-    return { kind: "invalid", problem };
+    return { request: { kind: "invalid", problem } };
   }
-  const read = (members: Members | undefined) =>
-    handler === "acquire" ? readAcquire(members) : readRelease(members, mode === "send" && report);
-  const found = findCallProblem(request, mode) ?? read(membersOf(parameter));
-  if (typeof found !== "string") return found;
-  if (mode !== "call") report(`Stet has ignored its ${handler}: ${found}`);
-  return { kind: "invalid", problem: `${LIMITS_SERVICE}/${handler}: ${found}` };
+  const read = handler === "acquire" ? readAcquire : readRelease;
+  const found = findCallProblem(call, mode) ?? read(membersOf(parameter));
+  if (typeof found !== "string" && "kind" in found) return { request: found };
+  // A send hears of no refusal, so it frees the slot of its permit also if the rest is wrong.
+  if (typeof found !== "string" && mode === "send") {
+    const { permit, problem } = found;
+    const unheard = `Its release has freed the slot, but the permit keeps its cost: ${problem}`;
+    return { request: { kind: "release", permit, used: [] }, unheard };
+  }
+  const problem = typeof found === "string" ? found : found.problem;
+  const request = { kind: "invalid", problem: `${LIMITS_SERVICE}/${handler}: ${problem}` } as const;
+  if (mode === "call") return { request };
+  return { request, unheard: `Stet has ignored its ${handler}: ${problem}` };
 }
 
 function findCallProblem(request: CallRequest, mode: PermitMode): string | undefined {
@@ -89,21 +94,21 @@ function readMaxWait(value: unknown): number | string | undefined {
   return '"max_wait" must be a duration from 1ms to 365d, as a text like "30s"';
 }
 
-/** A send hears of no refusal, so it frees the slot of its permit also if the rest is wrong. */
-function readRelease(
-  members: Members | undefined,
-  report: ((problem: string) => void) | false,
-): PermitRequest | string {
+/** A release that names its permit, and is wrong otherwise. */
+interface WrongRelease {
+  readonly permit: string;
+  readonly problem: string;
+}
+
+function readRelease(members: Members | undefined): PermitRequest | WrongRelease | string {
   const { permit, used, ...others } = members ?? {};
   const isPermit = typeof permit === "string" && permit.length <= PERMIT_LENGTH_MAX;
   const form = `send JSON like ${RELEASE_EXAMPLE}, with the permit that acquire has returned`;
   if (!isPermit) return form;
   const hasOthers = Object.keys(others).length > 0;
   const units = hasOthers ? form : readUnits("used", isObject(used) ? roundedUp(used) : used);
-  if (typeof units !== "string") return { kind: "release", permit, used: units };
-  if (report === false) return units;
-  report(`Its release has freed the slot, but the permit keeps its cost: ${units}`);
-  return { kind: "release", permit, used: [] };
+  if (typeof units === "string") return { permit, problem: units };
+  return { kind: "release", permit, used: units };
 }
 
 function roundedUp(amounts: Members): Members {

@@ -35,8 +35,6 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs a destination of events": [/^stet_event_/],
   "needs a token with a rate": [/^stet_identity_rate_limited_total$/],
   "needs a rule of flow control": [/^stet_limit_/, /^stet_template_/],
-  "needs a group": [/^stet_group/],
-  "needs a paused invocation": [/^stet_paused_invocations$/],
   "needs a running release": [/^stet_release_share_ratio$/],
   "needs a stream": [/^stet_stream_/],
   "needs an object that expires": [/^stet_objects_expired_total$/],
@@ -195,6 +193,16 @@ describe("a node at work", () => {
     expect(requests('status="admitted"}')).toBeGreaterThan(20);
   });
 
+  test("counts the calls that wait in groups, and those that are paused", async () => {
+    for (const text of ["a", "b", "c"]) await call("Worker/later/send", text);
+    await call("Worker/broken/send");
+
+    const families = ["stet_groups", "stet_group_waiting_calls", "stet_paused_invocations"];
+    const read = () => scrape().then((all) => families.map((name) => sumOf(all, name, "")));
+
+    await expect.poll(read, { interval: 1_000 }).toEqual([1, 3, 1]);
+  });
+
   test("counts what deployments do and fail to do", async () => {
     await deployment.close();
     // The name of a handler that nobody serves any more: the attempt cannot connect.
@@ -242,8 +250,8 @@ describe("a node at work", () => {
   test("logs a failing attempt once, however often it is repeated", () => {
     const failures = lines.filter(({ message }) => message.startsWith("Attempt failed"));
 
-    // The flaky handler, and the deployment that is gone.
-    expect(failures.length).toBe(2);
+    // The flaky handler, the broken one, and the deployment that is gone.
+    expect(failures.length).toBe(3);
   });
 });
 

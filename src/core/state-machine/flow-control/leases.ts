@@ -100,7 +100,9 @@ export function endLease(
  * long as it has waited, up to some minutes, unless the grant has slots or rates that others need.
  */
 export function lengthenLease(turn: Turn, id: InvocationId, held: HeldTicket): void {
-  const { askedMs = 0, ticket } = held;
+  const { askedMs, ticket } = held;
+  // A ticket of format 5 does not say how long it has waited.
+  if (askedMs === undefined) return;
   const levels = ruledLevels(turn.state.rules(), ticket.path);
   if (levels.some((level) => hasSlots(level) || level.limits.rates.length > 0)) return;
   let { lostLeases = 0 } = claimsOf(turn.state, id);

@@ -17,7 +17,7 @@ import { hasWaitRule } from "./wait-rule.ts";
 interface Return {
   readonly selects: (held: HeldTicket) => boolean;
   readonly ends: (held: HeldTicket) => boolean;
-  /** Whether granted tickets have started. */
+  /** Whether granted tickets have started. A ticket with `mayBeUsed` always counts as started. */
   readonly hasStarted: boolean;
   readonly outcome?: TicketOutcome;
   /** The reservations that are closed, and what they have used. */

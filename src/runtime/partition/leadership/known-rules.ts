@@ -37,12 +37,16 @@ export class KnownRules {
    */
   async catchUp(leader: Leader, stored: readonly PartitionRule[]): Promise<void> {
     if (this.#rules === undefined || isSameBook(this.#rules, stored)) return;
-    // A new partition has nothing to lose, and every book has the rule `waits`.
-    if (stored.length > 0 || this.#rules.some(({ kind }) => kind !== "waits")) {
+    if (!isHarmless(this.#rules, stored)) {
       this.#waiting.add(leader);
       if (!(await this.refresh())) return;
       this.#waiting.delete(leader);
     }
     if (!isSameBook(this.#rules, stored)) leader.updateRules(this.#rules);
   }
+}
+
+/** Such a book removes no rule and limits no call, however old it is. New clusters begin so. */
+function isHarmless(rules: readonly PartitionRule[], stored: readonly PartitionRule[]): boolean {
+  return stored.length === 0 && rules.every(({ kind }) => kind === "waits");
 }

@@ -47,10 +47,10 @@ function readPermitCall({ type, body, appendedAtMs }: JournalEntry) {
   if (command.request.service !== LIMITS_SERVICE) return undefined;
   if (command.kind === "call") {
     const { request, completionId } = command;
-    return { request: readPermitRequest(request, "call"), completionId };
+    return { request: readPermitRequest(request, "call").request, completionId };
   }
   const mode = command.invokeTimeMs > appendedAtMs ? "delayed" : "send";
-  return { request: readPermitRequest(command.request, mode), completionId: undefined };
+  return { request: readPermitRequest(command.request, mode).request, completionId: undefined };
 }
 
 /** The values with which calls have succeeded. They may come after the prefix, which takes them. */

@@ -24,7 +24,7 @@ import {
 
 const sources = { clock: new FakeClock(), random: new CountingRandom() };
 const features = ALL_FLOW_FEATURES;
-const ACME = { target: { service: "Caller", scope: "acme" } };
+const ACME = { target: { service: "Caller", handler: "run", scope: "acme" } };
 const CONFINED = { inherits: true, isRequired: true, isConfined: true };
 const SEND: WireCommand = {
   kind: "one-way-call",

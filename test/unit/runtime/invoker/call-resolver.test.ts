@@ -24,9 +24,11 @@ const PLAIN: CallRequest = {
 };
 const TARGET_ID = mintInvocationId(SERVICE, 1, new Uint8Array(16).fill(1));
 
-function resolver(scopes = true): CallResolver {
+const CALLER = { target: { service: "Caller", handler: "run", scope: undefined } };
+
+function resolve(command: WireCommand, scopes = true) {
   const schema = new FakeSchema();
-  return new CallResolver({
+  const resolver = new CallResolver({
     schema: () => schema,
     clock: { nowMs: () => 1_700_000_000_000, monotonicMs: () => 0 },
     random: {
@@ -35,15 +37,12 @@ function resolver(scopes = true): CallResolver {
     },
     features: { scopes, scopedVirtualObjects: true },
   });
+  return resolver.resolve(command, CALLER);
 }
 
 function resolveCall(request: Partial<CallRequest>, scopes = true) {
-  return resolver(scopes).resolve({
-    kind: "call",
-    request: { ...PLAIN, ...request },
-    invocationIdCompletionId: 1,
-    completionId: 2,
-  });
+  const ids = { invocationIdCompletionId: 1, completionId: 2 };
+  return resolve({ kind: "call", request: { ...PLAIN, ...request }, ...ids }, scopes);
 }
 
 function resolvedCall(request: Partial<CallRequest>) {
@@ -106,7 +105,7 @@ describe("calls", () => {
   });
 
   test("that go one way keep their start time", () => {
-    const resolved = resolver().resolve({
+    const resolved = resolve({
       kind: "one-way-call",
       request: PLAIN,
       invocationIdCompletionId: 1,
@@ -158,10 +157,10 @@ describe("signals and awakeables", () => {
 
   test("name their target", () => {
     const signal: WireCommand = { kind: "send-signal", targetId: TARGET_ID, signal: "go", result };
-    expect(resolver().resolve(signal)).toEqual({ ok: true, command: signal });
+    expect(resolve(signal)).toEqual({ ok: true, command: signal });
 
     const awakeableId = formatAwakeableId(TARGET_ID, 17);
-    expect(resolver().resolve({ kind: "complete-awakeable", awakeableId, result })).toEqual({
+    expect(resolve({ kind: "complete-awakeable", awakeableId, result })).toEqual({
       ok: true,
       command: { kind: "send-signal", targetId: TARGET_ID, signal: 17, result },
     });
@@ -170,7 +169,7 @@ describe("signals and awakeables", () => {
   test("of invocations before our time complete nothing", () => {
     const awakeableId = formatAwakeableId(TARGET_ID, 3).replace("sign", "prom");
 
-    expect(resolver().resolve({ kind: "complete-awakeable", awakeableId, result })).toEqual({
+    expect(resolve({ kind: "complete-awakeable", awakeableId, result })).toEqual({
       ok: true,
       command: { kind: "record-only" },
     });
@@ -186,7 +185,7 @@ describe("signals and awakeables", () => {
       'BadFieldError("awakeable_id": bad format)',
     ],
   ] as const)("%j is refused", (command, reason) => {
-    expect(resolver().resolve(command)).toEqual({
+    expect(resolve(command)).toEqual({
       ok: false,
       refusal: { kind: "bad-field", reason },
     });
@@ -195,25 +194,25 @@ describe("signals and awakeables", () => {
 
 describe("attach and output", () => {
   test.each(["attach-invocation", "get-invocation-output"] as const)("%s", (kind) => {
-    const resolve = (target: Extract<WireCommand, { target: unknown }>["target"]) =>
-      resolver().resolve({ kind, target, completionId: 3 });
+    const attach = (target: Extract<WireCommand, { target: unknown }>["target"]) =>
+      resolve({ kind, target, completionId: 3 });
     const accepted = (targetId: string | undefined) => ({
       ok: true,
       command: { kind, targetId, completionId: 3 },
     });
 
-    expect(resolve({ kind: "invocation", invocationId: TARGET_ID })).toEqual(accepted(TARGET_ID));
-    expect(resolve({ kind: "workflow", workflow: "Wf", key: "w", scope: undefined })).toEqual(
+    expect(attach({ kind: "invocation", invocationId: TARGET_ID })).toEqual(accepted(TARGET_ID));
+    expect(attach({ kind: "workflow", workflow: "Wf", key: "w", scope: undefined })).toEqual(
       accepted(deriveInvocationId({ target: WORKFLOW, idempotencyKey: undefined })),
     );
     const request = { handler: "h", idempotencyKey: "i", scope: undefined };
     expect(
-      resolve({ kind: "idempotent-request", service: "Svc", key: undefined, ...request }),
+      attach({ kind: "idempotent-request", service: "Svc", key: undefined, ...request }),
     ).toEqual(accepted(deriveInvocationId({ target: SERVICE, idempotencyKey: "i" })));
-    expect(resolve({ kind: "idempotent-request", service: "Obj", key: "k/1", ...request })).toEqual(
+    expect(attach({ kind: "idempotent-request", service: "Obj", key: "k/1", ...request })).toEqual(
       accepted(deriveInvocationId({ target: OBJECT, idempotencyKey: "i" })),
     );
-    expect(resolve({ kind: "invocation", invocationId: "inv_2x" })).toEqual({
+    expect(attach({ kind: "invocation", invocationId: "inv_2x" })).toEqual({
       ok: false,
       refusal: {
         kind: "precondition",

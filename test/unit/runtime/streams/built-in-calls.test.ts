@@ -96,7 +96,7 @@ const RULES = {
 };
 
 function callerIn(scope: string | undefined, rule: keyof typeof RULES): CallingHandler {
-  return { target: { service: "Writer", scope }, scopeRule: RULES[rule] };
+  return { target: { service: "Writer", handler: "write", scope }, scopeRule: RULES[rule] };
 }
 
 test.each<[keyof typeof RULES, string | undefined, string, string | undefined, string]>([
