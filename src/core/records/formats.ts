@@ -104,6 +104,12 @@ const FIRST_FORMATS = {
   "written-patterns": 6,
   /** Waiting calls lease slots, budgets defer large calls, and cancellations reach all waits. */
   waits: 6,
+  /** Calls of a group know their run, keep their order, and always leave a result. */
+  "group-runs": 6,
+  /** A call from one side of a gradual release stays on that side. */
+  "release-sides": 6,
+  /** Signed links have the short form. */
+  "short-links": 6,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

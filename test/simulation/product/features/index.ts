@@ -5,6 +5,7 @@ import { FAULT_FEATURES } from "./faults.ts";
 import { LIMIT_FEATURES } from "./limits.ts";
 import { LOAD_FEATURES } from "./loads.ts";
 import { OPERATOR_FEATURES } from "./operators.ts";
+import { RELEASE_FEATURES } from "./releases.ts";
 import { WAY_IN_FEATURES } from "./ways-in.ts";
 
 /**
@@ -19,6 +20,7 @@ export const FEATURES: readonly Feature[] = [
   ...LIMIT_FEATURES,
   ...CALL_FEATURES,
   ...OPERATOR_FEATURES,
+  ...RELEASE_FEATURES,
   ...LOAD_FEATURES,
   ...FAULT_FEATURES,
 ];
