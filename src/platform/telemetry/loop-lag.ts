@@ -1,4 +1,5 @@
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
+import { backgroundScheduler } from "#async/timers";
 import { msToNextSecond } from "#base/next-second";
 
 /** Short enough to catch a missed heartbeat. */
@@ -17,14 +18,14 @@ export function measureLoopLag(): RecordableHistogram {
   let before = performance.eventLoopUtilization();
   const look = (pauseMs: number): void => {
     const dueMs = performance.now() + pauseMs;
-    setTimeout(() => {
+    backgroundScheduler.after(pauseMs, () => {
       lag.record(Math.max(1, Math.round((performance.now() - dueMs) * 1e6)));
       const now = performance.eventLoopUtilization();
       const { utilization } = performance.eventLoopUtilization(now, before);
       before = now;
       const isBusy = utilization > IDLE_SHARE_MAX;
       look(isBusy ? BUSY_PAUSE_MS : msToNextSecond(performance.now()));
-    }, pauseMs).unref();
+    });
   };
   look(BUSY_PAUSE_MS);
   return lag;
