@@ -35,6 +35,25 @@ const run: Handler = async (attempt, input) => {
   if (does === "fail") attempt.fail();
 };
 
+/** Awaits a call of another key, while the newest call of that group needs its own key. */
+const hold: Handler = async (attempt) => {
+  const synced = await attempt.call({ service: "Docs", key: "other", handler: "sync" }, {});
+  await attempt.send({ service: "Docs", key: attempt.key, handler: "sync" }, {}, 100);
+  await attempt.value(synced);
+};
+const DOCS = {
+  name: "Docs",
+  ty: "VIRTUAL_OBJECT",
+  handlers: [
+    { name: "hold", ty: "EXCLUSIVE" },
+    {
+      name: "sync",
+      ty: "EXCLUSIVE",
+      metadata: { "stet.debounce": "quiet=1s", "stet.group": "all" },
+    },
+  ],
+};
+
 const METADATA = {
   free: {},
   limited: { "stet.limit": "{$.limit}" },
@@ -126,22 +145,25 @@ const settle = <T>(promise: Promise<T>) => bank.world.settle(promise, MINUTE_MS)
 const readStalls = async () =>
   (await settle(bank.caller().administer<Outlook>("GET /stet/outlook"))).stalls ?? [];
 
-async function send(handler: string, json: Job): Promise<InvocationId> {
-  const request = { port: "ingress", method: "POST", path: `/Jobs/${handler}/send`, json } as const;
+async function send(handler: string, json: Job, service = "Jobs"): Promise<InvocationId> {
+  const path = `/${service}/${handler}/send`;
+  const request = { port: "ingress", method: "POST", path, json } as const;
   return (await settle(bank.caller().request(request))).headers.get("x-restate-id") as InvocationId;
 }
 
 beforeAll(async () => {
   const handlers = new Map(Object.keys(METADATA).map((name) => [`Jobs/${name}`, run]));
+  handlers.set("Docs/hold", hold).set("Docs/sync", run);
   const settings = { partitionCount: 3, nodeCopies: 3, digestIntervalMs: 0 };
   bank = await BackedUpBank.start({
-    ...{ seed: 1, machines: 3, handlers, services: [SERVICE] },
+    ...{ seed: 1, machines: 3, handlers, services: [SERVICE, DOCS] },
     settings: { ...settings, concurrentAttemptsMax: 1_000 },
   });
   const cases = Object.entries(CASES);
   const rules = cases.map(([pattern, { rule = { concurrency: 1 } }]) => ({ pattern, ...rule }));
   expect((await bank.manage("PUT", "/stet/rule-sets/test", { rules })).status).toBe(200);
   await bank.world.runFor(1_000);
+  await send("own/hold", {}, "Docs");
   for (const turn of [0, 1]) {
     // The budget is spent, and the slot taken, before other cases ask for them.
     for (const [limit, { calls }] of cases.toSorted(
@@ -176,9 +198,15 @@ test.for(Object.entries(CASES))(
   },
 );
 
+test("a group over keys whose newest call needs the key of a waiting handler is a stall", () => {
+  expect(stalls.filter(({ service }) => service === "Docs").map(({ message }) => message)).toEqual([
+    expect.stringMatching(/group of Docs.sync behind .*waits for its key .* waits for the call/),
+  ]);
+});
+
 test("the condition begins after five minutes, whoever leads, and names the holders", () => {
   expect(early).toEqual([]);
-  expect(stalls).toHaveLength(Object.values(CASES).filter(({ says }) => says).length);
+  expect(stalls).toHaveLength(Object.values(CASES).filter(({ says }) => says).length + 1);
   expect(conditions("LIMIT_STALLED").join()).toMatch(/for the limit \S+, held by Jobs\/\w+ inv_/);
 });
 

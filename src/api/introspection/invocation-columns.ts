@@ -273,6 +273,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   ],
   // For lists; no table shows them.
   state: ["text", "A word of STATES", (row) => row.state, STATES],
+  answered_by: ["text", "Run of its group whose result it has taken", (row) => row.answeredBy],
   failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],
   holds_key: ["boolean", "Whether others wait for their turn until it ends", holdsKey],
   error: ["text", "First line of the last error, without its code", errorOf],

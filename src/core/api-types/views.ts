@@ -99,6 +99,8 @@ export interface InvocationView extends TargetView {
   /** How it came, if no handler called it: `ingress`, `expiry`, or the id of a subscription. */
   readonly came_by: string | null;
   readonly restarted_from: string | null;
+  /** The run of its group whose result it has taken. Earlier builds leave it out. */
+  readonly answered_by?: string | null;
   /** Left out if it belongs to no trace. */
   readonly trace?: TraceView;
   /**

@@ -37,16 +37,20 @@ export interface UsualQuestion {
   readonly except: string;
 }
 
-/** How many match, by what decides whether they can be changed. */
-export interface GroupsQuestion {
-  readonly kind: "groups";
+interface OperationQuestion {
   readonly terms: readonly Term[];
+  /** Leaves out the calls that have taken the result of a run which also matches. */
+  readonly onlyRuns?: boolean;
+}
+
+/** How many match, by what decides whether they can be changed. */
+export interface GroupsQuestion extends OperationQuestion {
+  readonly kind: "groups";
 }
 
 /** Which invocations to change: the oldest first, with nothing but their ids. */
-export interface IdsQuestion {
+export interface IdsQuestion extends OperationQuestion {
   readonly kind: "ids";
-  readonly terms: readonly Term[];
   /** `next_page` of the page before. */
   readonly after: string | undefined;
   readonly limit: number;

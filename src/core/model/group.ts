@@ -44,6 +44,12 @@ export interface CallGroup extends GroupPolicy {
   readonly items: number | undefined;
   /** Only of the invocation that runs a batch: the length of each list in its input. */
   readonly parts: readonly number[];
+  /** All calls of the group need one object key, so the group has its home with that object. */
+  readonly isOfKey?: boolean | undefined;
+  /** Only of an ended call: the invocation that has run for it, or that was to. */
+  readonly runId?: InvocationId | undefined;
+  /** Only of a call that has ended without a start: whether a repeat of it is a new try. */
+  readonly isRefused?: boolean | undefined;
 }
 
 /** Where an invocation reports its end, and the number by which it is known there. */
@@ -51,6 +57,10 @@ export interface GroupSeat {
   readonly homeId: InvocationId;
   /** Tells it from other invocations that have had the same id. */
   readonly ticket: number;
+  /** It waits in its group, and the row of its object counts it. */
+  readonly isCounted?: boolean | undefined;
+  /** When a newer call of its singleton has cancelled it. */
+  readonly replacedAtMs?: number | undefined;
 }
 
 const encoder = new TextEncoder();

@@ -23,7 +23,7 @@ import type { StreamTie } from "./stream-action.ts";
  *   suspended  -> invoked     what it waits for arrives, or an operator resumes it
  *   suspended  -> paused      an operator asks
  *   paused     -> invoked     an operator resumes or cancels it
- *   scheduled, inboxed            -> free       cancelled or killed before the start
+ *   scheduled, inboxed            -> free       stopped before the start (completed in a group)
  *   invoked, suspended, paused    -> completed  it ended, or was killed (free if not retained)
  *   completed  -> free        retention has passed, or it is purged
  */
@@ -90,6 +90,8 @@ export type ResponseSink =
       readonly notificationType: number;
       /** Run of the invocation that waits; a later run under its id is not answered. */
       readonly incarnation: number;
+      /** Only of a call that waits in a group: the invocation whose result it gets. */
+      readonly runId?: InvocationId | undefined;
     }
   /** More of them, in a row of their own: a popular invocation keeps a small one. */
   | { readonly kind: "page"; readonly page: number };

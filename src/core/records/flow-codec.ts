@@ -73,6 +73,9 @@ export const callGroupCodec = message<CallGroup>({
   itemsMax: optional(5, uint),
   items: optional(6, uint),
   parts: repeated(7, uint),
+  isOfKey: optional(8, bool),
+  runId: optional(9, text<InvocationId>()),
+  isRefused: optional(10, bool),
 });
 
 export const callFlowCodec = message<CallFlow>({

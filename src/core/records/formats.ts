@@ -102,10 +102,11 @@ const FIRST_FORMATS = {
   "unreadable-state": 6,
   /** A rule keeps the text of a pattern whose parts are stored as hashes. */
   "written-patterns": 6,
-  /** Waiting calls lease slots, budgets defer large calls, and cancellations reach all waits. */
+  /**
+   * Waiting calls lease slots, budgets defer large calls, and cancellations reach all waits. The
+   * calls of a group know their run, keep their order, and always leave a result.
+   */
   waits: 6,
-  /** Calls of a group know their run, keep their order, and always leave a result. */
-  "group-runs": 6,
   /** A call from one side of a gradual release stays on that side. */
   "release-sides": 6,
   /** Signed links have the short form. */

@@ -11,6 +11,7 @@ import {
   word,
 } from "#base/wire-codec";
 import type { GroupSeat } from "#core/model/index";
+import type { GroupedCalls, OpenGroup } from "#core/state-machine/groups/group-row";
 import type { Group, Member, OutboxMessage, Window } from "#core/state-machine/index";
 import { callGroupCodec } from "./flow-codec.ts";
 import { invocationIdCodec, invocationRequestCodec, invocationResultCodec } from "./model-codec.ts";
@@ -18,6 +19,8 @@ import { invocationIdCodec, invocationRequestCodec, invocationResultCodec } from
 export const seatCodec = message<GroupSeat>({
   homeId: field(1, invocationIdCodec),
   ticket: field(2, uint),
+  isCounted: optional(3, bool),
+  replacedAtMs: optional(4, uint),
 });
 
 const memberCodec = message<Member>({
@@ -25,6 +28,10 @@ const memberCodec = message<Member>({
   ticket: field(2, uint),
   call: optional(3, invocationRequestCodec),
   isRecord: optional(4, bool),
+  priority: optional(5, uint),
+  sender: optional(6, string),
+  isAwaited: optional(7, bool),
+  isOfKey: optional(8, bool),
 });
 
 const windowCodec = message<Window>({
@@ -42,6 +49,17 @@ export const groupCodec = message<Group>({
   window: optional(6, windowCodec),
   toldAtMs: optional(7, uint),
   isReplaced: optional(8, bool),
+  handler: optional(9, string),
+});
+
+const openGroupCodec = message<OpenGroup>({
+  id: field(1, invocationIdCodec),
+  handler: field(2, string),
+});
+
+export const groupedCallsCodec = message<GroupedCalls>({
+  count: field(1, uint),
+  open: repeated(2, openGroupCodec),
 });
 
 type MessageOf<Kind> = Extract<OutboxMessage, { readonly kind: Kind }>;
@@ -55,6 +73,7 @@ export const GROUP_MESSAGES = {
     service: field(2, string),
     group: field(3, callGroupCodec),
     member: field(4, memberCodec),
+    handler: optional(5, string),
   }),
   "leave-group": variant<MessageOf<"leave-group">>(21, {
     targetId,
@@ -66,6 +85,7 @@ export const GROUP_MESSAGES = {
     targetId,
     ticket: field(2, uint),
     homeId: field(3, invocationIdCodec),
-    order: field(4, word("run", "cancel")),
+    order: field(4, word("run", "cancel", "replace")),
+    priority: optional(5, uint),
   }),
 };

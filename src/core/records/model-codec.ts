@@ -117,6 +117,7 @@ export const invocationSinkVariant: Variant<InvocationSink> = variant<Invocation
   completionId: field(2, uint),
   notificationType: field(3, uint),
   incarnation: added(4, uint, 0),
+  runId: optional(5, invocationIdCodec),
 });
 
 export const sinkCodec: Codec<ResponseSink> = union<ResponseSink>({

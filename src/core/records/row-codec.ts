@@ -266,6 +266,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     notificationType: field(3, uint),
     result: field(4, notificationResultCodec),
     incarnation: added(5, uint, 0),
+    runId: optional(6, invocationIdCodec),
   }),
   signal: variant(3, {
     targetId: field(1, invocationIdCodec),

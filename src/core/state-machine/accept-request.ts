@@ -9,7 +9,7 @@ import {
   resultExpiresAtMs,
   WORKFLOW_ALREADY_INVOKED,
 } from "#core/model/index";
-import { purge, wasRefused } from "./completion.ts";
+import { purgeResult, wasRefused } from "./completion.ts";
 import { senderScopeOf } from "./event-rules.ts";
 import { enter } from "./groups/member.ts";
 import { lineageOfRequest } from "./lineage.ts";
@@ -44,8 +44,8 @@ export function acceptRequest(
   const existing = turn.state.invocations.get(request.id);
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
   if (existing?.kind === "completed" && wasRefused(existing) && !isOwn) {
-    // A refusal does not use up the idempotency key.
-    purge(turn, request.id, existing);
+    // A refusal does not use up the idempotency key, or the key of a workflow.
+    purgeResult(turn, request.id, existing);
   } else if (existing !== undefined) {
     if (!isOwn) noteJoin(turn, request.id, submission);
     if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });

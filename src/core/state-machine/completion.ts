@@ -3,6 +3,7 @@ import {
   type CompletedStatus,
   type InboxedStatus,
   type InvocationId,
+  type InvocationMetadata,
   type InvocationResult,
   type InvocationTarget,
   type InvokedStatus,
@@ -24,7 +25,9 @@ import {
   releaseLimits,
   releaseLock,
 } from "./flow-control/admission.ts";
-import { reportEnd } from "./groups/member.ts";
+import { hasWaitRule } from "./flow-control/wait-rule.ts";
+import { uncountGroupedCall } from "./groups/grouped-calls.ts";
+import { reportEnd, withEnd } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
 import { finishExpiry, hasDoneItsWork } from "./objects/expiry.ts";
 import { afterChange, beforeChange } from "./objects/state-changes.ts";
@@ -72,41 +75,64 @@ export function completeWithShared(
   status: InboxedStatus,
   result: InvocationResult,
 ): void {
-  conclude(turn, endingWithoutRun(id, status, result));
+  conclude(turn, endingWithoutRun(turn, id, status, { result, isRefused: false }));
   // A restart waits for its group with the permits of its prefix.
   if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
 }
 
+/** How a call ends that has never started. */
+interface Outcome {
+  readonly result: InvocationResult;
+  readonly isRefused: boolean;
+}
+
 function endingWithoutRun(
+  turn: Turn,
   id: InvocationId,
-  { metadata, sinks, modifiedAtMs, inboxedAtMs, resumed }: InboxedStatus,
-  result: InvocationResult,
+  waiting: ScheduledStatus | InboxedStatus,
+  { result, isRefused }: Outcome,
 ): Ending {
+  const { sinks, modifiedAtMs } = waiting;
+  const { inboxedAtMs, resumed } = waiting.kind === "inboxed" ? waiting : NOT_INBOXED;
+  const metadata = withEnd(waiting.metadata, hasWaitRule(turn.state) ? { isRefused } : {});
   const facts = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
   const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...facts };
   return { id, status: { kind: "paused", ...status }, result, ...facts };
 }
 
-/** Ends a call that a limit has refused, and keeps that result like the result of a run. */
+const NOT_INBOXED = { inboxedAtMs: undefined, resumed: undefined };
+
+/** Ends a call that a limit or its group has refused, and keeps that result like that of a run. */
 export function completeRefused(
   turn: Turn,
   id: InvocationId,
   status: InboxedStatus,
   result: InvocationResult,
 ): void {
+  keepUnstarted(turn, id, status, { result, isRefused: true });
+}
+
+function keepUnstarted(
+  turn: Turn,
+  id: InvocationId,
+  status: ScheduledStatus | InboxedStatus,
+  outcome: Outcome,
+): void {
   const { metadata } = status;
-  leaveLimitQueue(turn, id, status);
+  const { result } = outcome;
+  leaveQueue(turn, id, status);
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
-  // Its id is free at once, so its events are those of a call that never ran.
-  conclude(turn, endingWithoutRun(id, status, result), { id, status, result });
-  releaseLimits(turn, id, metadata, "failure");
-  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
+  // The id of a refused call is free at once, so its events are those of a call that never ran.
+  conclude(turn, endingWithoutRun(turn, id, status, outcome), { id, status, result });
+  if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
+  if (holdsKey(status)) releaseLock(turn, instanceOf(metadata.target));
   reportEnd(turn, id, metadata, { result, hasRun: false });
 }
 
-/** Whether `completeRefused` has ended it: it has asked a limit, and has never run. */
+/** Whether `completeRefused` has ended it. Without a group, it has asked a limit and never run. */
 export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): boolean {
-  return metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
+  const byLimit = metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
+  return metadata.flow?.group?.isRefused ?? byLimit;
 }
 
 function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
@@ -158,7 +184,10 @@ function forget(turn: Turn, { id, status, journal, result }: Ending): void {
   if (isWorkflowRun(status.metadata.target)) clearInstance(turn, id, status.metadata.target);
 }
 
-/** Ends an invocation that never ran; nothing of it is kept. */
+/**
+ * Ends an invocation that never ran. As on Restate, nothing of it is kept, unless it has a group:
+ * there a repeat of a call that was replaced would replace the newer one.
+ */
 export function completeUnstarted(
   turn: Turn,
   id: InvocationId,
@@ -167,20 +196,22 @@ export function completeUnstarted(
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
+  if (keepsEveryResult(turn, metadata)) {
+    keepUnstarted(turn, id, status, { result, isRefused: false });
+    return;
+  }
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
   // A restart waits with the writers of its prefix.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, { id, status, result });
-  if (status.kind === "scheduled") {
-    const timeMs = metadata.executionTimeMs as number;
-    turn.state.timers.remove({ kind: "start", timeMs, invocationId: id });
-  } else if (status.queue.kind !== "group") {
-    leaveQueue(turn, id, status, result);
+  leaveQueue(turn, id, status);
+  // A restart also waits for its group and its key with the permits of its prefix.
+  if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
+  if (holdsKey(status)) {
+    turn.state.invocations.delete(id, result);
+    releaseLock(turn, instanceOf(metadata.target));
   }
-  // A restart waits for its group and its key with the permits of its prefix.
-  const isBeforeLimits = status.kind === "inboxed" && status.queue.kind !== "limit";
-  if (isBeforeLimits && metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
   turn.state.journals.delete(id, resumed?.journal.length ?? 1);
   turn.state.invocations.delete(id, result);
@@ -189,28 +220,41 @@ export function completeUnstarted(
   reportEnd(turn, id, metadata, { result, hasRun: false });
 }
 
-/** Takes an invocation out of the queue it waits in; a waiter of a limit also holds its lock. */
-function leaveQueue(
-  turn: Turn,
-  id: InvocationId,
-  status: InboxedStatus,
-  result: InvocationResult,
-): void {
-  const { target } = status.metadata;
-  if (status.queue.kind === "inbox") {
-    turn.state.objects.removeInboxItem(instanceOf(target), status.queue.sequence);
-    return;
+/** Whether a call leaves a result however it ends. */
+export function keepsEveryResult(turn: Turn, { flow }: InvocationMetadata): boolean {
+  return flow?.group !== undefined && hasWaitRule(turn.state);
+}
+
+/** Takes an invocation out of the queue or the timers in which it waits for its start. */
+function leaveQueue(turn: Turn, id: InvocationId, status: ScheduledStatus | InboxedStatus): void {
+  const { metadata } = status;
+  if (status.kind === "scheduled") {
+    const timeMs = metadata.executionTimeMs as number;
+    turn.state.timers.remove({ kind: "start", timeMs, invocationId: id });
+  } else if (status.queue.kind === "inbox") {
+    turn.state.objects.removeInboxItem(instanceOf(metadata.target), status.queue.sequence);
+  } else if (status.queue.kind === "limit") {
+    leaveLimitQueue(turn, id, status);
+  } else {
+    uncountGroupedCall(turn, metadata);
   }
-  leaveLimitQueue(turn, id, status);
-  if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
-  if (isExclusive(target) && turn.state.objects.lock(instanceOf(target)) === id) {
-    turn.state.invocations.delete(id, result);
-    releaseLock(turn, instanceOf(target));
-  }
+}
+
+/** A call takes its key before it waits for a limit. */
+function holdsKey(status: ScheduledStatus | InboxedStatus): boolean {
+  const isAtLimit = status.kind === "inboxed" && status.queue.kind === "limit";
+  return isAtLimit && isExclusive(status.metadata.target);
 }
 
 /** Removes a completed invocation and everything kept with it. */
 export function purge(turn: Turn, id: InvocationId, status: CompletedStatus): void {
+  purgeResult(turn, id, status);
+  const { target } = status.metadata;
+  if (isWorkflowRun(target)) clearInstance(turn, id, target);
+}
+
+/** Removes a completed invocation. The state and the promises of a workflow stay. */
+export function purgeResult(turn: Turn, id: InvocationId, status: CompletedStatus): void {
   const { metadata, completedAtMs, result } = status;
   if (status.journalLength > 0) deleteStoredJournal(turn, id, status);
   turn.state.invocations.delete(id);
@@ -222,7 +266,6 @@ export function purge(turn: Turn, id: InvocationId, status: CompletedStatus): vo
   turn.state.timers.remove({ kind: "completion", timeMs: completionTimeMs, invocationId: id });
   const journalTimeMs = completedAtMs + journalMs;
   turn.state.timers.remove({ kind: "journal", timeMs: journalTimeMs, invocationId: id });
-  if (isWorkflowRun(metadata.target)) clearInstance(turn, id, metadata.target);
 }
 
 /** Removes the journal of a completed invocation; its result stays. */

@@ -50,6 +50,7 @@ export function answer(turn: Turn, sink: ResponseSink, from: Answered): void {
       notificationType: sink.notificationType,
       result: from.result,
       incarnation: sink.incarnation,
+      runId: sink.runId,
     });
     return;
   }

@@ -36,6 +36,8 @@ export type OutboxMessage =
       readonly result: NotificationResult;
       /** Run of the receiver that asked; 0 in messages of builds that did not note it. */
       readonly incarnation: number;
+      /** As in the sink. */
+      readonly runId?: InvocationId | undefined;
     }
   | {
       readonly kind: "signal";

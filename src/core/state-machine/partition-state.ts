@@ -12,7 +12,7 @@ import type { ChangeTable } from "./change-log.ts";
 import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { LimitTables } from "./flow-control/limit-tables.ts";
-import type { GroupTable } from "./groups/group-row.ts";
+import type { GroupedCalls, GroupTable } from "./groups/group-row.ts";
 import type { CatalogueTables, ObjectTimes } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
@@ -153,6 +153,9 @@ export interface ObjectTables {
   inboxHead(instance: string): QueuedItem | undefined;
   addInboxItem(instance: string, sequence: number, item: InboxItem): void;
   removeInboxItem(instance: string, sequence: number): void;
+  /** Undefined unless a call of the object waits in a group. */
+  groupedCalls(instance: string): GroupedCalls | undefined;
+  setGroupedCalls(instance: string, calls: GroupedCalls | undefined): void;
 
   stateValue(instance: string, key: string): Uint8Array | undefined;
   /** Returns the whole state, which may have to be read from disk. */

@@ -5,6 +5,7 @@ import {
   type CallGroup,
   groupIdOf,
   type InvocationRequest,
+  isExclusive,
   isWorkflowRun,
   NO_LIST_PROBLEM,
 } from "#core/model/index";
@@ -27,7 +28,7 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  */
 export function withGroup(
   found: FoundFlow,
-  source: Pick<FlowSource, "flow" | "reportUnreadable">,
+  source: Pick<FlowSource, "flow" | "reportUnreadable" | "allowsWaits">,
   { target, limitKey, headers, payload, tokenLimits }: GroupedCall,
 ): FoundFlow {
   if (source.flow?.group === undefined) return found;
@@ -39,18 +40,20 @@ export function withGroup(
   const facts = { key: target.key, scope: target.scope, headers, payload };
   const fields = name && readName(name, facts, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
-  const key = name === undefined && !isWorkflowRun(target) ? target.key : undefined;
+  const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
+  const staysInKey = isBatch || name === undefined || hasKey;
+  const isOfKey = (staysInKey && isExclusive(target) && source.allowsWaits()) || undefined;
+  const key = isOfKey || (name === undefined && !isWorkflowRun(target)) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
   // The calls of a group get each other's results and cancel each other, except with `refuse`. So
   // a token for some keys shares a group of several keys only with tokens for the same keys.
-  const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
   const spansKeys = key !== target.key && !hasKey && policy.mode !== "refuse";
   const keys = spansKeys ? keysWithin(tokenLimits, target) : undefined;
   // One invocation runs a whole batch, and it has one key and counts against one limit.
   const id = isBatch
     ? groupIdOf(target, ["batch", fields, found.flow.limit, limitKey])
     : groupIdOf({ ...target, key }, keys ? [kind, fields, keys] : [kind, fields]);
-  const group: CallGroup = { ...policy, id, items, parts: [] };
+  const group: CallGroup = { ...policy, id, items, parts: [], isOfKey };
   return { flow: { ...found.flow, group }, problem };
 }
 

@@ -3,8 +3,10 @@
 import { bool, decode, encodeShared, field, message, optional } from "#base/wire-codec";
 import type { InvocationId, InvocationStatus, JournalEntry } from "#core/model/index";
 import { objectTimesCodec } from "#core/records/catalogue-codec";
+import { groupedCallsCodec } from "#core/records/group-codec";
 import { invocationIdCodec } from "#core/records/model-codec";
 import { inboxItemCodec, promiseCodec, statusCodec } from "#core/records/row-codec";
+import type { GroupedCalls } from "#core/state-machine/groups/group-row";
 import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
 import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
 import type { CacheBudgets } from "./cache-budgets.ts";
@@ -16,8 +18,8 @@ import { rowAssertion } from "./row-assertion.ts";
 import type { RowFollower, RowFormat } from "./row-table.ts";
 
 /**
- * What is stored for a keyed instance. An instance without this row has no lock, no state and no
- * promises, so that one read tells a key that was never used.
+ * What is stored for a keyed instance. An instance without this row has no lock, no state, no
+ * promises and no calls in groups, so that one read tells a key that was never used.
  */
 export interface InstanceFacts {
   /** Invocation that holds the lock. */
@@ -25,6 +27,7 @@ export interface InstanceFacts {
   /** State or promises may be stored. */
   readonly hasRows: boolean;
   readonly times: ObjectTimes | undefined;
+  readonly grouped: GroupedCalls | undefined;
   /** Whether an invocation may wait; not stored, and undefined if only the engine knows. */
   readonly hasInbox: boolean | undefined;
 }
@@ -35,6 +38,7 @@ const storedInstanceCodec = message<StoredInstance>({
   owner: optional(1, invocationIdCodec),
   hasRows: field(2, bool),
   times: optional(3, objectTimesCodec),
+  grouped: optional(4, groupedCallsCodec),
 });
 
 /** @param takeJournal returns the entries to store in the row of an ended invocation */
@@ -86,7 +90,10 @@ export function instanceFormat(
     decode: (bytes) => ({ ...decodeInstance(bytes), hasInbox: undefined }),
     // A lock that was taken and given back between two flushes leaves the row as it was.
     isEqual: (left, right) =>
-      left.owner === right.owner && left.hasRows === right.hasRows && left.times === right.times,
+      left.owner === right.owner &&
+      left.hasRows === right.hasRows &&
+      left.times === right.times &&
+      left.grouped === right.grouped,
   };
 }
 

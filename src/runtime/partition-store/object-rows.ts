@@ -1,4 +1,5 @@
 import type { InvocationId } from "#core/model/index";
+import type { GroupedCalls } from "#core/state-machine/groups/group-row";
 import type { InboxItem, ObjectTables, PromiseStatus, QueuedItem } from "#core/state-machine/index";
 import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
 import type { CurrentFacts } from "./current-facts.ts";
@@ -17,6 +18,13 @@ import { RowTable } from "./row-table.ts";
 import type { TableContext } from "./table-registry.ts";
 
 const EMPTY_INBOX: ReadonlyMap<number, InboxItem> = new Map();
+const UNUSED: InstanceFacts = {
+  owner: undefined,
+  hasRows: false,
+  times: undefined,
+  grouped: undefined,
+  hasInbox: false,
+};
 
 /** The locks, inboxes, state and promises of objects and workflows. */
 export class ObjectRows implements ObjectTables {
@@ -51,19 +59,33 @@ export class ObjectRows implements ObjectTables {
 
   setLock(instance: string, owner: InvocationId | undefined): void {
     const before = this.#instances.get(instance);
-    const hasRows = before?.hasRows ?? false;
+    const { hasRows, times, grouped } = before ?? UNUSED;
     if (owner === undefined) {
       const isEmpty = before === undefined || this.inboxHead(instance) === undefined;
       this.#assert(isEmpty, "no invocation waits for a key that is free", instance);
     }
-    if (owner === undefined && !hasRows) {
+    if (owner === undefined && !hasRows && grouped === undefined) {
       this.#instances.delete(instance);
       return;
     }
     // An invocation that finds the key locked queues behind the owner, so a free key has an empty
     // inbox.
     const hasInbox = before?.owner === undefined ? before?.hasInbox === true : before.hasInbox;
-    this.#instances.put(instance, { owner, hasRows, times: before?.times, hasInbox });
+    this.#instances.put(instance, { owner, hasRows, times, grouped, hasInbox });
+  }
+
+  groupedCalls(instance: string): GroupedCalls | undefined {
+    return this.#instances.get(instance)?.grouped;
+  }
+
+  setGroupedCalls(instance: string, grouped: GroupedCalls | undefined): void {
+    this.#putOrDelete(instance, { ...(this.#instances.get(instance) ?? UNUSED), grouped });
+  }
+
+  #putOrDelete(instance: string, facts: InstanceFacts): void {
+    const isUsed = facts.hasRows || facts.owner !== undefined || facts.grouped !== undefined;
+    if (isUsed) this.#instances.put(instance, facts);
+    else this.#instances.delete(instance);
   }
 
   /** Loads the instances that are not in memory, with one read. */
@@ -79,8 +101,8 @@ export class ObjectRows implements ObjectTables {
   #noteRows(instance: string): void {
     const facts = this.#instances.get(instance);
     if (facts?.hasRows !== true) {
-      const { owner, hasInbox } = facts ?? { owner: undefined, hasInbox: false };
-      this.#instances.put(instance, { owner, hasRows: true, times: undefined, hasInbox });
+      const { owner, grouped, hasInbox } = facts ?? UNUSED;
+      this.#instances.put(instance, { owner, hasRows: true, times: undefined, grouped, hasInbox });
     }
   }
 
@@ -89,8 +111,7 @@ export class ObjectRows implements ObjectTables {
     const facts = this.#instances.get(instance);
     if (facts?.hasRows !== true) return;
     if (!this.#states.isEmpty(instance) || !this.#promises.isEmpty(instance)) return;
-    if (facts.owner === undefined) this.#instances.delete(instance);
-    else this.#instances.put(instance, { ...facts, hasRows: false, times: undefined });
+    this.#putOrDelete(instance, { ...facts, hasRows: false, times: undefined });
   }
 
   /** Marks an instance without rows as empty in a table, which saves a read. */

@@ -193,6 +193,8 @@ export interface InvocationRow {
   readonly idempotencyKey: string | undefined;
   readonly invokedBy: import("#core/model/index").InvokedBy;
   readonly restartedFrom: InvocationId | undefined;
+  /** The run of its group whose result it has taken. */
+  readonly answeredBy?: InvocationId | undefined;
   readonly traceParent: string | undefined;
   readonly completionResult: "success" | "failure" | undefined;
   readonly completionFailure: import("#core/model/index").Failure | undefined;

@@ -36,6 +36,7 @@ export function invocationRow(
     idempotencyKey: metadata.idempotencyKey,
     invokedBy: metadata.invokedBy,
     restartedFrom: metadata.restartedFrom,
+    answeredBy: metadata.flow?.group?.runId,
     traceParent: metadata.traceParent,
     completionResult: ended?.result.kind,
     completionFailure: ended?.result.kind === "failure" ? ended.result.failure : undefined,

@@ -72,7 +72,7 @@ function writerOf(partitionId: number, { epoch, fields }: CataloguedService, sin
     // The objects of one tenant were not written one after the other.
     const atMs = sinceMs + ((index * 7_919) % 1_000_003);
     const times = { writtenAtMs: atMs, queuedAtMs: atMs };
-    const facts = { owner: undefined, hasRows: true, hasInbox: false, times };
+    const facts = { owner: undefined, grouped: undefined, hasRows: true, hasInbox: false, times };
     const value = encodeJson(index % 100);
     batch.put(instances.key(instance), instances.encode(facts, instance));
     batch.put(concat(instancePrefix(prefix(TABLES.state), instance), textKey(COUNT_KEY)), value);

@@ -4,9 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Operation, OperationPreview } from "#core/api-types/bulk";
+import type { InvocationList, Summary } from "#core/api-types/lists";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { outputOf } from "#fixtures/run-built";
 
+const JSON_TYPE = { "content-type": "application/json" };
 const HOUR = { initialInterval: 3_600_000 };
 const shop = restate.service({
   name: "Shop",
@@ -28,6 +31,20 @@ const service = restate.object({
   name: "Desk",
   handlers: { hold: () => new Promise<void>(() => undefined) },
 });
+/** The inputs of the runs of `Bank`, all of which fail. */
+const paid: number[] = [];
+async function pay(_: restate.ObjectContext, items: number[]): Promise<void> {
+  paid.push(...items);
+  throw new restate.TerminalError("the bank declines");
+}
+const bank = restate.object({
+  name: "Bank",
+  handlers: {
+    batch: restate.handlers.object.exclusive({ metadata: { "stet.batch": "max-wait=1h" } }, pay),
+    last: restate.handlers.object.exclusive({ metadata: { "stet.debounce": "quiet=1h" } }, pay),
+    close: async () => undefined,
+  },
+});
 const order = restate.workflow({ name: "Order", handlers: { run: async () => "done" } });
 
 let deployment: Http2Server;
@@ -36,7 +53,7 @@ let node: NodeProcess;
 beforeAll(async () => {
   const [port = 0] = await findFreePorts(1);
   const logger = () => undefined;
-  const handler = restate.createEndpointHandler({ services: [shop, service, order], logger });
+  const handler = restate.createEndpointHandler({ services: [shop, service, order, bank], logger });
   deployment = createServer(handler);
   await new Promise<void>((resolve) => {
     deployment.listen(port, "127.0.0.1", resolve);
@@ -160,6 +177,71 @@ function sorted({ refusals }: Operation | OperationPreview) {
     .map((refusal) => ({ ...refusal, ids: [...refusal.ids].sort() }))
     .sort((left, right) => left.reason.localeCompare(right.reason));
 }
+
+describe.each([
+  ["batch", [1, 2, 3]],
+  ["last", [3]],
+])("after the run of the group %s has failed", (handler, once) => {
+  const call = (path: string, body?: unknown) =>
+    fetch(`${node.ingress}/Bank/${path}`, {
+      method: "POST",
+      ...(body !== undefined && { headers: JSON_TYPE, body: JSON.stringify(body) }),
+    });
+  const operate = async (selection: object) => {
+    const body = { verb: "restart-as-new", ...selection };
+    const { json } = await ask<Operation>("POST", "/stet/operations", body);
+    expect(await ended(json.id)).toMatchObject({ matching: 1, changed: 1 });
+  };
+  const command = (...words: readonly string[]) =>
+    outputOf(["invocations", "restart", ...words, "--yes"], {
+      env: { RESTATE_ADMIN_URL: node.admin },
+    });
+
+  /** The plain call ends the wait of the group, and returns when its run has failed. */
+  async function failIn(key: string): Promise<readonly string[]> {
+    for (const item of [1, 2, 3]) await call(`${key}/${handler}/send`, [item]);
+    await call(`${key}/close`);
+    const list = () => ask<InvocationList>("GET", `/stet/invocations?show=failed+key:${key}`);
+    const ids = async () => (await list()).json.invocations.map(({ id }) => id);
+    await expect.poll(ids).toHaveLength(handler === "batch" ? 4 : 3);
+    expect(paid.splice(0)).toEqual(once);
+    return ids();
+  }
+
+  test.each<[string, (key: string, ids: readonly string[]) => Promise<unknown>]>([
+    ["filter", (key) => operate({ show: `failed key:${key}` })],
+    ["ids", (_, ids) => operate({ ids })],
+    ["words", (key) => command("failed", `key:${key}`)],
+    ["target", (key) => command(`Bank/${key}/${handler}`)],
+  ])("a restart by %s runs each item once", async (way, restart) => {
+    const key = `${handler}-${way}`;
+
+    await restart(key, await failIn(key));
+
+    await call(`${key}/close`);
+    expect(paid.splice(0)).toEqual(once);
+  });
+
+  test("a call that is restarted without its run has its own input", async () => {
+    const oldest = (await failIn(handler)).at(-1);
+
+    await operate({ show: `failed id:${oldest}` });
+
+    await call(`${handler}/close`);
+    expect(paid.splice(0)).toEqual([1]);
+  });
+
+  test("the summary counts runs, and not the calls that they have answered", async () => {
+    const counts = async () => {
+      const { json } = await ask<Summary>("GET", "/stet/summary");
+      const cause = json.causes.find((each) => each.handler === handler);
+      return [json.handlers.find((each) => each.handler === handler)?.counts.failed, cause?.count];
+    };
+
+    // Each of the five tests has had a run and a restart.
+    await expect.poll(counts).toEqual([10, 10]);
+  });
+});
 
 describe("an operation on a filter", () => {
   test.each([

@@ -97,8 +97,9 @@ export function isPossible(run: Run, call: Call, { status, text }: Outcome): boo
     }
     case 422:
       return mates.some(({ job: { name } }) => text.includes(`${name} is declined`));
-    // Today, a call that is stopped or refused before it starts leaves no result: that is the 404.
+    // Without a group, a call that is stopped or refused before it starts may leave no result.
     case 404:
+      if (job.group !== undefined) return false;
       return mayConflict || (mayOverflow && (run.isDisturbed || isUnkept(job)));
     case 409:
       return mayConflict;
@@ -110,8 +111,8 @@ export function isPossible(run: Run, call: Call, { status, text }: Outcome): boo
 }
 
 /** Stet keeps the refusal of a plain send as its result, unless a client has been sent it. */
-function isUnkept({ group, features }: Job): boolean {
-  return group !== undefined || features.has("schedules");
+function isUnkept({ features }: Job): boolean {
+  return features.has("schedules");
 }
 
 /** The calls of its group, or the call alone. */

@@ -3,7 +3,17 @@ import type { FlowTexts } from "#core/model/flow-metadata";
 import { type CallFlow, type CallGroup, type InvocationId, NO_OPTIONS } from "#core/model/index";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { effectsOf, type TestPartition } from "#fixtures/partition";
-import { END, invoke, local, output, PIN, remote } from "#fixtures/partition-commands";
+import {
+  END,
+  invoke,
+  local,
+  objectTarget,
+  output,
+  PIN,
+  remote,
+  requestId,
+  target,
+} from "#fixtures/partition-commands";
 
 export async function groups(partition: TestPartition): Promise<void> {
   const call = (name: string, homeId: InvocationId, texts: FlowTexts, input = "1") => {
@@ -49,4 +59,27 @@ export async function groups(partition: TestPartition): Promise<void> {
     member: { id: remote("guest"), ticket: 1 },
   } as const;
   await partition.apply({ kind: "deliver", producer: 40, items: [{ sequence: 1, message }] });
+}
+
+/** With the rule `waits`, groups keep the order of a key, and their calls leave more. */
+export async function groupsOfKeys(partition: TestPartition): Promise<void> {
+  const sender = { kind: "service", invocationId: remote("sender"), target: target() } as const;
+  const call = (name: string, handler: string, texts: FlowTexts, priority?: number) => {
+    const to = { ...objectTarget(handler === "render" ? "page" : "cart"), handler };
+    const change = { target: to, invokedBy: sender, flow: { cost: [], priority } };
+    const { flow, payload } = groupedCall(local(name), texts, "[1]", change);
+    const group = flow?.group && { ...flow.group, id: local(`of-${handler}`) };
+    const request = { ...change, payload, flow: { ...(flow as CallFlow), group } };
+    return partition.apply(invoke(local(name), request, requestId(1, partition.epoch)));
+  };
+  const debounce = { debounce: "quiet=1d" };
+  await call("urgent", "save", debounce, 1);
+  await call("usual", "save", debounce);
+  await call("after", "publish", {});
+  await partition.attempt(local("usual"), PIN, output(), END);
+  await call("waiting", "save", debounce, 1);
+
+  await call("replaced", "render", { singleton: "replace" });
+  await call("dropped", "render", { singleton: "replace" });
+  await call("newest", "render", { singleton: "replace" });
 }

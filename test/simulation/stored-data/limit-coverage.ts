@@ -2,7 +2,7 @@
  * The fields of flow control that a recording must show. Most of them are optional, so the kinds of
  * `coverage.ts` would miss them. Another field in one of these types does not compile here.
  */
-import type { PermitRequest } from "#core/model/index";
+import type { CallGroup, GroupPolicy, GroupSeat, PermitRequest } from "#core/model/index";
 import type { Block } from "#core/state-machine/flow-control/limit-tables";
 import type {
   Claims,
@@ -12,8 +12,9 @@ import type {
   TicketMessageOf,
 } from "#core/state-machine/flow-control/tickets";
 import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
-import type { Command, CommandOf } from "#core/state-machine/index";
+import type { Command, CommandOf, Member } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
+import { GROUPS } from "#runtime/partition-store/group-rows";
 import { BLOCKS, CLAIMS } from "#runtime/partition-store/limit-rows";
 
 /** The fields that may be missing or empty. */
@@ -78,6 +79,17 @@ const NAMES = {
     Sparse<Extract<PermitRequest, { kind: "acquire" }>>
   >,
   rule: { handlerLimits: true, released: true } satisfies Every<Sparse<WaitRule>>,
+  group: { isOfKey: true, runId: true, isRefused: true } satisfies Every<
+    Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts">
+  >,
+  seat: { isCounted: true, replacedAtMs: true } satisfies Every<Sparse<GroupSeat>>,
+  member: {
+    call: true,
+    priority: true,
+    sender: true,
+    isAwaited: true,
+    isOfKey: true,
+  } satisfies Every<Exclude<Sparse<Member>, "isRecord">>,
   review: { reviewed: true, held: true, neverStarted: true } satisfies Every<
     Sparse<CommandOf<"review-claims">>
   >,
@@ -92,6 +104,13 @@ export async function findLimitFields(partition: TestPartition): Promise<readonl
   const found = partition.records.flatMap(({ record }) => fieldsOfCommand(record.command));
   const tables = await partition.tables();
   for await (const [, block] of tables.scan(BLOCKS)) found.push(...fieldsOf("block", block));
+  for await (const [, { waiting }] of tables.scan(GROUPS)) {
+    found.push(...waiting.flatMap((member) => fieldsOf("member", member)));
+  }
+  for await (const [, { metadata }] of tables.invocations()) {
+    found.push(...fieldsOf("group", metadata.flow?.group ?? {}));
+    found.push(...fieldsOf("seat", metadata.seat ?? {}));
+  }
   for await (const [, claims] of tables.scan(CLAIMS)) {
     found.push(...fieldsOf("claims", claims));
     for (const permit of claims.permits) found.push(...fieldsOf("permit", permit));

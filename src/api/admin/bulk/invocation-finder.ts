@@ -24,12 +24,14 @@ const PERCENT = 100;
 export class InvocationFinder {
   readonly #index: QueryRunner;
   readonly #client: AbortSignal | undefined;
+  readonly #onlyRuns: boolean;
 
   /**
    * @param client ends a count when it has left; an operation that has begun goes on without it
    * @throws AdminError on nodes without an index
    */
-  constructor(index: QueryRunner | undefined, client?: AbortSignal) {
+  constructor(index: QueryRunner | undefined, client?: AbortSignal, { onlyRuns = false } = {}) {
+    this.#onlyRuns = onlyRuns;
     this.#client = client;
     if (index === undefined) {
       throw new AdminError("QUERY_UNAVAILABLE", "This node keeps no index of invocations");
@@ -39,7 +41,8 @@ export class InvocationFinder {
 
   /** Counts them by what an operation depends on. */
   async groups(terms: readonly Term[]): Promise<readonly InvocationGroup[]> {
-    const answer = await this.#index.ask({ kind: "groups", terms }, { signal: this.#client });
+    const question = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
+    const answer = await this.#index.ask(question, { signal: this.#client });
     const { indexing, groups } = decodeJson<InvocationGroups>(answer);
     requireWhole(indexing);
     return groups;
@@ -50,7 +53,7 @@ export class InvocationFinder {
     const moment = { time: formatTime(beforeMs) };
     const old: Term = { field: "until", moment, isNot: false };
     const question = { kind: "ids", terms: [...terms, old], after, limit } as const;
-    const answer = await this.#index.ask(question);
+    const answer = await this.#index.ask({ ...question, onlyRuns: this.#onlyRuns });
     const { indexing, behind_since, ids, next_page } = decodeJson<
       IdPage & Pick<InvocationList, "indexing" | "behind_since">
     >(answer);

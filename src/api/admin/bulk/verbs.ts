@@ -8,6 +8,7 @@ import {
   operationOutcome,
 } from "../invocation-operation.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
+import { findRunAmong } from "./answered-calls.ts";
 
 /** Makes the request for one invocation. @throws AdminError for a malformed deployment */
 export type MakeRequest = (
@@ -35,12 +36,20 @@ export const VERBS = {
   }),
 } as const satisfies Readonly<Record<string, MakeRequest>>;
 
-/** Never throws: what fails must not hide what became of the others. */
+/**
+ * Never throws: what fails must not hide what became of the others.
+ *
+ * @param batch the ids of all requests, if they may include a run and the calls that it answered
+ */
 export async function runOne(
   request: OperationRequest,
-  { partitions, logger }: Pick<AdminServices, "partitions" | "logger">,
+  { partitions, logger, inspection }: Pick<AdminServices, "partitions" | "logger" | "inspection">,
+  batch?: ReadonlySet<string>,
 ): Promise<OperationOutcome> {
   try {
+    const isRestart = batch !== undefined && request.kind === "restart-invocation";
+    const runId = isRestart && (await findRunAmong(inspection, request.invocationId, batch));
+    if (runId) return failedWith("INVOCATION_CONFLICT", `The restart of '${runId}' runs for it`);
     return operationOutcome(request, await partitions.request(request.invocationId, request));
   } catch (error) {
     const known = toAdminError(error);

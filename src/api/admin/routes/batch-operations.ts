@@ -58,10 +58,11 @@ async function runAll(
 ): Promise<readonly OperationOutcome[]> {
   const outcomes: OperationOutcome[] = [];
   const { clock } = services;
+  const ids = new Set(requests.map(({ invocationId }) => invocationId));
   const endMs = clock.monotonicMs() + STARTED_WITHIN_MS;
   await forEachLimited(requests, CONCURRENCY_MAX, async (request, index) => {
     const isLate = clock.monotonicMs() > endMs;
-    outcomes[index] = isLate ? NOT_TRIED : await runOne(request, services);
+    outcomes[index] = isLate ? NOT_TRIED : await runOne(request, services, ids);
   });
   return outcomes;
 }

@@ -23,7 +23,7 @@ import type { EventServices } from "./events.ts";
 import { DESTINATIONS } from "./events.ts";
 
 type Services = EventServices &
-  Pick<AdminServices, "introspection" | "logger" | "partitions" | "random">;
+  Pick<AdminServices, "introspection" | "inspection" | "logger" | "partitions" | "random">;
 
 const route = routeWith<Services>();
 

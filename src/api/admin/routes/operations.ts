@@ -4,6 +4,7 @@ import { parseFilter } from "#core/filter-words/index";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
+import { withoutAnswered } from "../bulk/answered-calls.ts";
 import { InvocationFinder } from "../bulk/invocation-finder.ts";
 import { OperationRun } from "../bulk/operation-run.ts";
 import { countSelected, preview } from "../bulk/preview.ts";
@@ -64,8 +65,12 @@ const startOperation = route({
     // A malformed one is refused here, and not for each invocation.
     deploymentChoiceOf(deployment, "keep", "request field");
     const requestFor = (id: InvocationId) => makeRequest(id, deployment);
-    const selection = await selectionOf(body, services);
-    const finder = new InvocationFinder(introspection, signal);
+    const onlyRuns = verb === "restart-as-new";
+    let selection = await selectionOf(body, services);
+    if (onlyRuns && selection.kind === "ids") {
+      selection = { kind: "ids", ids: await withoutAnswered(services.inspection, selection.ids) };
+    }
+    const finder = new InvocationFinder(introspection, signal, { onlyRuns });
     if (body.dry_run) {
       return { status: 200, json: await preview({ verb, selection, finder, requestFor }) };
     }

@@ -22,6 +22,7 @@ export type DescribedInvocation = Pick<
   | "needs"
   | "behind"
   | "holds"
+  | "answered_by"
   | "step_count"
   | "missing_code"
   | "is_being_cancelled"
@@ -42,11 +43,21 @@ export function describeInvocation(invocation: DescribedInvocation, around: Arou
   const doing = [
     ...(isCancelled ? [strong("Being cancelled"), plain(". ")] : []),
     ...describeState(invocation, around),
+    ...describeRun(invocation),
     ...describeBehind(invocation),
     ...describeHolds(invocation.holds ?? []),
   ];
   if (!missing || missing.is_running) return doing;
   return [...describeMissing(missing, state), plain(" "), ...doing];
+}
+
+function describeRun({ answered_by: id }: DescribedInvocation): Parts {
+  if (!id) return [];
+  return [
+    plain(" That is the result of its group's run "),
+    { text: id, is: "invocation", id },
+    plain("."),
+  ];
 }
 
 function describeBehind({ behind = 0 }: DescribedInvocation): Parts {

@@ -161,6 +161,7 @@ function factsOf(
         : null,
     came_by: cameBy(metadata),
     restarted_from: restartedFrom ?? null,
+    answered_by: metadata.flow?.group?.runId ?? null,
     ...(trace && { trace }),
   };
 }

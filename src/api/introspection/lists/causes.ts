@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import type { Cause, StateCounts } from "#core/api-types/lists";
 import { printWord, type State } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
+import { IS_RUN } from "./conditions.ts";
 import { DIFFERS } from "./problem.ts";
 import { type Row, type RowSource, readByState, textOrNull, timeAt, timeOf } from "./row-source.ts";
 import { MINUTE_MS, type Steps, spread } from "./timeline.ts";
@@ -96,7 +97,7 @@ async function readFailed(
 ): Promise<readonly Row[]> {
   const nowMs = (hour.first + hour.length - 1) * MINUTE_MS;
   const [from, fresh] = [timeAt(nowMs - DAY_MS), timeAt(nowMs - FRESH_MS)];
-  const since = (time: string) => `state = 'failed' AND completed_at > ${time}`;
+  const since = (time: string) => `state = 'failed' AND ${IS_RUN} AND completed_at > ${time}`;
   const earlier = sqlOf(`${since(from)} AND completed_at <= ${fresh}`);
   const rows = [
     ...(await source.readAfter("no longer failed", "failed earlier", earlier)),

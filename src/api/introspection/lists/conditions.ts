@@ -1,4 +1,5 @@
 import {
+  type IdsQuestion,
   type Moment,
   type Pattern,
   type Term,
@@ -11,7 +12,7 @@ import { AWAITED } from "#runtime/partition/feed/sql-index-source";
 import { quote } from "../engine/query-engine.ts";
 import { fitsSql } from "../pattern-sql.ts";
 import { keyOf } from "../sql-index/index-store.ts";
-import { timeBefore } from "./row-source.ts";
+import { type RowSource, timeBefore } from "./row-source.ts";
 
 /** Columns of the index in which a text is looked for; it has to be the whole value. */
 const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
@@ -50,6 +51,20 @@ export const LOST = "lost_waits";
 export const TOOK = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
 
 export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
+
+/** A call that has taken the result of its group is no run, and its run is counted already. */
+export const IS_RUN = "answered_by IS NULL";
+
+/** The condition that finds the invocations of an operation. */
+export function conditionOfOperation(
+  { terms, onlyRuns }: Pick<IdsQuestion, "terms" | "onlyRuns">,
+  { table, found }: Pick<RowSource, "table" | "found">,
+): string {
+  const matches = conditionOn(terms, found);
+  if (onlyRuns !== true) return matches;
+  const matching = `SELECT id FROM ${table} WHERE ${matches}`;
+  return `${matches} AND (${IS_RUN} OR answered_by NOT IN (${matching}))`;
+}
 
 /** Statements that select the `payload_key` of all that terms find; others look at no payloads. */
 export type FoundKeys = ReadonlyMap<Term, string>;

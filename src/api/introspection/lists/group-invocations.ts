@@ -1,7 +1,7 @@
 import type { InvocationGroups, ShortInvocation } from "#core/api-types/lists";
 import type { GroupsQuestion } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
-import { conditionOn } from "./conditions.ts";
+import { conditionOfOperation } from "./conditions.ts";
 import { factsSql, lineOf } from "./invocation-line.ts";
 import type { RowSource } from "./row-source.ts";
 
@@ -11,14 +11,14 @@ const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"
 /** Counts invocations by what decides whether they can be changed. */
 export async function groupInvocations(
   source: RowSource,
-  { terms }: GroupsQuestion,
+  question: GroupsQuestion,
 ): Promise<Omit<InvocationGroups, "indexing">> {
   const rows = await source.read(`
     SELECT status::VARCHAR AS status,
       coalesce(target_service_ty = 'workflow', false) AS is_workflow,
       coalesce(journal_size, 0) > 0 AS has_journal, count(*) AS count,
       array_to_string(min_by(id, created_at, ${EXAMPLES_MAX}), ',') AS ids
-    FROM ${source.table} WHERE ${conditionOn(terms, source.found)} GROUP BY 1, 2, 3`);
+    FROM ${source.table} WHERE ${conditionOfOperation(question, source)} GROUP BY 1, 2, 3`);
   const groups = rows.map((row) => ({
     status: String(row["status"]),
     is_workflow: row["is_workflow"] === true,

@@ -1,7 +1,7 @@
 import type { IdPage, InvocationList, OverTime } from "#core/api-types/lists";
 import type { IdsQuestion, ListQuestion, Sort, Term } from "#core/filter-words/index";
 import { QueryError } from "../query-error.ts";
-import { conditionOn } from "./conditions.ts";
+import { conditionOfOperation, conditionOn } from "./conditions.ts";
 import { factsSql, lineOf } from "./invocation-line.ts";
 import { type Row, type RowSource, timeAt, timeOf } from "./row-source.ts";
 
@@ -123,12 +123,12 @@ async function countMatches(
 /** Ids of those that match, the oldest first: a page of thousands costs no more than a list. */
 export async function listIds(
   source: RowSource,
-  { terms, after, limit }: IdsQuestion,
+  { after, limit, ...question }: IdsQuestion,
 ): Promise<IdPage> {
   const behind = after === undefined ? "true" : conditionBehind("oldest", after);
   const rows = await source.read(`
     SELECT id, ${ORDERS.oldest[0]} AS place, row_key::VARCHAR AS name
-    FROM ${source.table} WHERE ${conditionOn(terms, source.found)} AND ${behind}
+    FROM ${source.table} WHERE ${conditionOfOperation(question, source)} AND ${behind}
     ORDER BY created_at ASC NULLS LAST, row_key LIMIT ${limit + 1}`);
   const last = rows.length > limit ? rows[limit - 1] : undefined;
   return {

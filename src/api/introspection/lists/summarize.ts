@@ -8,7 +8,7 @@ import type {
 } from "#core/api-types/lists";
 import { STATES, type State, UNFINISHED } from "#core/filter-words/index";
 import { findCauses } from "./causes.ts";
-import { IS_UNFINISHED } from "./conditions.ts";
+import { IS_RUN, IS_UNFINISHED } from "./conditions.ts";
 import { type Row, type RowSource, readByState, timeBefore } from "./row-source.ts";
 import { MINUTE_MS, readDue, readEnded, readMinutes, spread, stepsUntil } from "./timeline.ts";
 
@@ -41,7 +41,7 @@ export async function summarize(
     "ended",
     `
     SELECT ${handler}, count(*) AS count
-    FROM ${source.table} WHERE NOT ${IS_UNFINISHED} GROUP BY ALL`,
+    FROM ${source.table} WHERE NOT ${IS_UNFINISHED} AND ${IS_RUN} GROUP BY ALL`,
   );
   const counted = [...open, ...ended];
   const total = countsOf(counted);
@@ -113,7 +113,8 @@ async function readPaces(
       SELECT target_service_name AS service, target_handler_name AS handler, count(*) AS ended,
         count(*) FILTER (completion_result = 'failure') AS failed,
         reservoir_quantile(${took}, [0.5, 0.95], 2000) AS took
-      FROM ${source.table} WHERE completed_at > ${timeBefore(WINDOWS[window])} GROUP BY ALL`;
+      FROM ${source.table} WHERE completed_at > ${timeBefore(WINDOWS[window])} AND ${IS_RUN}
+      GROUP BY ALL`;
     const isShort = window === "last_5_minutes" && !isBusy;
     const rows = await (isShort ? source.read(statement) : source.recall(window, statement));
     return new Map(

@@ -1,7 +1,9 @@
 /** What has ended and what is due, in steps that begin at round times, so that bars stay put. */
+
 import type { Due, Ended, OverTime } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
 import { SLICE_MS, sliceOf } from "../sql-index/state-marks.ts";
+import { IS_RUN } from "./conditions.ts";
 import { type Row, type RowSource, readByState, timeAt } from "./row-source.ts";
 
 export const MINUTE_MS = 60_000;
@@ -67,7 +69,8 @@ function countEnded({ table }: RowSource, fromMs: number, untilMs?: number): str
   return `
     SELECT target_service_name AS service, target_handler_name AS handler, ${COUNTS},
       epoch_us(completed_at) // ${MINUTE_MS * 1_000} AS step
-    FROM ${table} WHERE completed_at >= ${timeAt(fromMs)} AND ${isBefore} GROUP BY ALL`;
+    FROM ${table} WHERE completed_at >= ${timeAt(fromMs)} AND ${isBefore} AND ${IS_RUN}
+    GROUP BY ALL`;
 }
 
 /** @param minutes of `readMinutes` for `hour` */
@@ -76,7 +79,8 @@ export async function readEnded(source: RowSource, minutes: readonly Row[], hour
   const recalled = await source.recall(
     "half hours",
     `SELECT ${COUNTS}, epoch_us(completed_at) // ${HALF_HOUR_MS * 1_000} AS step
-    FROM ${source.table} WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} GROUP BY ALL`,
+    FROM ${source.table} WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} AND ${IS_RUN}
+    GROUP BY ALL`,
   );
   // The minutes cover the last two half hours, and are newer.
   const fresh = day.first + day.length - 2;

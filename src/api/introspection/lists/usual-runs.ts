@@ -5,6 +5,7 @@ import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex } from "../sql-index/sql-index.ts";
+import { IS_RUN } from "./conditions.ts";
 
 /** The latest runs of a handler that have succeeded. */
 interface LatestRuns {
@@ -26,6 +27,7 @@ const LATEST = `
     SELECT id, epoch_ms(completed_at) - epoch_ms(coalesce(running_at, created_at)) AS took
     FROM ${SQL_INDEX_TABLE}
     WHERE state = 'succeeded' AND target_service_name = $1 AND target_handler_name = $2
+      AND ${IS_RUN}
     ORDER BY completed_at DESC LIMIT 100)`;
 
 /** Tells how runs of a handler usually go, from the index; waits for none who ask for lists. */

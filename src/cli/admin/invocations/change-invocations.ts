@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
+import type { InvocationView } from "#core/api-types/views";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { type ScopeOptions, tableWithScopes, withScope } from "../scope-option.ts";
@@ -62,14 +63,15 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
     options.limit === undefined ? undefined : parseCount(options.limit, { min: 1, name: "limit" });
   const limit = given ?? FEW_MAX + 1;
   const choice = await choiceOf(run);
-  const found = await findChosen(run, { choice, verb, limit });
-  if (found.length === 0) throw nothingFound(run, verb);
-  if (choice.kind === "query" && new Set(found.map(({ scope }) => scope)).size > 1) {
+  const chosen = await findChosen(run, { choice, verb, limit });
+  if (chosen.length === 0) throw nothingFound(run, verb);
+  if (choice.kind === "query" && new Set(chosen.map(({ scope }) => scope)).size > 1) {
     run.note(`${choice.query} is in several scopes: --scope or --no-scope chooses one`);
   }
-  if (found.length > FEW_MAX && !given) return changeMany(run, verb, choice);
+  if (chosen.length > FEW_MAX && !given) return changeMany(run, verb, choice);
+  const found = verb.name === "restart-as-new" ? await withoutAnswered(run, chosen) : chosen;
   // With --limit, the counts would be of more than are changed.
-  const isCounted = found.length > UNCOUNTED_MAX && found.length < limit;
+  const isCounted = found.length > UNCOUNTED_MAX && chosen.length < limit;
   const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
     tableWithScopes(run, ["ID", "TARGET"], found, (each) => [each.id, each.target]) + causes;
@@ -79,8 +81,20 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
   const failed = outcomes.filter((outcome) => outcome.error !== undefined);
   run.report({ invocations: outcomes }, () => describe(run, verb, outcomes));
   for (const { id, error } of failed) run.terminal.note(`${id}: ${error}`);
-  if (found.length === limit) run.note(`These were ${limit}; there may be more: run it again`);
+  if (chosen.length === limit) run.note(`These were ${limit}; there may be more: run it again`);
   return failed.length === 0 ? 0 : 1;
+}
+
+/** Leaves out the calls of a group whose run restarts too, since that repeats their work. */
+async function withoutAnswered(run: Run, chosen: readonly Chosen[]): Promise<readonly Chosen[]> {
+  const [all, answered] = [new Set(chosen.map(({ id }) => id)), new Set<string>()];
+  await forEachLimited(all.size > 1 ? chosen : [], CONCURRENCY, async ({ id }) => {
+    const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${id}`);
+    if (view?.answered_by && all.has(view.answered_by)) answered.add(id);
+  });
+  if (answered.size > 0)
+    run.note(`Left out, since the run of their group restarts: ${answered.size}`);
+  return chosen.filter(({ id }) => !answered.has(id));
 }
 
 /** Filter words for what a choice has found; `a/b` is a handler or a key, as its targets tell. */

@@ -13,11 +13,13 @@ import { applyJournalCommand } from "../entries/journal-command.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { applyAskLimits, applyFailure } from "../flow-control/attempts.ts";
 import { reportRejection, reportStarts } from "../flow-control/returns.ts";
+import { isBeyondCancel } from "../groups/replacement.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { resume } from "../notifications.ts";
 import { completeWithOutput, endedByCancel } from "../output.ts";
 import { isResolved } from "../resolve-future.ts";
 import type { Turn } from "../turn.ts";
+import { kill } from "./kill-invocation.ts";
 import { enterPaused } from "./pause-invocation.ts";
 
 /** An invoked invocation while the events of one record are applied to it. */
@@ -65,6 +67,9 @@ function applyEvent(
   const { id, draft } = progress;
   if (progress.status.isPausing === true && endsAttempt(event)) {
     pauseInstead(turn, progress, event);
+    return "left-invoker";
+  }
+  if (progress.status.metadata.seat !== undefined && killsReplaced(turn, progress, event)) {
     return "left-invoker";
   }
   switch (event.kind) {
@@ -124,6 +129,16 @@ function applyEvent(
     default:
       return assertNever(event);
   }
+}
+
+/** A newer call of its singleton waits for a replaced call, so that must not stay for ever. */
+function killsReplaced(turn: Turn, progress: Progress, event: AttemptEvent): boolean {
+  if (event.kind !== "fail-attempt" && event.kind !== "pause") return false;
+  if (!isBeyondCancel(turn, current(progress), event)) return false;
+  if (event.cause !== undefined) progress.draft.appendErrorEvent(event.cause, true);
+  turn.state.invocations.put(progress.id, current(progress));
+  kill(turn, progress.id, { requestId: undefined });
+  return true;
 }
 
 function pause(

@@ -7,7 +7,7 @@ import {
   isWorkflowRun,
   RETRY_AFTER,
 } from "#core/model/index";
-import { completeRefused, completeUnstarted } from "../completion.ts";
+import { completeRefused, completeUnstarted, keepsEveryResult } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { hasRun, startGranted } from "./admission.ts";
@@ -169,9 +169,10 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
     });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
-  // A send that was accepted must not vanish. A workflow that has a result could never run.
+  // A send that was accepted must not vanish, though format 5 keeps nothing of a workflow.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
-  if (!isHeard && !isWorkflowRun(target)) {
+  const isKept = !isHeard && (hasWaitRule(turn.state) || !isWorkflowRun(target));
+  if (isKept || keepsEveryResult(turn, status.metadata)) {
     completeRefused(turn, id, status, result);
     return;
   }

@@ -50,7 +50,7 @@ export function chargeOf(cost: Units): Units {
  */
 export function ownPaths(
   rules: readonly PartitionRule[],
-  metadata: InvocationMetadata,
+  metadata: Pick<InvocationMetadata, "target" | "limitKey" | "flow">,
 ): readonly string[] {
   const scoped = limitPaths(metadata).at(-1);
   const limit = limitOf(rules, metadata);

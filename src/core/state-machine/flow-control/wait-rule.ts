@@ -68,7 +68,7 @@ export function handlerLimitOf(
  */
 export function limitOf(
   rules: readonly PartitionRule[],
-  { target, flow }: InvocationMetadata,
+  { target, flow }: Pick<InvocationMetadata, "target" | "flow">,
 ): string | undefined {
   const [accepted, present] = [flow?.limit, handlerLimitOf(rules, target)];
   if (accepted === undefined || present === undefined || accepted === present) {

@@ -16,14 +16,21 @@ import {
   PRIORITIES,
   packParts,
   UNREADABLE_COST,
+  type Units,
   unpackParts,
 } from "#core/model/index";
+import { acceptRequest } from "../accept-request.ts";
+import { ruledLevels } from "../flow-control/levels.ts";
+import { ownPaths } from "../flow-control/ticket-plan.ts";
+import { addUnits, countOf } from "../flow-control/units.ts";
+import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { send, sendLater } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { type Group, type Member, SHARED } from "./group-row.ts";
 import { emptyGroup, share } from "./runs.ts";
 
 export const NO_LIST = failureOf(400, NO_LIST_PROBLEM);
+const NO_REQUESTER = { sink: undefined, submission: undefined };
 
 /** How full a batch of these calls would be; 1 is full. */
 export function fillOf(members: readonly Member[], itemsMax: number): number {
@@ -38,8 +45,36 @@ export function fillOf(members: readonly Member[], itemsMax: number): number {
   return Math.max(items / itemsMax, bytes / BATCH_BYTES_MAX);
 }
 
+/** Divides calls, in their order, into batches that cost no more than any rate or budget has. */
+export function cutToFit({ state }: Turn, members: readonly Member[]): readonly Member[][] {
+  const rules = state.rules();
+  // The calls of a batch have the same scope, limit key and limit.
+  const paths = hasWaitRule(state) ? ownPaths(rules, members[0]?.call as InvocationRequest) : [];
+  const amounts = paths
+    .flatMap((path) => ruledLevels(rules, path))
+    .flatMap(({ limits }) => [...limits.rates, ...limits.budgets]);
+  const batches: Member[][] = [];
+  let sum: Units = [];
+  for (const member of members) {
+    const cost = member.call?.flow?.cost ?? [];
+    sum = addUnits(sum, cost);
+    const last = batches.at(-1);
+    if (last !== undefined && amounts.every(({ unit, count }) => countOf(sum, unit) <= count)) {
+      last.push(member);
+    } else {
+      batches.push([member]);
+      sum = cost;
+    }
+  }
+  return batches;
+}
+
 /** Starts an invocation of its own for the waiting calls, which all become its followers. */
-export function runBatch(turn: Turn, id: InvocationId, { service, waiting }: Group): void {
+export function runBatch(
+  turn: Turn,
+  id: InvocationId,
+  { service, waiting }: Pick<Group, "service" | "waiting">,
+): void {
   const calls = waiting.map(({ call }) => call as InvocationRequest);
   const flows = calls.map(({ flow }) => flow as CallFlow);
   const parts = flows.map(({ group }) => group?.items ?? 0);
@@ -60,7 +95,9 @@ export function runBatch(turn: Turn, id: InvocationId, { service, waiting }: Gro
   const { invokedBy } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
   const request = { ...first, id, payload, flow, invokedBy };
   turn.state.invocations.markFresh(id);
-  send(turn, { kind: "invoke", request, sink: undefined });
+  // A batch of one key queues for it at once, so that no later call of this record overtakes it.
+  if (waiting.some(({ isOfKey }) => isOfKey)) acceptRequest(turn, request, NO_REQUESTER);
+  else send(turn, { kind: "invoke", request, sink: undefined });
 }
 
 /** A batch costs what its calls cost together, and is as urgent as the most urgent one. */
@@ -78,12 +115,8 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
 }
 
 /** Answers each call of a batch with its part of the list that the handler has returned. */
-export function shareParts(
-  turn: Turn,
-  id: InvocationId,
-  { followers, parts }: Group,
-  value: Uint8Array,
-): void {
+export function shareParts(turn: Turn, id: InvocationId, group: Group, value: Uint8Array): void {
+  const { followers, parts } = group;
   // The leader has divided an encrypted list, and put the whole before its parts.
   const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
   if (values?.length !== followers.length) {
@@ -92,13 +125,14 @@ export function shareParts(
       `the handler of the batch ${id} must return nothing, ` +
       `or a JSON list with one item for each of its ${items} inputs (stet.batch)`;
     const result: InvocationResult = { kind: "failure", failure: failureOf(500, message) };
-    share(turn, id, followers, { result, hasRun: true });
+    share(turn, id, group, { result, hasRun: true });
     return;
   }
+  const runId = hasWaitRule(turn.state) ? id : undefined;
   for (const [index, { id: targetId, ticket: incarnation }] of followers.entries()) {
     // A copy, since a part that is kept would keep the whole in memory.
     const result = { kind: "success", value: new Uint8Array(values[index] as Uint8Array) } as const;
     const to = { targetId, incarnation, completionId: SHARED, notificationType: GROUP_RESULT };
-    sendLater(turn, { kind: "complete", ...to, result });
+    sendLater(turn, { kind: "complete", ...to, result, runId });
   }
 }

@@ -16,6 +16,14 @@ export interface Member {
   readonly call?: InvocationRequest | undefined;
   /** A record of a subscription, which must not share a limit's refusal of another call. */
   readonly isRecord?: boolean | undefined;
+  /** Format 5 stores none of the following. */
+  readonly priority?: number | undefined;
+  /** The id of the invocation or subscription that has made the call. Clients have none. */
+  readonly sender?: string | undefined;
+  /** Its sender waits for its result. */
+  readonly isAwaited?: boolean | undefined;
+  /** As in `CallGroup`. */
+  readonly isOfKey?: boolean | undefined;
 }
 
 /** A group, or one run of a debounce or batch. The row exists only while it has a call. */
@@ -35,6 +43,20 @@ export interface Group {
   readonly toldAtMs?: number | undefined;
   /** A newer call has cancelled the runner. */
   readonly isReplaced?: boolean | undefined;
+  /** Of a debounce or batch that has waiting calls. Format 5 does not store it. */
+  readonly handler?: string | undefined;
+}
+
+/** The calls of one object that wait in groups. */
+export interface GroupedCalls {
+  readonly count: number;
+  /** The groups of its key that may have calls which have not queued for it yet, oldest first. */
+  readonly open: readonly OpenGroup[];
+}
+
+export interface OpenGroup {
+  readonly id: InvocationId;
+  readonly handler: string;
 }
 
 /** The time in which calls gather. */
@@ -47,6 +69,8 @@ export interface Window {
 
 /** The groups that have their home in a partition. */
 export interface GroupTable {
+  /** Announces that the record will use these, so that the store loads them with one read. */
+  require(ids: readonly InvocationId[]): void;
   get(id: InvocationId): Group | undefined;
   put(id: InvocationId, group: Group): void;
   delete(id: InvocationId): void;
@@ -61,6 +85,7 @@ export type GroupMessage =
       readonly service: string;
       readonly group: CallGroup;
       readonly member: Member;
+      readonly handler?: string | undefined;
     }
   /** To the home: a call has ended. */
   | {
@@ -77,8 +102,13 @@ export type GroupMessage =
       readonly targetId: InvocationId;
       readonly ticket: number;
       readonly homeId: InvocationId;
-      readonly order: "run" | "cancel";
+      /** `replace` is the `cancel` of format 6, which makes sure that the call ends. */
+      readonly order: "run" | "cancel" | "replace";
+      /** That of the most urgent call for which it runs, if its own is lower. */
+      readonly priority?: number | undefined;
     };
+
+export type GroupOrder = Extract<GroupMessage, { readonly kind: "group-order" }>;
 
 /** In place of a completion id: the result is that of a run, and is kept as the call's own. */
 export const SHARED = 0;
@@ -89,6 +119,7 @@ export const REFUSED = 1;
 export function sinkOf(
   { id, ticket }: Member,
   completionId: typeof SHARED | typeof REFUSED,
+  runId?: InvocationId,
 ): InvocationSink {
   const notificationType = GROUP_RESULT;
   return {
@@ -97,5 +128,6 @@ export function sinkOf(
     completionId,
     notificationType,
     incarnation: ticket,
+    runId,
   };
 }

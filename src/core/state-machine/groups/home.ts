@@ -48,11 +48,11 @@ export function leaveGroup(
     // Records of subscriptions wait for the limit, since no caller would try them again.
     const records = followers.filter(({ isRecord }) => isRecord);
     const others = followers.filter(({ isRecord }) => !isRecord);
-    share(turn, homeId, others, { result, hasRun });
+    share(turn, homeId, { runner, followers: others }, { result, hasRun });
     runNewest(turn, homeId, group, records);
     return;
   }
   if (result?.kind === "success" && parts.length > 0) shareParts(turn, homeId, group, result.value);
-  else if (result !== undefined) share(turn, homeId, followers, { result, hasRun });
+  else if (result !== undefined) share(turn, homeId, group, { result, hasRun });
   runNewest(turn, homeId, emptyGroup(service), waiting);
 }

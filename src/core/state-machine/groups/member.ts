@@ -10,27 +10,46 @@ import {
   type InvocationRequest,
   type InvocationResult,
   type InvocationStatus,
+  isExclusive,
   KILLED,
 } from "#core/model/index";
 import { cancel } from "../commands/cancel-invocation.ts";
-import { completeUnstarted, completeWithShared } from "../completion.ts";
+import { completeRefused, completeUnstarted, completeWithShared } from "../completion.ts";
 import { admit, type Candidate } from "../flow-control/admission.ts";
+import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { send, sendLater } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { Turn } from "../turn.ts";
-import { type GroupMessage, REFUSED } from "./group-row.ts";
+import { type GroupOrder, type Member, REFUSED } from "./group-row.ts";
+import {
+  countGroupedCall,
+  senderOf,
+  startEarlierCalls,
+  uncountGroupedCall,
+} from "./grouped-calls.ts";
+import { joinGroup } from "./home.ts";
+import { replace } from "./replacement.ts";
 
 /** Lets a call in whose time has come: through its group, if it has one. */
 export function enter(turn: Turn, candidate: Candidate): void {
-  const group = candidate.metadata.flow?.group;
+  const { metadata } = candidate;
+  const group = metadata.flow?.group;
+  if (group !== undefined && group.parts.length > 0) {
+    admit(turn, seated(candidate, { homeId: group.id, ticket: 0 }));
+    return;
+  }
+  if (isExclusive(metadata.target)) startEarlierCalls(turn, metadata);
   if (group === undefined) admit(turn, candidate);
-  else if (group.parts.length === 0) join(turn, candidate, group);
-  else admit(turn, seated(candidate, { homeId: group.id, ticket: 0 }));
+  else join(turn, candidate, group);
 }
 
 function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
+  const { service, handler, serviceType } = candidate.metadata.target;
+  const isFormat6 = group.isOfKey === true || hasWaitRule(turn.state);
+  const isCounted = (isFormat6 && serviceType === "virtual-object") || undefined;
   const ticket = turn.state.nextSequence();
-  const { id, metadata, sinks, resumed } = seated(candidate, { homeId: group.id, ticket });
+  const seat = { homeId: group.id, ticket, isCounted };
+  const { id, metadata, sinks, resumed } = seated(candidate, seat);
   turn.state.invocations.put(id, {
     kind: "inboxed",
     metadata,
@@ -40,11 +59,24 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
     queue: { kind: "group", sequence: ticket },
     resumed,
   });
-  const call = group.items === undefined ? undefined : callOf(turn, id, metadata);
-  const { service } = metadata.target;
-  const isRecord = metadata.invokedBy.kind === "subscription" || undefined;
-  const member = { id, ticket, call, isRecord };
-  send(turn, { kind: "join-group", targetId: group.id, service, group, member });
+  if (isCounted) countGroupedCall(turn, metadata);
+  const member: Member = {
+    id,
+    ticket,
+    call: group.items === undefined ? undefined : callOf(turn, id, metadata),
+    isRecord: metadata.invokedBy.kind === "subscription" || undefined,
+    ...(isFormat6 && {
+      priority: metadata.flow?.priority,
+      sender: senderOf(metadata),
+      isAwaited: sinks.length > 0 || undefined,
+      isOfKey: group.isOfKey,
+    }),
+  };
+  const joining = { kind: "join-group", targetId: group.id, service, group, member } as const;
+  const message = isFormat6 ? { ...joining, handler } : joining;
+  // The next call of this record has to find it in the group of its key.
+  if (group.isOfKey === true) joinGroup(turn, message);
+  else send(turn, message);
 }
 
 function seated(candidate: Candidate, seat: InvocationMetadata["seat"]): Candidate {
@@ -79,12 +111,24 @@ export function forRestart(metadata: InvocationMetadata): InvocationMetadata {
   const { flow } = metadata;
   if (flow?.group === undefined) return metadata;
   const isSingleton = flow.group.mode !== "debounce" && flow.group.mode !== "batch";
-  return { ...metadata, seat: undefined, flow: isSingleton ? flow : { ...flow, group: undefined } };
+  const group = isSingleton ? { ...flow.group, runId: undefined, isRefused: undefined } : undefined;
+  return { ...metadata, seat: undefined, flow: { ...flow, group } };
 }
 
-/** Runs or cancels a call, as its group has decided. Either order may come more than once. */
-export function obey(turn: Turn, message: GroupMessage & { readonly kind: "group-order" }): void {
-  const { targetId: id, ticket, homeId, order } = message;
+/** Notes in the metadata of a grouped call how it has ended. */
+export function withEnd(
+  metadata: InvocationMetadata,
+  end: Pick<CallGroup, "runId" | "isRefused">,
+): InvocationMetadata {
+  const { flow } = metadata;
+  return flow?.group
+    ? { ...metadata, flow: { ...flow, group: { ...flow.group, ...end } } }
+    : metadata;
+}
+
+/** Runs or cancels a call, as its group has decided. Each order may come more than once. */
+export function obey(turn: Turn, message: GroupOrder): void {
+  const { targetId: id, ticket, homeId, order, priority } = message;
   const status = turn.state.invocations.get(id);
   if (status?.metadata.seat?.ticket !== ticket || status.kind === "completed") {
     // Not in this record: the next call that the group chooses may be gone as well.
@@ -98,8 +142,14 @@ export function obey(turn: Turn, message: GroupMessage & { readonly kind: "group
     });
   } else if (order === "cancel") {
     cancel(turn, id);
+  } else if (order === "replace") {
+    replace(turn, id, status);
   } else if (waitsInGroup(status)) {
-    const { metadata, sinks, resumed, inboxedAtMs } = status;
+    const { sinks, resumed, inboxedAtMs } = status;
+    let { metadata } = status;
+    uncountGroupedCall(turn, metadata);
+    if (priority !== undefined)
+      metadata = { ...metadata, flow: { cost: [], ...metadata.flow, priority } };
     admit(turn, seated({ id, metadata, sinks, resumed, inboxedAtMs }, { homeId, ticket }));
   }
 }
@@ -109,13 +159,16 @@ export function takeResult(
   turn: Turn,
   message: OutboxMessage & { readonly kind: "complete" },
 ): void {
-  const { targetId: id, incarnation: ticket, completionId } = message;
+  const { targetId: id, incarnation: ticket, completionId, runId } = message;
   const status = turn.state.invocations.get(id);
   if (!waitsInGroup(status) || status.queue.sequence !== ticket) return;
+  uncountGroupedCall(turn, status.metadata);
   // The group has forgotten it, and needs no report.
-  const left = { ...status, metadata: { ...status.metadata, seat: undefined } };
-  const end = completionId === REFUSED ? completeUnstarted : completeWithShared;
-  end(turn, id, left, message.result as InvocationResult);
+  const left = { ...status, metadata: { ...withEnd(status.metadata, { runId }), seat: undefined } };
+  const result = message.result as InvocationResult;
+  if (completionId !== REFUSED) completeWithShared(turn, id, left, result);
+  else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, result);
+  else completeUnstarted(turn, id, left, result);
 }
 
 /** Tells the group of a call, if it has one, that the call has ended. */
@@ -130,12 +183,14 @@ export function reportEnd(
     result.kind === "failure" && (result.failure === CANCELED || result.failure === KILLED);
   // A call that is stopped before it runs takes no other with it, unless it is their batch.
   const isShared = hasRun || !isStopped || (flow?.group?.parts.length ?? 0) > 0;
+  // The calls of a batch that was stopped are not refused, so their repeats must not run them.
+  const isFinal = isStopped && isShared && hasWaitRule(turn.state);
   send(turn, {
     kind: "leave-group",
     targetId: seat.homeId,
     member: { id, ticket: seat.ticket },
     result: isShared ? result : undefined,
-    hasRun,
+    hasRun: hasRun || isFinal,
   });
 }
 

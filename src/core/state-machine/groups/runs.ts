@@ -1,9 +1,26 @@
 /** How the home of a group starts a run, and passes on its result. */
-import type { Failure, InvocationId, InvocationResult } from "#core/model/index";
+import {
+  type Failure,
+  type InvocationId,
+  type InvocationResult,
+  PRIORITIES,
+  sha256,
+  withUuid,
+} from "#core/model/index";
+import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { answer, send } from "../messages.ts";
 import { answerAll } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
-import { type Group, type Member, REFUSED, SHARED, sinkOf } from "./group-row.ts";
+import { type Group, type GroupOrder, type Member, REFUSED, SHARED, sinkOf } from "./group-row.ts";
+import { obey } from "./member.ts";
+
+const encoder = new TextEncoder();
+
+/** The id of a row for one run, in the partition of its group. A batch also runs under that id. */
+export function newRunId(turn: Turn, homeId: InvocationId): InvocationId {
+  const name = `run,${homeId},${turn.nowMs},${turn.state.nextSequence()}`;
+  return withUuid(homeId, sha256(encoder.encode(name)));
+}
 
 /** A group before its first call. */
 export function emptyGroup(service: string): Group {
@@ -31,16 +48,25 @@ export function runNewest(
     parts: [],
     toldAtMs: turn.nowMs,
   });
-  tell(turn, homeId, runner, "run");
+  const highest = Math.min(...calls.map(priorityOf));
+  const priority = highest < priorityOf(runner) ? highest : undefined;
+  tell(turn, homeId, runner, { order: "run", priority });
 }
 
+function priorityOf({ priority = PRIORITIES.usual }: Member): number {
+  return priority;
+}
+
+/** A call of one key queues for it at once, so that no later call of this record overtakes it. */
 export function tell(
   turn: Turn,
   homeId: InvocationId,
-  { id: targetId, ticket }: Member,
-  order: "run" | "cancel",
+  { id: targetId, ticket, isOfKey }: Member,
+  content: Pick<GroupOrder, "order" | "priority">,
 ): void {
-  send(turn, { kind: "group-order", targetId, ticket, homeId, order });
+  const message = { kind: "group-order", targetId, ticket, homeId, ...content } as const;
+  if (isOfKey === true && content.order === "run") obey(turn, message);
+  else send(turn, message);
 }
 
 /** Ends a call that the group does not take. */
@@ -49,13 +75,14 @@ export function refuse(turn: Turn, member: Member, failure: Failure): void {
   answer(turn, sinkOf(member, REFUSED), { invocationId: member.id, target: undefined, result });
 }
 
-/** Gives all followers the same result; most of many get it in records that follow. */
+/** Gives all followers the result of the runner; most of many get it in records that follow. */
 export function share(
   turn: Turn,
   homeId: InvocationId,
-  followers: readonly Member[],
+  { runner, followers }: Pick<Group, "runner" | "followers">,
   { result, hasRun }: { readonly result: InvocationResult; readonly hasRun: boolean },
 ): void {
-  const sinks = followers.map((member) => sinkOf(member, hasRun ? SHARED : REFUSED));
+  const runId = hasWaitRule(turn.state) ? runner?.id : undefined;
+  const sinks = followers.map((member) => sinkOf(member, hasRun ? SHARED : REFUSED, runId));
   answerAll(turn, sinks, { invocationId: homeId, target: undefined, result });
 }

@@ -1,5 +1,6 @@
 /** Groups of which at most one call is unfinished. */
 import { failureOf, GROUP_CALLS_MAX } from "#core/model/index";
+import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import type { Turn } from "../turn.ts";
 import type { Group, GroupMessage, Member } from "./group-row.ts";
 import { refuse, runNewest, tell } from "./runs.ts";
@@ -28,18 +29,21 @@ export function joinSingleton(
   }
   let group = known;
   if (turn.nowMs >= toldAtMs + REPEAT_AFTER_MS) {
-    tell(turn, homeId, runner, "run");
+    tell(turn, homeId, runner, { order: "run" });
     group = { ...group, toldAtMs: turn.nowMs };
   }
-  if (mode === "refuse") {
+  // A runner that sends the next page must not have it answered, or refused, by its own run.
+  const isSequel = member.sender === runner.id && member.isAwaited !== true;
+  if (mode === "refuse" && !(isSequel && waiting.length === 0)) {
     const message = `another call of this group is unfinished (stet.singleton): ${runner.id}`;
     refuse(turn, member, failureOf(409, message));
   } else if (mode === "replace") {
+    if (hasWaitRule(turn.state)) tell(turn, homeId, runner, { order: "replace" });
     // A second signal would interrupt the compensations of the runner.
-    if (known.isReplaced !== true) tell(turn, homeId, runner, "cancel");
-    for (const replaced of waiting) tell(turn, homeId, replaced, "cancel");
+    else if (known.isReplaced !== true) tell(turn, homeId, runner, { order: "cancel" });
+    for (const replaced of waiting) tell(turn, homeId, replaced, { order: "cancel" });
     group = { ...group, waiting: [member], isReplaced: true };
-  } else if (mode === "next") {
+  } else if (mode === "next" || isSequel) {
     // The oldest gives way, since the next run must have the newest input.
     const isFull = waiting.length >= GROUP_CALLS_MAX;
     if (isFull) refuse(turn, waiting[0] as Member, GROUP_FULL);

@@ -1,24 +1,17 @@
 /** Debounce and batch: calls gather for a while, and then have one run. */
-import {
-  GROUP_CALLS_MAX,
-  type InvocationId,
-  sha256,
-  TIME_MS_MAX,
-  withUuid,
-} from "#core/model/index";
+import { GROUP_CALLS_MAX, type InvocationId, TIME_MS_MAX } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
-import { fillOf, NO_LIST, runBatch } from "./batch.ts";
+import { cutToFit, fillOf, NO_LIST, runBatch } from "./batch.ts";
 import type { Group, GroupMessage, Member } from "./group-row.ts";
-import { emptyGroup, refuse, runNewest } from "./runs.ts";
-
-const encoder = new TextEncoder();
+import { emptyGroup, newRunId, refuse, runNewest } from "./runs.ts";
 
 export function joinWindow(
   turn: Turn,
   known: Group,
-  { targetId: homeId, member, group: policy }: GroupMessage & { readonly kind: "join-group" },
+  message: GroupMessage & { readonly kind: "join-group" },
 ): void {
+  const { targetId: homeId, member, group: policy, handler } = message;
   const { mode, quietMs = Infinity, maxWaitMs = Infinity, itemsMax } = policy;
   if (mode === "batch" && member.call === undefined) {
     refuse(turn, member, NO_LIST);
@@ -30,11 +23,11 @@ export function joinWindow(
   const isOver =
     known.window !== undefined &&
     (known.window.dueMs <= turn.nowMs || fill([...known.waiting, member]) > 1);
-  if (isOver) close(turn, homeId, known);
+  if (isOver) closeWindow(turn, homeId, known);
   const group = isOver ? emptyGroup(known.service) : known;
   const waiting = [...group.waiting, member];
   if (fill(waiting) >= 1) {
-    close(turn, homeId, { ...group, waiting });
+    closeWindow(turn, homeId, { ...group, waiting });
     return;
   }
   const openedAtMs = group.window?.openedAtMs ?? turn.nowMs;
@@ -44,7 +37,8 @@ export function joinWindow(
     removeTimer(turn, homeId, group);
     wakeMs = setTimer(turn, homeId, dueMs);
   }
-  turn.state.groups.put(homeId, { ...group, waiting, window: { openedAtMs, dueMs, wakeMs } });
+  const window = { openedAtMs, dueMs, wakeMs };
+  turn.state.groups.put(homeId, { ...group, waiting, window, handler });
 }
 
 /** Runs the waiting calls, unless later ones have extended their window. */
@@ -56,7 +50,7 @@ export function wakeGroup(
   if (group?.window?.wakeMs !== timeMs) return;
   const { window } = group;
   if (window.dueMs <= Math.max(timeMs, turn.nowMs)) {
-    close(turn, groupId, group);
+    closeWindow(turn, groupId, group);
     return;
   }
   const wakeMs = setTimer(turn, groupId, window.dueMs);
@@ -64,14 +58,17 @@ export function wakeGroup(
 }
 
 /** Moves the waiting calls to a row of their own, so that the next ones can gather meanwhile. */
-function close(turn: Turn, homeId: InvocationId, group: Group): void {
+export function closeWindow(turn: Turn, homeId: InvocationId, group: Group): void {
   const { service, waiting } = group;
   removeTimer(turn, homeId, group);
   turn.state.groups.delete(homeId);
-  const name = `run,${homeId},${turn.nowMs},${turn.state.nextSequence()}`;
-  const runId = withUuid(homeId, sha256(encoder.encode(name)));
-  if (waiting[0]?.call === undefined) runNewest(turn, runId, emptyGroup(service), waiting);
-  else runBatch(turn, runId, group);
+  if (waiting[0]?.call === undefined) {
+    runNewest(turn, newRunId(turn, homeId), emptyGroup(service), waiting);
+    return;
+  }
+  for (const calls of cutToFit(turn, waiting)) {
+    runBatch(turn, newRunId(turn, homeId), { service, waiting: calls });
+  }
 }
 
 function setTimer(turn: Turn, groupId: InvocationId, timeMs: number): number {

@@ -59,7 +59,7 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
     };
     const idleAtMs = expiresAtMs(service, times) as number;
     if (idleAtMs > turn.nowMs) againAt(idleAtMs);
-    else if (objects.lock(instance) !== undefined || running.length >= EXPIRY_HANDLERS_MAX) {
+    else if (isInUse(turn, instance) || running.length >= EXPIRY_HANDLERS_MAX) {
       const tenthMs = Math.ceil((turn.nowMs - idleAtMs + afterMs) / 10);
       againAt(turn.nowMs + Math.min(Math.max(tenthMs, RETRY_MS.min), RETRY_MS.max));
     } else if (callee === undefined || callId === undefined) expire(turn, name, instance);
@@ -73,6 +73,10 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
   if (callee !== undefined || service.running.length > 0) {
     catalogue.putService(name, { ...service, running: callee === undefined ? [] : running });
   }
+}
+
+function isInUse({ state: { objects } }: Turn, instance: string): boolean {
+  return objects.lock(instance) !== undefined || objects.groupedCalls(instance) !== undefined;
 }
 
 function callHandler(
@@ -140,7 +144,8 @@ export function finishExpiry(
   // A handler may take longer than the period after it has written, also if that was not noted.
   if (Math.max(times?.writtenAtMs ?? 0, service.sinceMs) >= createdAtMs) return;
   const idleAtMs = expiresAtMs(service, times) ?? Number.POSITIVE_INFINITY;
-  if (idleAtMs > turn.nowMs || objects.inboxHead(instance) !== undefined) return;
+  const next = objects.inboxHead(instance) ?? objects.groupedCalls(instance);
+  if (idleAtMs > turn.nowMs || next !== undefined) return;
   expire(turn, target.service, instance);
 }
 

@@ -29,5 +29,7 @@ export interface LeaderTask {
   onEffect?(effect: Effect): void;
   /** An operator has released further services of a paused cluster. */
   onRelease?(): void;
+  /** The node has new rules or another registry. */
+  onRules?(): void;
   close(): void;
 }

@@ -59,6 +59,7 @@ import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
 import { streamTask } from "./tasks/stream-task.ts";
 import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
+import { WindowReviewTask } from "./tasks/window-review-task.ts";
 import { tellInvoker } from "./tell-invoker.ts";
 import { findInTheWay } from "./wanted-slots.ts";
 
@@ -147,6 +148,7 @@ export class PartitionLeader implements InvokerHost {
       this.#objects,
       new TicketRepairTask(context),
       new ClaimReviewTask(context, this.#unusedGrants),
+      new WindowReviewTask(context),
       streamTask(context, options.logger),
     ];
     for (const task of this.#tasks) {
@@ -215,6 +217,7 @@ export class PartitionLeader implements InvokerHost {
     const command = { kind: "update-rules", rules } as const;
     const review = () => this.#options.services.invoker.reviewLimits(this);
     this.#proposeInTurn("rules", command, () => this.#propose(command, review));
+    for (const task of this.#tasks) task.onRules?.();
   }
 
   /** The log takes again what it has refused. */

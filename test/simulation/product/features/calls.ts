@@ -1,22 +1,12 @@
-/** Keys, children, time, failures and groups. */
+/** Keys, children, time, failures and repeats. */
 import type { ObjectList } from "#core/api-types/views";
 import { type SimAttempt, TerminalError } from "../../nodes/sim-attempt.ts";
 import { noteId, noteOutcome, request } from "../client.ts";
 import type { Feature } from "../feature.ts";
 import { CANCELLED, sleep, valueOfCall } from "../handler.ts";
-import {
-  type Call,
-  type GroupMode,
-  inputOf,
-  type Job,
-  LONG_MS,
-  MODEL,
-  objectOf,
-  RESERVED_CREDITS,
-  targetOf,
-  usesModel,
-} from "../job.ts";
+import { type Call, inputOf, LONG_MS, objectOf, targetOf, usesModel } from "../job.ts";
 import { RECOVERY_MS, type Run } from "../run.ts";
+import { GROUP_FEATURES } from "./groups.ts";
 
 /** The features that also shape children. */
 const OF_CHILDREN = ["stet.limit", "short forms", "permits", "max_wait", "failures"];
@@ -29,7 +19,6 @@ export const CALL_FEATURES: readonly Feature[] = [
     step: noteInState,
   },
   {
-    // Today, calls that wait in a group do not keep their object from expiring.
     name: "expiry",
     needs: ["keys"],
     prepare(plan) {
@@ -94,20 +83,16 @@ export const CALL_FEATURES: readonly Feature[] = [
       if (job.failure === "terminal") throw new TerminalError(422, `${job.name} is declined`);
     },
   },
-  groupOf("debounce", { "stet.debounce": "quiet=300ms, max-wait=1s" }),
-  groupOf("batch", { "stet.batch": "max=4, max-wait=300ms" }),
-  groupOf("join", { "stet.singleton": "join" }),
-  groupOf("refuse", { "stet.singleton": "refuse" }),
-  // Today, the later calls of a `replace` singleton wait for as long as the replaced one is paused.
-  groupOf("replace", { "stet.singleton": "replace" }),
-  groupOf("next", { "stet.singleton": "next" }),
+  ...GROUP_FEATURES,
   {
     name: "repeats",
     shape: { oneIn: 2, excludes: ["way in", "restart"] },
     async probe(run) {
-      // Today, only a call that has run is sure to leave its result under its key. The repeat of a
-      // call that was replaced before it started is a new call.
-      const ended = run.callsWith("repeats").filter(({ outcome }) => outcome?.status === 200);
+      // A refusal uses up no key, and a call without a group leaves nothing if it never starts.
+      const ended = run.callsWith("repeats").filter(({ job: { group }, outcome }) => {
+        const isStopped = outcome?.status === CANCELLED && !outcome.text.includes("unfinished");
+        return outcome?.status === 200 || (isStopped && group !== undefined);
+      });
       for (const { job, outcome } of ended) {
         const { text } = await run.settle(request(run, job, "call"));
         if (text !== outcome?.text)
@@ -116,34 +101,6 @@ export const CALL_FEATURES: readonly Feature[] = [
     },
   },
 ];
-
-function groupOf(mode: GroupMode, metadata: Readonly<Record<string, string>>): Feature {
-  // The ledger notes permits, children and links for a call, and a batch is none of its calls.
-  const excludes = mode === "batch" ? ["permits", "children", "links"] : [];
-  return {
-    name: mode,
-    shape: {
-      ...{ oneIn: 6, choice: "group", excludes },
-      apply(job) {
-        job.group = mode;
-        // Today, a group over several keys can deadlock, so each object has groups of its own.
-        const name = job.key === undefined && { "stet.group": "{header.x-tenant}" };
-        job.metadata.set(mode, { ...metadata, ...name });
-        if (mode === "batch") fitIntoBatch(job);
-      },
-    },
-  };
-}
-
-/** Today, a batch whose summed cost cannot fit a limit is lost, so its calls cost little. */
-function fitIntoBatch(job: Job): void {
-  Object.assign(job, { tokens: 100, words: 2, sleepMs: Math.min(job.sleepMs, 400) });
-  if (job.limit !== MODEL) return;
-  job.metadata.set("model", {
-    "stet.limit": "model/{header.x-tenant}",
-    "stet.cost": `credits=${RESERVED_CREDITS}, tokens=100, words=2`,
-  });
-}
 
 /** The state of an object lists its own calls, each once, and stays while a call has the key. */
 async function noteInState(run: Run, { job }: Call, attempt: SimAttempt): Promise<void> {

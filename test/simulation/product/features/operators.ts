@@ -50,8 +50,7 @@ export const OPERATOR_FEATURES: readonly Feature[] = [
   {
     name: "restart",
     needs: ["failures"],
-    // Today, an operation restarts a group's run and each of its calls, so that work runs twice.
-    shape: { oneIn: 2, excludes: ["group"] },
+    shape: { oneIn: 2 },
     async probe(run) {
       await awaitRest(run, "before restarts");
       for (const call of run.callsWith("restart")) {

@@ -220,9 +220,18 @@ const sink: fc.Arbitrary<InvocationSink> = fc.record({
   completionId: uint,
   notificationType: fc.nat({ max: 0xffff }),
   incarnation: uint,
+  runId: optional(invocationId),
 });
 const ofTicket = { targetId: invocationId, number: uint };
-const member = fc.record({ id: invocationId, ticket: uint, call: optional(request) });
+const member = fc.record({
+  id: invocationId,
+  ticket: uint,
+  call: optional(request),
+  priority: optional(uint),
+  sender: optional(text),
+  isAwaited: optional(fc.boolean()),
+  isOfKey: optional(fc.boolean()),
+});
 const group = fc.record({
   id: invocationId,
   mode: fc.constantFrom("debounce", "batch", "join", "refuse", "replace", "next"),
@@ -231,16 +240,20 @@ const group = fc.record({
   itemsMax: optional(uint),
   items: optional(uint),
   parts: fc.array(uint, { maxLength: 3 }),
+  isOfKey: optional(fc.boolean()),
+  runId: optional(invocationId),
+  isRefused: optional(fc.boolean()),
 });
 const message = union<OutboxMessage>({
   ...streamMessages,
-  "join-group": { targetId: invocationId, service: text, group, member },
+  "join-group": { targetId: invocationId, service: text, group, member, handler: optional(text) },
   "leave-group": { targetId: invocationId, member, result: optional(result), hasRun: fc.boolean() },
   "group-order": {
     targetId: invocationId,
     ticket: uint,
     homeId: invocationId,
-    order: fc.constantFrom("run", "cancel"),
+    order: fc.constantFrom("run", "cancel", "replace"),
+    priority: optional(uint),
   },
   invoke: { request, sink: optional(sink) },
   complete: {
@@ -249,6 +262,7 @@ const message = union<OutboxMessage>({
     notificationType: fc.nat({ max: 0xffff }),
     result: notification,
     incarnation: uint,
+    runId: optional(invocationId),
   },
   signal: { targetId: invocationId, signal, result: notification },
   kill: { targetId: invocationId },

@@ -1,6 +1,7 @@
 /** Partitions whose messages, timers and handlers a test moves itself. */
 import type { FlowTexts } from "#core/model/flow-metadata";
 import {
+  type AttemptEvent,
   decodeInputPayload,
   type InvocationId,
   type InvocationRequest,
@@ -9,8 +10,9 @@ import {
   invocationIdFromBytes,
   sha256,
 } from "#core/model/index";
-import { type Command, receiverOf } from "#core/state-machine/index";
+import { type Command, type PartitionRule, receiverOf } from "#core/state-machine/index";
 import { groupedCall } from "#fixtures/grouped-calls";
+import { WAIT_RULE } from "#fixtures/limit-partitions";
 import { START_MS, type TestPartition } from "#fixtures/partition";
 import { bytes, END, output, requestId } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
@@ -39,8 +41,11 @@ export class GroupCluster {
     this.plain = plain;
   }
 
-  static async start(partitionCount = 3): Promise<GroupCluster> {
-    return new GroupCluster(await PlainCluster.empty(partitionCount));
+  /** Without `WAIT_RULE`, the partitions are of format 5. */
+  static async start(partitionCount = 3, rules: readonly PartitionRule[] = [WAIT_RULE]) {
+    const plain = await PlainCluster.empty(partitionCount);
+    await plain.applyEverywhere({ kind: "update-rules", rules });
+    return new GroupCluster(plain);
   }
 
   async apply(partition: TestPartition, command: Command): Promise<void> {
@@ -136,12 +141,19 @@ export class GroupCluster {
     return [...(await this.running()).values()].sort();
   }
 
-  async finish(invocationId: InvocationId, result: string): Promise<void> {
+  async attempt(invocationId: InvocationId, ...events: readonly AttemptEvent[]): Promise<void> {
     const partition = this.plain.of(invocationId);
     const status = await partition.invocation(invocationId);
     const token = status?.kind === "invoked" ? status.token : 0;
-    const events = [output(result), END];
     await this.apply(partition, { kind: "attempt-event", invocationId, token, events });
+  }
+
+  finish(invocationId: InvocationId, result: string): Promise<void> {
+    return this.attempt(invocationId, output(result), END);
+  }
+
+  statusOf(name: string): Promise<InvocationStatus | undefined> {
+    return this.plain.of(idOf(name)).invocation(idOf(name));
   }
 
   /** All that run return their input, unless told otherwise. */

@@ -1,10 +1,11 @@
-// Calls of all kinds of groups, while messages are late and repeat, calls are stopped, and the
-// number of partitions changes.
+// Calls of all kinds of groups, while messages are late and repeat, calls are stopped, the
+// partitions go from format 5 to 6 one by one, and their number changes.
 import { expect, test } from "vitest";
 import { type InvocationId, type InvocationResult, mintInvocationId } from "#core/model/index";
 import { groupedCall } from "#fixtures/grouped-calls";
+import { WAIT_RULE } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
-import { bytes, KEPT, NOT_KEPT, target } from "#fixtures/partition-commands";
+import { bytes, KEPT, NOT_KEPT, objectTarget, target } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { SimRandom } from "../../../simulation/sim-random.ts";
 import { GroupCluster, printed } from "./group-cluster.ts";
@@ -38,6 +39,7 @@ class Story {
   readonly #modes: readonly Mode[];
   readonly cluster: GroupCluster;
   #step = 0;
+  #isUpgraded = false;
 
   constructor(cluster: GroupCluster, seed: number) {
     this.cluster = cluster;
@@ -49,7 +51,11 @@ class Story {
     const { cluster } = this;
     const dice = this.#random.nextBelow(100);
     const place = this.#random.nextBelow(cluster.plain.partitions.length);
-    if (dice < 30) await this.#call();
+    if (dice < 4) {
+      const partition = cluster.plain.partitions[place] as TestPartition;
+      await cluster.apply(partition, { kind: "update-rules", rules: [WAIT_RULE] });
+      this.#isUpgraded = true;
+    } else if (dice < 32) await this.#call();
     else if (dice < 65) await cluster.deliver(place, this.#random.pick([1, 2, 9]), dice % 4 > 0);
     else if (dice < 82) {
       cluster.nowMs += this.#random.nextBelow(40);
@@ -70,11 +76,13 @@ class Story {
     ];
     const call = this.calls.length;
     const items = Array<Item>(this.#random.pick([1, 2])).fill({ call, mode, scope });
-    const to = target({ handler: mode, scope });
+    // The calls of a scope are those of one object.
+    const to = { ...(scope ? objectTarget() : target()), handler: mode, scope };
     const id = mintInvocationId(to, this.#random.nextBelow(512), bytes(`${call}`.padStart(16)));
     this.calls.push({ id, items, atStep: this.#step });
     const executionTimeMs = this.#random.oneIn(3) ? this.cluster.nowMs + 30 : undefined;
-    const change = { target: to, retention: this.#random.pick([KEPT, NOT_KEPT]), executionTimeMs };
+    const retention = this.#random.pick([KEPT, NOT_KEPT]);
+    const change = { target: to, retention, executionTimeMs, allowsWaits: this.#isUpgraded };
     await this.cluster.submit(groupedCall(id, POLICIES[mode], JSON.stringify(items), change));
   }
 
@@ -144,10 +152,14 @@ class Story {
 const SEEDS = Number(process.env["GROUP_SEEDS"] ?? 12);
 
 test.each(Array.from({ length: SEEDS }, (_, seed) => seed))("seed %i", async (seed) => {
-  const story = new Story(await GroupCluster.start(4), seed);
+  const story = new Story(await GroupCluster.start(4, []), seed);
   const { cluster } = story;
   for (let step = 0; step < 150; step++) await story.step();
-  for (let round = 0; round < 8; round++) {
+  for (
+    let round = 0;
+    round < 8 || (round < 50 && (await cluster.unfinished()).length > 0);
+    round++
+  ) {
     await cluster.advance(200);
     await story.look();
     await cluster.finishAll();

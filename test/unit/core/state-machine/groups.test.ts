@@ -1,7 +1,6 @@
 // Debounce, batches and singletons, with calls and groups in different partitions.
 
 import { describe, expect, test } from "vitest";
-import { readFlowSettings } from "#core/model/flow-settings";
 import { BATCH_BYTES_MAX, GROUP_CALLS_MAX } from "#core/model/index";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { KEPT, objectTarget, target, workflowTarget } from "#fixtures/partition-commands";
@@ -148,20 +147,6 @@ test("a full group keeps the newest call for its next run", async () => {
   await cluster.finishAll();
   expect(cluster.answerOf("1")).toMatch(/^429/);
   expect(await cluster.inputs()).toEqual([`"${GROUP_CALLS_MAX + 1}"`]);
-});
-
-test("a limit that refuses the run refuses all its calls, and keeps none", async () => {
-  const cluster = await GroupCluster.start();
-  const limits = readFlowSettings({ rates: ["10tokens/1s"] });
-  const rule = { kind: "limit", pattern: "model", concurrency: 9, flow: limits } as const;
-  await cluster.plain.applyEverywhere({ kind: "update-rules", rules: [rule] });
-  const flow = { limit: "model", cost: [["tokens", 6]] } as const;
-  for (const name of "ab") await cluster.call(name, BATCH, "[1]", { flow });
-  await cluster.advance(2_000);
-
-  expect(answersOf(cluster, "ab")).toEqual(Array(2).fill(expect.stringMatching(/^400 .*12/)));
-  expect(await cluster.plain.of(idOf("a")).status(idOf("a"))).toBe("free");
-  expect(await cluster.leftovers()).toEqual([]);
 });
 
 describe("batches", () => {

@@ -1,10 +1,20 @@
 import { afterEach, expect, test } from "vitest";
-import { failureOf, type InvocationId } from "#core/model/index";
+import { failureOf, type InvocationId, splitInstance } from "#core/model/index";
 import { EXPIRY_HANDLERS_MAX } from "#core/state-machine/objects/expiry";
+import { groupedCall } from "#fixtures/grouped-calls";
 import { limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
 import { listsOf, type NoteSettings, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { CRAMPED, effectsOf, START_MS, TestPartition } from "#fixtures/partition";
-import { command, END, invoke, KEPT, local, output, PIN } from "#fixtures/partition-commands";
+import {
+  command,
+  END,
+  invoke,
+  KEPT,
+  local,
+  objectTarget,
+  output,
+  PIN,
+} from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { PlainCluster } from "../../../backup/resize/plain-cluster.ts";
 
@@ -39,6 +49,26 @@ test("an idle object leaves the state and the index, and is counted", async () =
   const { objects } = await listsOf([notes], "status").list("Note", "all-scopes", {});
   expect([await notes.has(K), objects]).toEqual([false, []]);
   expect(effectsOf(effects, "object-expired")).toHaveLength(1);
+});
+
+test.each([
+  ["of its key", { debounce: "quiet=1h" }, { afterMs: PERIOD }],
+  ["over several keys", { debounce: "quiet=1h", group: "all" }, { afterMs: PERIOD }],
+  ["of its key, and spares it the handler", { debounce: "quiet=1h" }, HANDLED],
+])("a call that waits in a group %s keeps an object in use", async (_, texts, settings) => {
+  await begin(settings);
+  await notes.apply({ kind: "update-rules", rules: [noteRule(settings), WAIT_RULE] });
+  const to = { ...objectTarget(), ...splitInstance(K) };
+  const { flow } = groupedCall(local("later"), texts, "1", { target: to });
+  const group = flow?.group && { ...flow.group, id: local("home") };
+  await notes.apply(invoke(local("later"), { target: to, flow: { cost: [], group } }));
+
+  await notes.pass(PERIOD);
+  expect([await notes.has(K), await notes.owner(K)]).toEqual([true, undefined]);
+
+  const invocationId = local("later");
+  await notes.apply({ kind: "cancel-invocation", invocationId, requestId: undefined });
+  await expectTurnIn(PERIOD / 10);
 });
 
 test("an object that has expired leaves memory with the next write", async () => {

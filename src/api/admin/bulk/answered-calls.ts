@@ -1,0 +1,33 @@
+/** A restart of a group's run repeats the work of its calls, so those must not restart as well. */
+import { forEachLimited } from "#async/for-each-limited";
+import { decodeJson } from "#base/json-bytes";
+import type { InvocationView } from "#core/api-types/views";
+import type { InvocationId } from "#core/model/index";
+import type { PartitionInspection } from "#runtime/partition/index";
+import { ask } from "../views/inspectors.ts";
+
+const CONCURRENCY_MAX = 32;
+
+/** The run that has answered a call, if that is one of the given invocations. */
+export async function findRunAmong(
+  inspection: PartitionInspection,
+  id: InvocationId,
+  ids: ReadonlySet<string>,
+): Promise<string | undefined> {
+  if (ids.size < 2) return undefined;
+  const question = { partitionId: inspection.partitionOf(id), id };
+  const view = await ask(inspection, "console.invocation", question);
+  const runId = view && decodeJson<InvocationView>(view).answered_by;
+  return runId && ids.has(runId) ? runId : undefined;
+}
+
+export async function withoutAnswered(
+  inspection: PartitionInspection,
+  ids: readonly InvocationId[],
+): Promise<readonly InvocationId[]> {
+  const [all, answered] = [new Set(ids), new Set<InvocationId>()];
+  await forEachLimited(ids, CONCURRENCY_MAX, async (id) => {
+    if ((await findRunAmong(inspection, id, all)) !== undefined) answered.add(id);
+  });
+  return ids.filter((id) => !answered.has(id));
+}

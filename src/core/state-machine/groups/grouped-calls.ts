@@ -1,0 +1,74 @@
+/**
+ * The row of an object counts its calls that wait in groups, so that it does not expire meanwhile.
+ * It also lists the groups of its key. Their calls have not queued for the key yet, and a later
+ * call would overtake them, so that call ends their wait first.
+ */
+import { type InvocationId, type InvocationMetadata, instanceOf } from "#core/model/index";
+import type { Turn } from "../turn.ts";
+import type { OpenGroup } from "./group-row.ts";
+import { emptyGroup, newRunId, runNewest } from "./runs.ts";
+import { closeWindow } from "./window.ts";
+
+/** With more open groups than this, the oldest one of a key runs early. It bounds a record. */
+export const KEY_GROUPS_MAX = 256;
+
+/** Notes that a call of an object begins to wait in its group. */
+export function countGroupedCall(turn: Turn, { target, flow }: InvocationMetadata): void {
+  const { objects } = turn.state;
+  const instance = instanceOf(target);
+  const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
+  const group = flow?.group;
+  const isNew = group?.isOfKey === true && !open.some(({ id }) => id === group.id);
+  const all = isNew ? [...open, { id: group.id, handler: target.handler }] : open;
+  objects.setGroupedCalls(instance, { count: count + 1, open: all.slice(-KEY_GROUPS_MAX) });
+  if (all.length > KEY_GROUPS_MAX) startWaiting(turn, (all[0] as OpenGroup).id);
+}
+
+/** Notes that a call no longer waits in its group, if it was counted. */
+export function uncountGroupedCall(turn: Turn, { target, flow, seat }: InvocationMetadata): void {
+  if (seat?.isCounted !== true) return;
+  const { objects, groups } = turn.state;
+  const instance = instanceOf(target);
+  const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
+  const rest = open.filter(({ id }) => id !== flow?.group?.id || groups.get(id)?.waiting.length);
+  objects.setGroupedCalls(instance, count > 1 ? { count: count - 1, open: rest } : undefined);
+}
+
+/** Lets the grouped calls queue for a key that have to run before a new exclusive call. */
+export function startEarlierCalls(turn: Turn, call: InvocationMetadata): void {
+  const { objects, groups, invocations } = turn.state;
+  const { target, flow } = call;
+  const open = objects.groupedCalls(instanceOf(target))?.open;
+  if (open === undefined) return;
+  // The groups of one handler gather side by side, since its metadata has asked for that.
+  const others = open.filter(({ handler }) => handler !== target.handler || !flow?.group?.isOfKey);
+  groups.require(others.map(({ id }) => id));
+  const sender = senderOf(call);
+  // A batch that runs early drops no input. Other groups would lose their purpose if a handler
+  // that sends to them ended their wait with its own next call, so only the same sender does.
+  const goesFirst = ({ id, handler }: OpenGroup) =>
+    groups.get(id)?.waiting.some((member) => {
+      return member.call !== undefined || member.sender === sender || handler === target.handler;
+    });
+  const due = others.filter(goesFirst);
+  invocations.expect(due.flatMap(({ id }) => groups.get(id)?.waiting.at(-1)?.id ?? []));
+  for (const { id } of due) startWaiting(turn, id);
+}
+
+/** Undefined for clients, which Stet cannot tell apart. */
+export function senderOf({ invokedBy }: InvocationMetadata): string | undefined {
+  if (invokedBy.kind === "subscription") return invokedBy.subscriptionId;
+  return invokedBy.kind === "service" ? invokedBy.invocationId : undefined;
+}
+
+/** The next run of a singleton gets a row of its own. The key keeps it behind the present one. */
+function startWaiting(turn: Turn, id: InvocationId): void {
+  const group = turn.state.groups.get(id);
+  if (group === undefined || group.waiting.length === 0) return;
+  if (group.window !== undefined) {
+    closeWindow(turn, id, group);
+    return;
+  }
+  turn.state.groups.put(id, { ...group, waiting: [] });
+  runNewest(turn, newRunId(turn, id), emptyGroup(group.service), group.waiting);
+}

@@ -1,0 +1,51 @@
+/** Ends the running call of a `replace` singleton, also one that cannot take its cancellation. */
+import type {
+  AttemptEvent,
+  InvocationId,
+  InvocationStatus,
+  InvokedStatus,
+} from "#core/model/index";
+import { cancel } from "../commands/cancel-invocation.ts";
+import { isCancelled } from "../flow-control/ticket-plan.ts";
+import { resume, takesNotifications } from "../notifications.ts";
+import type { Turn } from "../turn.ts";
+
+/** A replaced call may fail outside of its steps for this long. */
+const GRACE_MS = 30_000;
+/** An error that the handler has reported, and a journal that its code no longer matches. */
+const HANDLER_FAILURES: readonly (string | undefined)[] = ["RT0007", "RT0016"];
+
+/** Each newer call repeats this order, which then only ends a pause. */
+export function replace(turn: Turn, id: InvocationId, before: InvocationStatus): void {
+  const { seat } = before.metadata;
+  if (seat === undefined || !takesNotifications(before)) {
+    cancel(turn, id);
+    return;
+  }
+  const { replacedAtMs = Math.floor(turn.nowMs) } = seat;
+  const status = { ...before, metadata: { ...before.metadata, seat: { ...seat, replacedAtMs } } };
+  if (seat.replacedAtMs === undefined) {
+    turn.state.invocations.put(id, status);
+    if (status.kind === "invoked") turn.effects.push({ kind: "retry-now", invocationId: id });
+  }
+  // A second signal would interrupt its compensations.
+  if (!isCancelled(turn.state, id)) cancel(turn, id);
+  else if (status.kind === "paused") resume(turn, id, status);
+}
+
+/**
+ * Whether a replaced call has to be killed: it has used up its retries, or it fails again and again
+ * outside of a step. A step, or a deployment that is down, gets all the retries of its policy.
+ */
+export function isBeyondCancel(
+  { nowMs }: Turn,
+  { metadata, journal }: InvokedStatus,
+  event: Extract<AttemptEvent, { readonly kind: "fail-attempt" | "pause" }>,
+): boolean {
+  const replacedAtMs = metadata.seat?.replacedAtMs;
+  if (replacedAtMs === undefined) return false;
+  if (event.kind === "pause") return event.isAskedFor !== true;
+  const { documentedCode, relatedCommandType } = event.cause;
+  const isOutsideStep = HANDLER_FAILURES.includes(documentedCode) && relatedCommandType !== "Run";
+  return isOutsideStep && journal.lastEvent !== undefined && nowMs - replacedAtMs >= GRACE_MS;
+}

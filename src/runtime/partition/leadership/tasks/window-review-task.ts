@@ -1,0 +1,77 @@
+import { sleep } from "#async/sleep";
+import type { Timer } from "#core/state-machine/index";
+import { GROUPS } from "#runtime/partition-store/group-rows";
+import type { LeaderTask, TaskContext } from "../leader-task.ts";
+
+const TIMERS_MAX = 256;
+const RETRY_MS = 20;
+
+/**
+ * Runs the open debounces and batches of a handler that no longer has one. Its new calls start at
+ * once, and the earlier input must not run after them. The task fires the timers of those groups
+ * early, when the partition gets a leader and after each change of the registry.
+ */
+export class WindowReviewTask implements LeaderTask {
+  readonly #context: TaskContext;
+  /** The version of the registry for which the last walk was queued. */
+  #version: number | undefined;
+  #walks = Promise.resolve();
+  #isClosed = false;
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+  }
+
+  start(): void {
+    const { services, paused, onError } = this.#context;
+    const { version } = services.schema();
+    if (version === this.#version || paused() !== undefined) return;
+    this.#version = version;
+    this.#walks = this.#walks.then(() => this.#walk(version)).catch(onError);
+  }
+
+  onRules(): void {
+    this.start();
+  }
+
+  onRelease(): void {
+    this.start();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #walk(version: number): Promise<void> {
+    const { services, partitionId } = this.#context;
+    await services.flush();
+    if (this.#isClosed || version !== this.#version) return;
+    const timers: Timer[] = [];
+    for await (const [groupId, group] of services.tables(partitionId).scan(GROUPS)) {
+      const { service, handler, window } = group;
+      if (window === undefined || handler === undefined || this.#gathers(service, handler))
+        continue;
+      // The first timer only moves itself to the end of a window that later calls have extended.
+      for (const timeMs of new Set([window.wakeMs, window.dueMs])) {
+        timers.push({ kind: "group", timeMs, groupId });
+      }
+      if (timers.length >= TIMERS_MAX) await this.#fire(timers.splice(0));
+      if (this.#isClosed) return;
+    }
+    if (timers.length > 0) await this.#fire(timers);
+  }
+
+  /** A handler that is not registered may only be unknown to this node so far. */
+  #gathers(service: string, name: string): boolean {
+    const handler = this.#context.services.schema().resolveHandler(service, name);
+    const mode = handler?.flow?.group?.policy.mode;
+    return handler === undefined || mode === "debounce" || mode === "batch";
+  }
+
+  async #fire(timers: readonly Timer[]): Promise<void> {
+    const { apply, services } = this.#context;
+    while (!this.#isClosed && !(await apply({ kind: "fire-timers", timers }))) {
+      await sleep(services.scheduler, RETRY_MS);
+    }
+  }
+}

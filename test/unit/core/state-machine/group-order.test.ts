@@ -1,0 +1,88 @@
+// The order of the calls of one object key, of which some wait in groups.
+
+import { expect, test } from "vitest";
+import type { FlowTexts } from "#core/model/flow-metadata";
+import type { InvocationRequest } from "#core/model/index";
+import { KEY_GROUPS_MAX } from "#core/state-machine/groups/grouped-calls";
+import { groupedCall } from "#fixtures/grouped-calls";
+import type { TestPartition } from "#fixtures/partition";
+import { objectTarget, target } from "#fixtures/partition-commands";
+import { GroupCluster, idOf } from "./group-cluster.ts";
+
+const HANDLERS = {
+  add: { batch: "max-wait=1m" },
+  remove: { batch: "max-wait=1m" },
+  save: { debounce: "quiet=1m" },
+  field: { debounce: "quiet=1m", group: "{key}/{$[0]}" },
+  sync: { singleton: "next" },
+  plain: {},
+} satisfies Readonly<Record<string, FlowTexts>>;
+
+/** A word is a handler and an item, perhaps with the handler that sends it: `add:1@cron`. */
+function requestOf(word: string, index: number): InvocationRequest {
+  const [handler = "", item, sender] = word.split(/[:@]/);
+  const to = { ...objectTarget(), handler: handler.replace("-now", "") };
+  const texts = HANDLERS[handler as keyof typeof HANDLERS] ?? {};
+  const invokedBy = sender && { kind: "service", invocationId: idOf(sender), target: target() };
+  const change = { target: to, ...(invokedBy && { invokedBy }) } as Partial<InvocationRequest>;
+  return groupedCall(idOf(`${index}`), texts, `[${item}]`, change);
+}
+
+/** Makes calls, and returns the inputs in the order of their runs. A dash stands for a minute. */
+async function runsOf(words: string, isOneRecord: boolean): Promise<string> {
+  const cluster = await GroupCluster.start(1);
+  const requests = words.split(" ").map(requestOf);
+  const items = requests.map((request, index) => {
+    return { sequence: index + 1, message: { kind: "invoke", request, sink: undefined } } as const;
+  });
+  for (const each of isOneRecord ? [items] : items.map((item) => [item])) {
+    const partition = cluster.plain.partitions[0] as TestPartition;
+    await cluster.apply(partition, { kind: "deliver", producer: 9, items: each });
+  }
+  const runs: string[] = [];
+  while ((await cluster.unfinished()).length > 0) {
+    const [input = "-"] = await cluster.inputs();
+    runs.push(input);
+    await (input === "-" ? cluster.advance(60_000) : cluster.finishAll());
+  }
+  expect(await cluster.leftovers()).toEqual([]);
+  return runs.join(" ");
+}
+
+test.each([
+  ["add:1 add:2 plain:3 add:4", "[1,2] [3] - [4]"],
+  ["add:1 remove:2 add:3 add:4 plain:5", "[1] [2] [3,4] [5]"],
+  ["add:1@a plain:2@b", "[1] [2]"],
+  ["save:1 save:2 plain:3", "[2] [3]"],
+  ["save:1@a save:2@b plain:3@a", "[2] [3]"],
+  // An exclusive handler that sends a debounced call to its own object is the usual case.
+  ["save:1@a plain:2 save:3@b plain:4", "[2] [4] - [3]"],
+  // A new version of the handler has no debounce.
+  ["save:1@a save-now:2@b", "[1] [2]"],
+  ["field:1 field:2 field:1 plain:3", "[1] [2] [3]"],
+  ["sync:1 plain:2", "[1] [2]"],
+  ["sync:1 sync:2 sync:3 plain:4 sync:5", "[1] [3] [4] [5]"],
+  ["sync:1 sync:2@a plain:3 sync:4@b", "[1] [3] [4]"],
+])("%s runs as %s", async (words, expected) => {
+  expect([await runsOf(words, false), await runsOf(words, true)]).toEqual([expected, expected]);
+});
+
+test("a shared handler and another key leave a batch open", async () => {
+  const cluster = await GroupCluster.start(1);
+  await cluster.submit(requestOf("add:1", 0));
+
+  await cluster.call("shared", {}, "2", { target: objectTarget("k", "shared") });
+  await cluster.call("other", {}, "3", { target: objectTarget("other") });
+
+  expect(await cluster.inputs()).toEqual(["2", "3"]);
+});
+
+test("the oldest group of a key runs early when too many are open", async () => {
+  const cluster = await GroupCluster.start(1);
+  for (let i = 0; i < KEY_GROUPS_MAX; i++) await cluster.submit(requestOf(`field:${i}`, i));
+  expect(await cluster.inputs()).toEqual([]);
+
+  await cluster.submit(requestOf(`field:${KEY_GROUPS_MAX}`, KEY_GROUPS_MAX));
+
+  expect(await cluster.inputs()).toEqual(["[0]"]);
+});
