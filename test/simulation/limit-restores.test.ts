@@ -85,6 +85,26 @@ test("slots, queues and a half-spent budget outlast a backup, with any number of
   }
 });
 
+test("a restore gives back what calls have spent of a budget after its moment", async () => {
+  const bank = await limitedBank({ budgets: ["3/1d"] }, { backup: NO_INTERVALS });
+  await send(bank, "before", 1);
+  await bank.finish();
+  await bank.backUp();
+  await send(bank, "after", 2);
+  await bank.finish();
+  const startsOfFive = async () => {
+    const ledger = new Ledger();
+    const copy = await bank.restored({ restoreBackup: "latest" }, { handlers: ledger.handlers });
+    await send(copy, "new", 5);
+    await copy.world.runFor(3 * CALL_MS);
+    return ledger.starts;
+  };
+
+  expect(await startsOfFive()).toBe(2);
+  bank.world.leap(86_400_000);
+  expect(await startsOfFive()).toBe(3);
+});
+
 test("a paused cluster spends no budget on calls that it holds back", async () => {
   const bank = await limitedBank({ budgets: ["2/1d"] }, { backup: NO_INTERVALS });
   await send(bank, "call", 8);
