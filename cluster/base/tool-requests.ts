@@ -31,6 +31,7 @@ const TABLE: Readonly<Record<ToolServiceName, ToolRequest>> = {
   },
   "cluster.status": NAME_ONLY,
   "cluster.finishUpgrade": NAME_ONLY,
+  "cluster.upgradePlan": NAME_ONLY,
   "cluster.release": NAME_ONLY,
   "cluster.releaseServices": { ...records(["services"]), isLarge: true },
   "cluster.held": NAME_ONLY,

@@ -30,6 +30,7 @@ import { openKeys } from "./features/keys.ts";
 import { openLimits } from "./features/limits.ts";
 import { openLinks } from "./features/links.ts";
 import { openObjects } from "./features/objects.ts";
+import { openRegistry } from "./features/registry.ts";
 import { openReleases } from "./features/releases.ts";
 import { openPause, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
@@ -98,6 +99,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
 /** The features of a node, in the order in which they open. They close in the opposite order. */
 async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void) {
   const first = await new Features(parts, onOpen)
+    .open({ registrySync: openRegistry })
     .open({ encryption: openKeys })
     .open({ authority: openCertificates })
     .open({ pause: openPause, imports: openImport })

@@ -1,5 +1,6 @@
 // Method: whole nodes under virtual time, in which expiry and lists meet encryption, restores,
 // upgrades and registries that are behind.
+
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,7 @@ import { gunzipSync } from "node:zlib";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { UpgradePlan } from "#core/api-types/server";
 import { noteRule } from "#fixtures/object-partition";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
 import type { ListRange } from "#runtime/objects/object-lists";
@@ -239,8 +241,14 @@ test("metadata from an earlier build has no effect until the upgrade is finished
     (stored) => stored && encodeNodes({ ...decodeNodes(stored.contents), format: 4 }),
   );
   await bank.world.settle(unfinishing);
+  const listed = async () => (await bank.operate<UpgradePlan>("cluster.upgradePlan")).services;
+  expect((await listed()).flatMap(({ effects }) => effects.map(({ text }) => text))).toEqual([
+    "state expires after 1 minute without a write",
+    "objects can be listed by status",
+  ]);
   format.mockRestore();
   await bank.operate("cluster.finishUpgrade");
+  expect(await listed()).toEqual([]);
   await bank.world.runFor(58_000);
   expect(await list(bank)).toEqual(["a open"]);
   await bank.world.runFor(4_000);

@@ -162,6 +162,8 @@ export interface AdminServices {
   readonly pause: (durationMs: number) => Promise<void>;
   /** To be called after every change of deployments. */
   readonly noteDeploymentChange: () => void;
+  /** Waits until the other nodes have the registry of this one. Missing without a cluster. */
+  readonly spreadRegistry?: () => Promise<void>;
   readonly awaitLimits: RuleServices["awaitLimits"];
   /** The OpenAPI document of a service on the ingress, as a JSON value. */
   readonly openApiOf: (revision: ServiceRevision) => unknown;

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Operation } from "#base/operation";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { Authorizer, type RateOptions } from "#security/auth/authorizer";
@@ -129,6 +130,11 @@ type Client = Pick<Asked, "connection" | "signal">;
 type Asked = RouteRequest<unknown, unknown>;
 type Unread = { readonly search: string; readonly hold: BodyHold };
 
+/** A client that has the answer to such a request may call any node at once. */
+function mayChangeRegistry({ access, subject }: Operation): boolean {
+  return access === "change" && (subject === "deployments" || subject === "services");
+}
+
 /** Takes requests through routing, validation, handler and error mapping. */
 class AdminServer {
   readonly #services: AllServices;
@@ -226,6 +232,7 @@ class AdminServer {
     const reply = await this.#read(request, match, { search, hold, identity, ...client })
       .then((asked) => answerRecorded(this.#services, { route, identity, credentials }, asked))
       .finally(hold.release);
+    if (mayChangeRegistry(operation)) await this.#services.spreadRegistry?.();
     const { stream } = reply;
     const watched = stream && {
       ...reply,

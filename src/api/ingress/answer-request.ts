@@ -10,6 +10,8 @@ import type { RouteAnswer, RouteEnvironment } from "./http/environment.ts";
 import { findHttpRoute } from "./http/find-http-route.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
+import type { HttpRoute } from "./http/restate-routes.ts";
+import { findAgain } from "./latest-registry.ts";
 import { answerLink, isLinkRequest } from "./links/answer-link.ts";
 
 /**
@@ -26,8 +28,8 @@ export function answerRequest(request: IngressRequest, environment: RouteEnviron
     const { operation } = route;
     request.operation = operation;
     const { authorizer } = environment;
-    if (authorizer === undefined) return route.answer(request, environment);
-    const answer = (allowed: RouteEnvironment) => route.answer(request, allowed);
+    if (authorizer === undefined) return answerHttp(route, request, environment);
+    const answer = (allowed: RouteEnvironment) => answerHttp(route, request, allowed);
     return admitRequest(request, authorizer, environment, { operation, answer });
   }
   if (request.exchange.method !== "POST") throw methodNotAllowed("POST");
@@ -43,6 +45,19 @@ export function answerRequest(request: IngressRequest, environment: RouteEnviron
   const answer = (allowed: RouteEnvironment) =>
     answerGrpc({ request, format, environment: allowed }, method);
   return admitRequest(request, authorizer, environment, { operation, answer });
+}
+
+/** Routes look for their handler at once, before they read a body. */
+function answerHttp(
+  route: HttpRoute,
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteAnswer {
+  try {
+    return route.answer(request, environment);
+  } catch (error) {
+    return findAgain(error, { request, environment }, () => route.answer(request, environment));
+  }
 }
 
 /** What a client is told that is refused before its route, or by it, in its own protocol. */

@@ -63,6 +63,7 @@ export interface IngressLimits {
 export interface IngressOptions {
   /** The registry as it is now; called for every request. */
   readonly schema: () => SchemaView;
+  readonly catchUp?: RouteEnvironment["catchUp"];
   readonly partitions: PartitionClient;
   /** Paces new calls; without it, all start at once. */
   readonly admission?: Admission | undefined;
@@ -304,6 +305,7 @@ function requestHandlerOf(
     streams,
     environment: {
       handlers: new HandlerCache(schema),
+      catchUp: options.catchUp,
       partitions,
       admission: options.admission,
       random,

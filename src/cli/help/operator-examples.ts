@@ -10,6 +10,7 @@ stet cluster health
 stet cluster health --admin http://stet-1:9070 --json
 stet cluster release Inventory Cart
 stet cluster release --dry-run
+stet cluster finish-upgrade --dry-run
 stet cluster finish-upgrade
 stet cluster finish-upgrade --yes
 stet nodes list

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { backupCommands } from "../backup/backup-commands.ts";
 import { commandGroup } from "../command.ts";
-import { finishUpgradeCommand, healthCommand, statusCommand } from "./commands/cluster.ts";
+import { healthCommand, statusCommand } from "./commands/cluster.ts";
 import { configCommands } from "./commands/config.ts";
 import { contractsCommands } from "./commands/contracts.ts";
+import { finishUpgradeCommand } from "./commands/finish-upgrade.ts";
 import { keysCommands } from "./commands/keys.ts";
 import { logsCommands } from "./commands/logs.ts";
 import { metadataCommands } from "./commands/metadata.ts";

@@ -1,5 +1,7 @@
 /** Replies about the server and its cluster. */
+
 import type { BackupFacts } from "./backups.ts";
+import type { InForce } from "./registry.ts";
 
 /** `GET /version` */
 export interface VersionReply {
@@ -36,6 +38,21 @@ export interface ReleaseReply {
   readonly wasPaused?: boolean;
   /** Missing unless the cluster is still paused. */
   readonly pause?: PauseView | undefined;
+}
+
+/** `cluster.upgradePlan` */
+export interface UpgradePlan {
+  readonly format: number;
+  /** The format after `cluster.finishUpgrade`. */
+  readonly newestFormat: number;
+  readonly services: readonly UpgradedService[];
+}
+
+/** A service with stored metadata that begins to apply when the upgrade is finished. */
+export interface UpgradedService {
+  readonly name: string;
+  readonly deploymentId: string;
+  readonly effects: readonly InForce[];
 }
 
 /**

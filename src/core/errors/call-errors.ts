@@ -86,6 +86,19 @@ export const CALL_ERRORS = defineErrors({
     meaning: "The promise already has a result",
     advice: "No action is needed; peek at the promise to see the result",
   },
+  PROMISE_NOT_AWAITED: {
+    status: 409,
+    meaning: "The handler no longer waits for the awakeable or promise of a signed link",
+    advice:
+      "It has timed out, was cancelled or has continued, and the answer was not recorded. The " +
+      "link works again if the handler waits for it again",
+  },
+  HANDLER_BUSY: {
+    status: 503,
+    meaning: "The handler has stopped waiting for a signed link, and may wait for it again",
+    advice:
+      "The answer was not recorded. Repeat the request when the handler has finished its step",
+  },
   DEPLOYMENT_UNSUITABLE: {
     status: 400,
     grpc: "FAILED_PRECONDITION",

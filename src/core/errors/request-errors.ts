@@ -77,8 +77,8 @@ export const REQUEST_ERRORS = defineErrors({
   },
   UNSUPPORTED_MEDIA_TYPE: {
     status: 415,
-    meaning: "The body has a content type that the server does not read here",
-    advice: "Send JSON with the header content-type: application/json",
+    meaning: "The body has a content type or encoding that the server does not read here",
+    advice: "Send JSON with the header content-type: application/json, and do not pack it",
   },
   UNPROCESSABLE: {
     status: 422,

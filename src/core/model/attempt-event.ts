@@ -46,7 +46,13 @@ export type AttemptEvent =
       /** The step has failed for good, with an error on which a limit backs off. */
       readonly rejection?: Rejection | undefined;
     }
-  | { readonly kind: "suspend"; readonly future: Future; readonly recordEvent: boolean }
+  | {
+      readonly kind: "suspend";
+      readonly future: Future;
+      readonly recordEvent: boolean;
+      /** What the handler has raced since it was handed over, and does not wait for now. */
+      readonly earlierRaces?: Future | undefined;
+    }
   | ({ readonly kind: "end" } & EndNote)
   | {
       readonly kind: "fail-attempt";

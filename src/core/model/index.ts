@@ -85,7 +85,7 @@ export {
   readFlowSettings,
 } from "./flow-settings.ts";
 export { formatTime } from "./format-time.ts";
-export type { Combinator, Future } from "./future.ts";
+export { type Combinator, type Future, flattenFuture } from "./future.ts";
 export { futureJson } from "./future-json.ts";
 export {
   BATCH_BYTES_MAX,

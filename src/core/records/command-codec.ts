@@ -90,7 +90,11 @@ const storedEventCodec = union<AttemptEvent | LeanEvent>({
     ackOnly: field(3, bool),
     rejection: optional(4, rejectionCodec),
   }),
-  suspend: variant(4, { future: field(1, futureCodec), recordEvent: field(2, bool) }),
+  suspend: variant(4, {
+    future: field(1, futureCodec),
+    recordEvent: field(2, bool),
+    earlierRaces: optional(3, futureCodec),
+  }),
   end: variant(5, { notesCancel: optional(1, bool) }),
   "fail-attempt": variant(6, {
     cause: field(1, attemptFailureCodec),

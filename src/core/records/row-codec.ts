@@ -188,7 +188,10 @@ export const journalChunkCodec: Codec<JournalChunk> = message<JournalChunk>({
 const journalEventCodec: Codec<JournalEvent> = union<JournalEvent>({
   "transient-error": variant(1, { cause: field(1, attemptFailureCodec) }),
   paused: variant(2, { cause: optional(1, attemptFailureCodec) }),
-  suspended: variant(3, { awaiting: field(1, futureCodec) }),
+  suspended: variant(3, {
+    awaiting: field(1, futureCodec),
+    earlierRaces: optional(2, futureCodec),
+  }),
 });
 
 export const storedEventCodec: Codec<StoredEvent> = message<StoredEvent>({

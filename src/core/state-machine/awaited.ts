@@ -1,6 +1,14 @@
 /** Tells whether an awakeable or a promise can still get its result, as a signed link must know. */
-import { type InvocationId, instanceOf, type SignalId } from "#core/model/index";
-import { signalKey } from "./notification-head.ts";
+import {
+  decodeNotification,
+  type InvocationId,
+  type InvocationResult,
+  instanceOf,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
+  type SignalId,
+} from "#core/model/index";
+import { readNotificationHead, signalKey } from "./notification-head.ts";
 import { startedFacts, takesNotifications } from "./notifications.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { PartitionState } from "./partition-state.ts";
@@ -30,6 +38,36 @@ export function stateOfAwaited(state: PartitionState, awaited: Awaited): Awaited
     return "answered";
   }
   return startedFacts(status).journal.outputIndex === undefined ? "open" : "ended";
+}
+
+/** The result that an awakeable or promise has got, as long as the partition keeps it. */
+export function resultOfAwaited(
+  state: PartitionState,
+  { invocationId: id, signal, promise }: Awaited,
+): InvocationResult | undefined {
+  const status = state.invocations.get(id);
+  if (status === undefined) return undefined;
+  if (promise !== undefined) {
+    return state.objects.promise(instanceOf(status.metadata.target), promise)?.result;
+  }
+  const hasJournal =
+    status.kind === "completed" ? status.journalLength > 0 : takesNotifications(status);
+  const entry = hasJournal && signal !== undefined && findSignalEntry(state, id, signal);
+  const result = entry ? decodeNotification(entry.body).result : undefined;
+  return result?.kind === "success" || result?.kind === "failure" ? result : undefined;
+}
+
+/** The first entry with this signal, in a journal that exists. */
+export function findSignalEntry(
+  { journals }: PartitionState,
+  id: InvocationId,
+  signal: SignalId,
+): JournalEntry | undefined {
+  const key = signalKey(signal);
+  if (!journals.index(id).notifications.has(key)) return undefined;
+  const isIt = ({ type, body }: JournalEntry) =>
+    type === NOTIFICATION_TYPES.signal && readNotificationHead(body).key === key;
+  return journals.view(id).entries.find(isIt);
 }
 
 /** The reply to a command with `ifOpen` that must not take effect. */

@@ -1,6 +1,7 @@
 import type {
   AttemptFailure,
   DeploymentId,
+  Future,
   InvocationId,
   InvocationTarget,
   JournalEntry,
@@ -113,4 +114,9 @@ export type Effect =
 export type JournalEvent =
   | { readonly kind: "transient-error"; readonly cause: AttemptFailure }
   | { readonly kind: "paused"; readonly cause: AttemptFailure | undefined }
-  | { readonly kind: "suspended"; readonly awaiting: import("#core/model/index").Future };
+  | {
+      readonly kind: "suspended";
+      readonly awaiting: Future;
+      /** As the attempt has reported them. Only signed links read them. */
+      readonly earlierRaces?: Future | undefined;
+    };

@@ -16,7 +16,13 @@ export type {
   BegunChange,
   OpenChange,
 } from "./audit.ts";
-export { type AwaitedState, stateOfAwaited } from "./awaited.ts";
+export {
+  type Awaited,
+  type AwaitedState,
+  findSignalEntry,
+  resultOfAwaited,
+  stateOfAwaited,
+} from "./awaited.ts";
 export {
   type Change,
   type ChangeLogHead,
@@ -106,4 +112,5 @@ export {
   type TakenMark,
 } from "./producers.ts";
 export { REPEATED_WITHIN_MS } from "./repeated-request.ts";
+export { isResolved } from "./resolve-future.ts";
 export type { ScheduleTurn } from "./schedules.ts";

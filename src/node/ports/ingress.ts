@@ -17,6 +17,7 @@ export function openIngress(parts: OpenNode): Ingress {
     features: flowFeatures(configuration),
     takesIngestion: ingress.takesIngestion,
     schema: () => registry.view(),
+    catchUp: parts.registrySync.catchUp,
     partitions: host,
     admission: parts.admission,
     random: world.random,
@@ -38,7 +39,7 @@ export function openIngress(parts: OpenNode): Ingress {
       deployments.dialIns,
     ),
     contracts: contracts.registry,
-    links: { keys: parts.links.keys, inspect: parts.links.inspect, audit: audit.log },
+    links: { ...parts.links.forIngress, audit: audit.log },
     objects: {
       lists: parts.objects.lists,
       isPublic: (name) => registry.view().latestRevision(name)?.service.options.public !== false,

@@ -102,6 +102,7 @@ export class ActiveInvocation implements Deadline, Waiting {
   lastServer: string | undefined;
   lastFailure: AttemptFailure | undefined;
   lastAwaitingOn: Future | undefined;
+  earlierRaces: Future | undefined;
   /** Calls that arrived while the journal was being read, to be repeated on the stream. */
   pendingCalls: ((stream: AttemptStream) => void)[] = [];
 
@@ -187,6 +188,7 @@ export class ActiveInvocation implements Deadline, Waiting {
       lastAttemptServer: this.stream?.server ?? this.lastServer,
       lastFailure: this.#hidesFailures ? undefined : this.lastFailure,
       lastAwaitingOn: this.stream?.awaitingOn ?? this.lastAwaitingOn,
+      earlierRaces: this.earlierRaces,
       isFailing: this.isFailing ? true : undefined,
       failingSinceMs: this.isFailing ? this.failingSinceMs : undefined,
     };

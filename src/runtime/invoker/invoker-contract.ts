@@ -152,6 +152,8 @@ export interface InvokerStatus {
   readonly lastAttemptServer: string | undefined;
   readonly lastFailure: AttemptFailure | undefined;
   readonly lastAwaitingOn: Future | undefined;
+  /** See `earlier-races.ts`. It stays on this node. */
+  readonly earlierRaces?: Future | undefined;
   /** No attempt has got further since that failure. */
   readonly isFailing?: boolean | undefined;
   /** While it is failing: when the first of the attempts that failed in a row began. */

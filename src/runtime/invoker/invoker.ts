@@ -18,6 +18,7 @@ import { Deadlines } from "./deadlines.ts";
 import { Departures } from "./departures.ts";
 import { DeploymentCalls } from "./deployment-call.ts";
 import { countWork } from "./deployment-work.ts";
+import { withRace } from "./earlier-races.ts";
 import { FailureLog } from "./failure-log.ts";
 import { failureNoteOf, InvocationLimits } from "./invocation-limits.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
@@ -121,6 +122,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       ownerOf: (active) => ({
         onProgress: (stream, events, outcome) => this.#onProgress(active, stream, events, outcome),
         onAwaiting: (stream) => {
+          active.earlierRaces = withRace(active.earlierRaces, stream.awaitingOn, active.target);
           this.#noteRecovery(active, stream);
           active.host.onAwaiting(active.invocationId);
           this.#outages.noteAnswer(active);
@@ -454,7 +456,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#fail(active, events, outcome);
       return;
     }
-    events.push(eventOf(outcome));
+    events.push(eventOf(outcome, active.earlierRaces));
     this.#observeEnd(active, resultOf(outcome), false);
     this.#report(active, events, "over");
     this.#outages.noteAnswer(active);

@@ -1,7 +1,8 @@
 /** What the invoker reports and counts when an invocation leaves it. */
-import type { AttemptEvent, AttemptFailure } from "#core/model/index";
+import type { AttemptEvent, AttemptFailure, Future } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
+import { withoutAwaited } from "./earlier-races.ts";
 import type { AttemptResult } from "./invoker-observer.ts";
 
 export function guiltOf(ends: number): string {
@@ -22,10 +23,13 @@ export function exhaustedEvent(
 
 type FinalOutcome = Exclude<AttemptOutcome, { readonly kind: "failed" }>;
 
-export function eventOf(outcome: FinalOutcome): AttemptEvent {
+export function eventOf(outcome: FinalOutcome, races: Future | undefined): AttemptEvent {
   switch (outcome.kind) {
-    case "suspended":
-      return { kind: "suspend", future: outcome.future, recordEvent: outcome.recordEvent };
+    case "suspended": {
+      const { future, recordEvent } = outcome;
+      const earlierRaces = withoutAwaited(races, future);
+      return { kind: "suspend", future, recordEvent, ...(earlierRaces && { earlierRaces }) };
+    }
     case "ended":
       return { kind: "end" };
     case "paused":

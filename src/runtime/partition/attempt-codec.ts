@@ -3,7 +3,9 @@ import { attemptFailureCodec, deploymentIdCodec, futureCodec } from "#core/recor
 import type { InvokerStatus } from "#runtime/invoker/index";
 
 /** What an invoker knows, on its way to another node or thread. */
-export const attemptStatusCodec: Codec<InvokerStatus> = message<InvokerStatus>({
+export const attemptStatusCodec: Codec<InvokerStatus> = message<
+  Omit<InvokerStatus, "earlierRaces">
+>({
   phase: field(1, word("running", "backing-off", "ready")),
   retryCount: field(2, uint),
   lastStartAtMs: optional(3, uint),

@@ -83,7 +83,7 @@ function describeObjects(service: StoredService): readonly string[] {
   );
 }
 
-function describeScope(rule: ScopeRule | undefined): readonly string[] {
+export function describeScope(rule: ScopeRule | undefined): readonly string[] {
   return present(
     rule?.isRequired && "calls without a scope are refused",
     rule?.inherits && "a call from a handler inherits the scope of that handler",

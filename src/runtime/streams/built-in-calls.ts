@@ -9,7 +9,7 @@ import type { Grant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import { findEarlyNameProblem } from "./early-names.ts";
 import { readStreamCall } from "./handler-calls.ts";
-import { type LinkCallContext, printLink, readLinkCall } from "./link-grants.ts";
+import { type LinkCallContext, printLink, readLinkCall, shortenLink } from "./link-grants.ts";
 
 export interface BuiltInCallsOptions {
   readonly bounds: StreamBounds;
@@ -34,7 +34,7 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
     const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, caller };
     const grant = readLinkCall(request, isSend, context);
     if (typeof grant === "string") return grant;
-    const value = encodeJson(printLink(grant, sign(grant)));
+    const value = encodeJson(printLink(grant, sign(shortenLink(grant, options.format()))));
     return { kind: "answered", result: { kind: "success", value } };
   };
   return (request, call) => {

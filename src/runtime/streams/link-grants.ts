@@ -6,17 +6,24 @@ import { utf8Length } from "#base/utf8";
 import type { CallingHandler, ScopeRule } from "#core/model/calling-handler";
 import {
   findValueProblem,
+  formatAwakeableId,
   LINKS_SERVICE,
   parseAwakeableId,
   parseInvocationId,
   partitionKeyOf,
   scopePartitionKey,
 } from "#core/model/index";
+import { allows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { CONFINED_PROBLEM, leavesScope } from "#runtime/calls/inherited-scope";
 import type { LinkSubject } from "#runtime/partition/inspection/link-question";
-import type { LinkAction, LinkGrant, LinkTarget } from "#security/signing/grant";
+import {
+  DEFAULT_FIXED,
+  type LinkAction,
+  type LinkGrant,
+  type LinkTarget,
+} from "#security/signing/grant";
 import { type Members, readGrantMs, readMembers } from "./parameters.ts";
 
 export interface LinkContext {
@@ -168,18 +175,18 @@ function readContent(action: LinkAction, members: Members): Content | string {
     }
     texts[name] = text;
   }
-  const { value = "null", reason, title, button } = texts;
+  const { value = DEFAULT_FIXED.resolve, reason, title, button } = texts;
   const { from_body: fromBody = false, max_bytes: bytesMax } = members;
   if (fromBody === false) {
     if (bytesMax !== undefined) return '"max_bytes" needs "from_body"';
     return {
-      fixed: action === "resolve" ? value : (reason ?? "rejected by a link"),
+      fixed: action === "resolve" ? value : (reason ?? DEFAULT_FIXED.reject),
       title,
       button,
     };
   }
   if (fromBody !== true && fromBody !== "bytes") return '"from_body" must be true or "bytes"';
-  if (value !== "null" || (reason ?? title ?? button) !== undefined) {
+  if (value !== DEFAULT_FIXED.resolve || (reason ?? title ?? button) !== undefined) {
     return 'a link with "from_body" has no "value", "reason", "title" or "button"';
   }
   const bound = bytesMax ?? BODY_BYTES.usual;
@@ -196,6 +203,10 @@ function readContent(action: LinkAction, members: Members): Content | string {
 
 /** What the partition calls the target of a link. */
 export function subjectOfLink(target: LinkTarget): LinkSubject {
+  if ("invocationId" in target) {
+    const { invocationId, signal, promise } = target;
+    return { invocationId, signal, promise };
+  }
   if ("workflow" in target) {
     const { workflow, key, scope, promise } = target;
     const invocationId = invocationIdOf({ kind: "workflow", workflow, key, scope });
@@ -210,8 +221,20 @@ export function subjectOfLink(target: LinkTarget): LinkSubject {
   return { invocationId: parsed.value, signal: undefined, promise: undefined };
 }
 
+/** The grant as it is signed: in the short form, once all nodes read that. */
+export function shortenLink(grant: LinkGrant, format: number): LinkGrant {
+  if (!allows(format, "short-links")) return grant;
+  const isWorkflow = "workflow" in grant.target || undefined;
+  return { ...grant, target: { ...subjectOfLink(grant.target), isWorkflow } };
+}
+
 /** Names the target in the audit log. */
 export function nameOfLink(target: LinkTarget): string {
+  if ("invocationId" in target) {
+    const { invocationId: id, signal, promise } = target;
+    if (signal !== undefined) return formatAwakeableId(id, signal);
+    return promise === undefined ? id : `${id}/${promise}`;
+  }
   if (!("workflow" in target)) return "awakeable" in target ? target.awakeable : target.invocation;
   const { workflow, key, scope, promise } = target;
   const parts = [scope && `@${scope}`, workflow, key, promise];

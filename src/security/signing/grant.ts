@@ -1,5 +1,5 @@
 /** What a signed token allows. */
-import type { StreamAddress } from "#core/model/index";
+import type { InvocationId, StreamAddress } from "#core/model/index";
 
 export { SIGNED_TOKEN_PREFIX } from "#core/model/index";
 
@@ -23,7 +23,25 @@ export type Grant =
 
 export type LinkAction = "resolve" | "reject" | "result";
 
+/** The value of a link that names none, and the message of its failure. Short links omit them. */
+export const DEFAULT_FIXED = {
+  resolve: "null",
+  reject: "rejected by a link",
+  result: undefined,
+} as const satisfies Record<LinkAction, string | undefined>;
+
+/** A link with this target has the form of `short-grant.ts`. A workflow's names are not in it. */
+export interface ShortTarget {
+  readonly invocationId: InvocationId;
+  /** The index of an awakeable. */
+  readonly signal: number | undefined;
+  readonly promise: string | undefined;
+  /** The maker of the link has named a workflow. */
+  readonly isWorkflow: boolean | undefined;
+}
+
 export type LinkTarget =
+  | ShortTarget
   | { readonly awakeable: string }
   | { readonly invocation: string }
   | {

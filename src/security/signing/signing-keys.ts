@@ -8,6 +8,7 @@ import { ServerError } from "#core/errors/index";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { type Grant, SIGNED_TOKEN_PREFIX } from "./grant.ts";
+import { decodeShortGrant, encodeShortGrant } from "./short-grant.ts";
 
 const DOCUMENT_NAME = "access/signing-keys";
 const KEY_BYTES = 32;
@@ -111,7 +112,7 @@ export class SigningKeys {
     const keys = this.#keys;
     if (keys === undefined) return undefined;
     const generation = "expiresAtMs" in grant ? keys.generation : 0;
-    const signed = `${generation}.${Buffer.from(JSON.stringify(grant)).toString("base64url")}`;
+    const signed = `${generation}.${Buffer.from(encodeGrant(grant)).toString("base64url")}`;
     return `${SIGNED_TOKEN_PREFIX}${signed}.${signatureOf(keys, generation, signed)}`;
   }
 
@@ -157,7 +158,7 @@ export class SigningKeys {
     if (!timingSafeEqual(Buffer.from(signature), Buffer.from(expected))) {
       throw invalid("is not one of this cluster");
     }
-    const grant = this.#requireUnexpired(JSON.parse(Buffer.from(encoded, "base64url").toString()));
+    const grant = this.#requireUnexpired(decodeGrant(Buffer.from(encoded, "base64url")));
     if (this.#checked.size >= CHECKED_MAX) this.#checked.clear();
     // A copy, since a part of a request's text would keep all of that in memory.
     this.#checked.set(Buffer.from(token).toString(), grant);
@@ -188,6 +189,15 @@ export class SigningKeys {
     this.#checked.clear();
     for (const listener of this.#rotationListeners) listener();
   }
+}
+
+function encodeGrant(grant: Grant): Uint8Array {
+  if (grant.kind !== "link" || !("invocationId" in grant.target)) return encodeJson(grant);
+  return encodeShortGrant({ ...grant, target: grant.target });
+}
+
+function decodeGrant(encoded: Buffer): Grant {
+  return encoded.toString("latin1", 0, 1) === "{" ? decodeJson(encoded) : decodeShortGrant(encoded);
 }
 
 function signatureOf(keys: Keys, generation: number, signed: string): string {

@@ -23,7 +23,7 @@ const html: restate.Serde<Uint8Array> = {
   deserialize: (bytes) => bytes,
 };
 /** The paths that handlers have "mailed", by the key of their workflow. */
-const mails = new Map<string, readonly string[]>();
+export const mails = new Map<string, readonly string[]>();
 
 async function linkOf(context: restate.Context, [method, parameter]: Asked): Promise<string> {
   const link = await context.genericCall({ service: "stet.links", method, parameter, ...json });
@@ -62,6 +62,15 @@ const tools = restate.service({
     page: restate.handlers.handler({ output: html }, async () =>
       Buffer.from("<script>alert(1)</script>"),
     ),
+    /** Waits briefly for the first of two links, and then only for the second. */
+    async giveUp(context: restate.Context) {
+      const both = [context.awakeable(), context.awakeable()] as const;
+      const paths: string[] = [];
+      for (const { id } of both) paths.push(await linkOf(context, ["resolve", { awakeable: id }]));
+      await context.run("mail", () => void mails.set("given up", paths));
+      await restate.RestatePromise.race([both[0].promise, context.sleep(200)]);
+      await both[1].promise;
+    },
     /** Quotes a link in the error of an attempt, of a step, and of the invocation. */
     async stumble(context: restate.Context, asked: Asked) {
       const path = await linkOf(context, asked);

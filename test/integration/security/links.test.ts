@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { outputOf } from "#fixtures/run-built";
 import { PATIENTLY } from "#fixtures/webhooks";
-import { type Asked, startLinkedNode } from "./linked-node.ts";
+import { type Asked, mails, startLinkedNode } from "./linked-node.ts";
 
 const BROWSER = { accept: "text/html,*/*" };
 /** The beginning of any token. */
@@ -58,9 +58,10 @@ test("only a POST uses a link, and only the first answer counts", async () => {
     "405 METHOD_NOT_ALLOWED",
   ]);
   expect(await use(yes, "POST", '"another value"')).toBe("200 resolved");
-  expect([await use(yes), await use(no), await use(no, "GET")]).toEqual(
-    Array(3).fill("409 PROMISE_ALREADY_COMPLETED"),
-  );
+  expect([await use(yes), await use(no), await use(no, "GET")]).toEqual([
+    "200 resolved",
+    ...Array(2).fill("409 PROMISE_ALREADY_COMPLETED"),
+  ]);
   expect(await finish("mail")).toEqual({ is: "approved" });
   expect(await use(no)).toBe("409 INVOCATION_ALREADY_COMPLETED");
 });
@@ -93,8 +94,10 @@ test("a link rejects the promise of its own scope, and none of a workflow that h
   expect([await use(unscoped), await use(own), await use(own)]).toEqual([
     "404 INVOCATION_NOT_FOUND",
     "200 rejected",
-    "409 PROMISE_ALREADY_COMPLETED",
+    "200 rejected",
   ]);
+  const other = await sign({ action: "reject", ...named, reason: "too late" });
+  expect(await use(other)).toBe("409 PROMISE_ALREADY_COMPLETED");
   expect(await finish("scoped", "acme")).toBe("failed: too dear");
   expect(await use(late)).toBe("409 INVOCATION_ALREADY_COMPLETED");
 });
@@ -110,6 +113,15 @@ test("a callback brings its value, and a refused body does not use the link up",
   ]);
   expect(await post('{"paid":true}')).toBe("200 resolved");
   expect(await finish("hook")).toEqual({ paid: true });
+});
+
+test("a link takes no answer after its handler has timed out", async () => {
+  await cluster.call("/Tools/giveUp/send");
+  await expect.poll(() => mails.get("given up"), PATIENTLY).toBeDefined();
+  const [late, awaited] = mails.get("given up") ?? [];
+
+  await expect.poll(() => use(late, "GET"), PATIENTLY).toBe("409 PROMISE_NOT_AWAITED");
+  expect(await use(awaited)).toBe("200 resolved");
 });
 
 test("the page shows texts as text, and a result is never a page", async () => {
@@ -143,7 +155,7 @@ test("a link that is altered or expired, or a token of a stream, gets nothing", 
   const { token } = (await cluster.admin("/stet/streams/tokens", { name: "a" })).json;
   const wrong = [
     path.replace(/resolve$/, "reject"),
-    path.replace(".eyJ", ".eyK"),
+    path.replace(/(?<=signed\.\d+\.[\w-]{20})./, (one) => (one === "A" ? "B" : "A")),
     `${path}/more`,
     `/stet.links/${token}/resolve`,
   ];

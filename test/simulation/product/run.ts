@@ -148,7 +148,7 @@ export class Run {
   async ask(
     port: HttpRequest["port"],
     line: string,
-    more: Pick<HttpRequest, "json" | "headers"> = {},
+    more: Pick<HttpRequest, "json" | "body" | "headers"> = {},
   ): Promise<Answer> {
     const [method = "", path = ""] = line.split(" ");
     for (const { bank } = this; ; await this.pause(this.random.between(50, 500))) {

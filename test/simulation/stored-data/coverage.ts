@@ -223,7 +223,7 @@ function requirements(): string[] {
     ...every("pin change", PIN_CHANGES),
     ...BY_HAND.map((what) => `by hand ${what}`),
     ...every("rule", RULES),
-    ...[...METADATA_FIELDS, "landmark"].map((name) => `field ${name}`),
+    ...[...METADATA_FIELDS, "landmark", "earlierRaces"].map((name) => `field ${name}`),
     ...OF_TENANTS,
     ...LIMIT_FIELDS.map((name) => `limits ${name}`),
     ...every("timer", TIMERS),
@@ -245,6 +245,7 @@ function seeCommand(command: Command, see: See): void {
       for (const event of command.events) {
         see("event", event.kind);
         if (event.kind === "command") see("entry", event.command.kind);
+        if (event.kind === "suspend" && event.earlierRaces) see("field", "earlierRaces");
       }
       return;
     case "deliver":

@@ -2,6 +2,7 @@
 import { failureOf, streamIdOf } from "#core/model/index";
 import type { TestPartition } from "#fixtures/partition";
 import {
+  anyOf,
   bytes,
   command,
   END,
@@ -60,6 +61,10 @@ export async function links(partition: TestPartition): Promise<void> {
   await answer(17, "first");
   await partition.attempt(invocationId, output(), END);
   await answer(18, "second");
+  const timedOut = local("timed-out");
+  await partition.apply(invoke(timedOut));
+  const waits = { future: anyOf([], [18]), earlierRaces: anyOf([], [17]), recordEvent: true };
+  await partition.attempt(timedOut, PIN, { kind: "suspend", ...waits });
 }
 
 /** A late run overtakes a draft, an invocation ends with one, and its restart leaves one open. */

@@ -14,7 +14,13 @@ import { allows } from "#core/records/formats";
 import { requireFollowed } from "#platform/documents/document-copies";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { outsideLimits } from "#runtime/partition/index";
-import { nameOfLink, printLink, readLink, subjectOfLink } from "#runtime/streams/link-grants";
+import {
+  nameOfLink,
+  printLink,
+  readLink,
+  shortenLink,
+  subjectOfLink,
+} from "#runtime/streams/link-grants";
 import { readGrantMs } from "#runtime/streams/parameters";
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { Proven } from "#security/auth/identity";
@@ -164,7 +170,8 @@ const createLink = route({
       throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation of '${name}' has ended`);
     }
     const grant = { ...asked, expiresAtMs: limitExpiry(asked.expiresAtMs, identity, services) };
-    return { status: 201, json: printLink(grant, sign(grant, services)) satisfies CreatedLink };
+    const token = sign(shortenLink(grant, services.format()), services);
+    return { status: 201, json: printLink(grant, token) satisfies CreatedLink };
   },
 });
 

@@ -9,6 +9,7 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteResponse } from "../http/environment.ts";
 import { type IngressRequest, READ_BYTES_MAX, withBody } from "../http/ingress-request.ts";
+import { findAgain } from "../latest-registry.ts";
 import {
   BUILT_IN_SERVICES,
   type BuiltInMethod,
@@ -43,13 +44,24 @@ export async function answerGrpc(
     }
     if (builtIn !== undefined && "stream" in builtIn) return await openStream(call, builtIn.stream);
     const contract = builtIn ? undefined : environment.contracts?.find(request.segments[0] ?? "");
-    const method =
-      contract === undefined ? findUnary(call, builtIn) : await findOfContract(call, contract);
+    const find = () =>
+      contract === undefined ? findUnary(call, builtIn) : findOfContract(call, contract);
+    const found = withLatestRegistry(call, find);
+    const method = found instanceof Promise ? await found : found;
     await loadFor(request);
     const received = await withBody(request, (body) => unpack(call, body));
     return grpcResponse(format, await method(received));
   } catch (error) {
     return refuse(call, error);
+  }
+}
+
+function withLatestRegistry<T>(call: GrpcCall, find: () => T | Promise<T>): T | Promise<T> {
+  try {
+    const found = find();
+    return found instanceof Promise ? found.catch((error) => findAgain(error, call, find)) : found;
+  } catch (error) {
+    return findAgain(error, call, find);
   }
 }
 
@@ -70,7 +82,9 @@ function findUnary(
 ): UnaryMethod {
   const { request, environment } = call;
   if (builtIn !== undefined) {
-    return (received) => builtIn.answer({ request, received, environment });
+    // Its message may name a handler.
+    return (received) =>
+      withLatestRegistry(call, () => builtIn.answer({ request, received, environment }));
   }
   const [service = "", name = ""] = request.segments;
   if (BUILT_IN_SERVICES.includes(service)) {

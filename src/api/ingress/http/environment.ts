@@ -12,7 +12,7 @@ import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ObjectLists } from "#runtime/objects/object-lists";
 import type { Admission, PartitionClient } from "#runtime/partition/index";
-import type { LinkFacts, LinkSubject } from "#runtime/partition/inspection/link-question";
+import type { LinkFacts, LinkRequest } from "#runtime/partition/inspection/link-question";
 import type { Audit } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
@@ -56,11 +56,14 @@ export interface LinkServices {
   readonly keys: Pick<SigningKeys, "verify">;
   /** Records refused links, also if it records no calls. */
   readonly audit: Pick<Audit, "refuse">;
-  inspect(subject: LinkSubject): Promise<LinkFacts>;
+  inspect(request: LinkRequest): Promise<LinkFacts>;
+  pause(durationMs: number): Promise<void>;
 }
 
 export interface RouteEnvironment {
   readonly handlers: HandlerCache;
+  /** Waits until `handlers` knows all that is registered; false if the node cannot find out. */
+  readonly catchUp?: (() => Promise<boolean>) | undefined;
   readonly partitions: PartitionClient;
   /** Paces new calls; without it, all start at once. */
   readonly admission?: Admission | undefined;

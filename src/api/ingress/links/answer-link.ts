@@ -1,11 +1,15 @@
 /** `/stet.links/{token}/{action}`. The token is the only proof. Only a POST changes anything. */
-import { isUtf8 } from "node:buffer";
-import { isJson } from "#base/json-text";
+import { assert } from "#base/assert";
 import type { Operation } from "#base/operation";
 import { ServerError } from "#core/errors/index";
 import { failureOf, type InvocationResult, LINKS_SERVICE } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import type { LinkSubject } from "#runtime/partition/inspection/link-question";
+import {
+  digestOfResult,
+  type LinkFacts,
+  type LinkRequest,
+  type LinkSubject,
+} from "#runtime/partition/inspection/link-question";
 import { nameOfLink, subjectOfLink } from "#runtime/streams/link-grants";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
@@ -15,13 +19,16 @@ import type { LinkGrant } from "#security/signing/grant";
 import { describeEnd } from "../admit-request.ts";
 import { formatOf } from "../http/attach.ts";
 import type { LinkServices, RouteAnswer, RouteEnvironment } from "../http/environment.ts";
-import { type IngressRequest, readBoundedBody } from "../http/ingress-request.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
 import { doneAnswer, openAnswer, refusalAnswer, resultAnswer } from "./link-answers.ts";
+import { readLinkBody } from "./link-body.ts";
 
 /** The code of the failure that the handler sees, as for any awakeable that is rejected. */
 const REJECTED_CODE = 500;
 /** The clocks of the node that has made a link and of the partition's leader may differ so much. */
 const SKEW_MS = 60_000;
+/** A POST waits for 3 seconds in all for a handler that has stopped waiting. */
+const PAUSES_MS = [100, 400, 1_000, 1_500];
 /** No token of a caller can have this name. */
 const HOLDER = { name: "a signed link", proof: "token", roles: [] } as const;
 
@@ -70,7 +77,7 @@ async function useLink(
   request.operation = operation;
   const work = () => (isResult ? readResult(use) : method === "POST" ? complete(use) : look(use));
   if (audit === undefined) return await work();
-  const facts = { target: nameOfLink(grant.target), details: { link: grant.action } };
+  const facts = { target: await nameOfTarget(use), details: { link: grant.action } };
   const event = { operation, identity: HOLDER, address: connection.remoteAddress, ...facts };
   return await audit.record(event, work, describeEnd);
 }
@@ -100,66 +107,101 @@ async function requireGrant(request: IngressRequest, links: LinkServices): Promi
   }
 }
 
-/** A later invocation can have the same id, if it has the same workflow key or idempotency key. */
-async function readState({ environment, links, grant, subject }: Use) {
-  const {
-    state,
-    createdAtMs = 0,
-    scope,
-  } = await links.inspect(subject).catch((error: unknown) => refuseRoutingFailure(error, "read"));
-  if (grant.within !== undefined && grant.within !== (scope ?? "")) return "unknown";
-  const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
-  if (lost !== undefined) throw new IngressError(lost.code, lost.message);
-  return createdAtMs > grant.madeAtMs + SKEW_MS ? "unknown" : state;
+/** A short link has only the id of its workflow, so the names come from the partition. */
+async function nameOfTarget({ links, grant: { target }, subject }: Use): Promise<string> {
+  if (!("invocationId" in target && target.isWorkflow)) return nameOfLink(target);
+  // The use itself meets the same failure, and reports it.
+  const found = await links.inspect(subject).catch(() => undefined);
+  if (found?.service === undefined || found.key === undefined) return nameOfLink(target);
+  const { service: workflow, key, scope } = found;
+  return nameOfLink({ workflow, key, scope, promise: target.promise });
 }
 
-async function requireOpen(use: Use): Promise<void> {
-  const state = await readState(use);
+/** @throws IngressError unless the invocation of the link exists, and can be read */
+async function inspect(
+  { environment, links, grant, subject }: Use,
+  more: Pick<LinkRequest, "madeAtMs" | "digest">,
+): Promise<LinkFacts> {
+  const facts = await links
+    .inspect({ ...subject, ...more })
+    .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+  const { state, createdAtMs = 0, scope } = facts;
+  if (grant.within !== undefined && grant.within !== (scope ?? "")) throw unknown();
+  const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
+  if (lost !== undefined) throw new IngressError(lost.code, lost.message);
+  // A later invocation can have the same id, if it has the same workflow key or idempotency key.
+  if (state === "unknown" || createdAtMs > grant.madeAtMs + SKEW_MS) throw unknown();
+  return facts;
+}
+
+function requireOpen({ state, endedWait }: LinkFacts): void {
   if (state === "answered") throw answered();
   if (state === "ended") throw ended();
-  if (state === "unknown") throw unknown();
+  if (endedWait !== "left") return;
+  const text = "The handler no longer waits for this link, so it takes no answer";
+  throw new IngressError("PROMISE_NOT_AWAITED", text);
 }
 
 async function look(use: Use): Promise<IngressResponse> {
-  await requireOpen(use);
+  requireOpen(await inspect(use, { madeAtMs: use.grant.madeAtMs }));
   return openAnswer(use.grant, use.wantsPage);
 }
 
 async function complete(use: Use): Promise<IngressResponse> {
-  const { environment, grant, subject } = use;
-  const result = resultOf(grant, await readContent(use));
-  await requireOpen(use);
-  const { invocationId, signal = 0, promise = "" } = subject;
-  const { target } = grant;
-  // Of two uses at the same time, the partition takes the first and refuses the other.
-  const common = { invocationId, result, ifOpen: true };
-  const instance = "workflow" in target && {
-    service: target.workflow,
-    key: target.key,
-    scope: target.scope,
-  };
-  const reply = await environment.partitions
-    .request(
-      invocationId,
-      instance
-        ? { kind: "complete-promise", ...common, instance, promise }
-        : { kind: "append-signal", ...common, signal },
-    )
-    .catch((error: unknown) => refuseRoutingFailure(error, "read"));
-  if (reply.kind === "done") return doneAnswer(grant, use.wantsPage);
+  const { request, grant } = use;
+  const { fixed } = grant;
+  const content =
+    fixed === undefined ? await readLinkBody(request.exchange, grant) : Buffer.from(fixed);
+  const result = resultOf(grant, content);
+  const digest = digestOfResult(result);
+  const facts = await inspectPatiently(use, digest);
+  if (facts.isRepeat) return doneAnswer(grant, use.wantsPage);
+  requireOpen(facts);
+  if (facts.endedWait === "busy") {
+    const text = "The handler does not wait for this link at the moment. Try again";
+    throw new IngressError("HANDLER_BUSY", text, ["retry-after", "5"]);
+  }
+  const reply = await submit(use, facts, result);
+  // Of two uses at the same time, the partition takes the first. The other may bring the same.
+  if (reply.kind === "done" || (await inspect(use, { digest })).isRepeat) {
+    return doneAnswer(grant, use.wantsPage);
+  }
   throw reply.kind === "already-completed" ? answered() : ended();
 }
 
-async function readContent({ request, grant }: Use): Promise<Uint8Array> {
-  const { fixed, body, bytesMax = 0 } = grant;
-  if (fixed !== undefined) return Buffer.from(fixed);
-  const problem = `This link takes at most ${bytesMax} bytes`;
-  const content = await readBoundedBody(request.exchange, bytesMax, problem);
-  // A handler that cannot parse the value would fail in every attempt.
-  if (body === "json" && !(isUtf8(content) && isJson(Buffer.from(content).toString()))) {
-    throw new IngressError("INVALID_ARGUMENT", "This link takes a body of JSON");
+/** A handler that sends a reminder after a timeout waits again a moment later. */
+async function inspectPatiently(use: Use, digest: string): Promise<LinkFacts> {
+  const asked = { madeAtMs: use.grant.madeAtMs, digest };
+  for (const pauseMs of PAUSES_MS) {
+    const facts = await inspect(use, asked);
+    if (facts.state !== "open" || facts.endedWait === undefined) return facts;
+    await use.links.pause(pauseMs);
   }
-  return content;
+  return inspect(use, asked);
+}
+
+function submit({ environment, grant, subject }: Use, facts: LinkFacts, result: InvocationResult) {
+  const { invocationId, signal = 0, promise } = subject;
+  const common = { invocationId, result, ifOpen: true };
+  const command =
+    promise === undefined
+      ? ({ kind: "append-signal", ...common, signal } as const)
+      : ({
+          kind: "complete-promise",
+          ...common,
+          instance: workflowOf(grant, facts),
+          promise,
+        } as const);
+  return environment.partitions
+    .request(invocationId, command)
+    .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+}
+
+function workflowOf({ target }: LinkGrant, { service, key, scope }: LinkFacts) {
+  if ("workflow" in target)
+    return { service: target.workflow, key: target.key, scope: target.scope };
+  assert(service !== undefined && key !== undefined, "with short links, leaders name the workflow");
+  return { service, key, scope };
 }
 
 function resultOf({ action }: LinkGrant, content: Uint8Array): InvocationResult {
@@ -170,7 +212,7 @@ function resultOf({ action }: LinkGrant, content: Uint8Array): InvocationResult 
 async function readResult(use: Use): Promise<IngressResponse> {
   const { partitions, handlers } = use.environment;
   const { invocationId } = use.subject;
-  if ((await readState(use)) === "unknown") throw unknown();
+  await inspect(use, {});
   const reply = await partitions
     .request(invocationId, { kind: "get-invocation-output", invocationId })
     .catch((error: unknown) => refuseRoutingFailure(error, "read"));

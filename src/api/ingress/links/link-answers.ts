@@ -27,6 +27,11 @@ const REFUSALS: Partial<Record<ErrorCode, readonly [heading: string, text: strin
     "This request is closed",
     "It was answered earlier, or has ended without an answer. It takes no answer now.",
   ],
+  PROMISE_NOT_AWAITED: [
+    "This request no longer waits for an answer",
+    "It has timed out, was cancelled, or has continued without one. Nothing was recorded.",
+  ],
+  HANDLER_BUSY: ["Your answer was not recorded", "Open the link again in a moment."],
   INVOCATION_NOT_FOUND: [
     "This request is not available",
     `It has ended, or has not begun yet. ${NOTHING_CHANGED}`,

@@ -15,9 +15,8 @@ import {
 } from "#core/cluster-status/index";
 import { describeOrigin, describeStatus } from "../../backup/describe-backups.ts";
 import { readPresent } from "../../backup/moments.ts";
-import { operatorCommand, runs, withConfirmation } from "../../command.ts";
+import { operatorCommand, runs } from "../../command.ts";
 import { byMachine, renderMachines } from "../machine-rows.ts";
-import { OperatorError } from "../operator-error.ts";
 import { formatAge, formatNode, formatNodes } from "../operator-values.ts";
 import { renderPartitions } from "../partition-rows.ts";
 import { type Cell, renderTable } from "../table.ts";
@@ -201,36 +200,4 @@ function renderCounts({ partitions }: StatusReply): string {
 
 function capital(word: string): string {
   return word.slice(0, 1).toUpperCase() + word.slice(1);
-}
-
-export function finishUpgradeCommand(): Command {
-  const command = withConfirmation(
-    operatorCommand(
-      "finish-upgrade",
-      "let the nodes write formats that the previous build cannot read: you cannot go back then",
-    ),
-  );
-  return runs(command, async (run) => {
-    await run.confirmHere(
-      "Finish the upgrade: the build before it cannot read what the nodes write from then on. " +
-        "There is no way back.",
-    );
-    const reply = await run.cluster.call("cluster.finishUpgrade");
-    const { format, previousFormat } = reply;
-    if (format === previousFormat)
-      refuseEarlierBuild(await run.cluster.call("cluster.status"), format);
-    run.report(
-      reply,
-      format === previousFormat
-        ? `The nodes write the newest format already, ${format}: nothing to do.`
-        : `The nodes write format ${format} now, instead of ${previousFormat}.`,
-    );
-  });
-}
-
-/** A node that is not upgraded yet takes its own format for the newest. */
-function refuseEarlierBuild({ nodes, answeredBy }: StatusReply, format: number): void {
-  if (nodes.every(({ report }) => (report?.format ?? format) <= format)) return;
-  const text = `The upgrade is not finished: node ${formatNode(answeredBy)} runs an earlier build`;
-  throw new OperatorError("CONFLICT", text, { advice: "Upgrade it, and run this command again" });
 }

@@ -201,7 +201,7 @@ function suspend(
   event: AttemptEvent & { readonly kind: "suspend" },
 ): void {
   const { id, draft } = progress;
-  const { future: awaiting, recordEvent } = event;
+  const { future: awaiting, recordEvent, earlierRaces } = event;
   const { metadata, sinks } = progress.status;
   if (isResolved(awaiting, turn.state.journals.index(id).notifications)) {
     // What it waits for is already here: it never was suspended.
@@ -209,7 +209,8 @@ function suspend(
     resume(turn, id, current(progress));
     return;
   }
-  if (recordEvent) draft.appendEvent({ kind: "suspended", awaiting });
+  if (recordEvent)
+    draft.appendEvent({ kind: "suspended", awaiting, ...(earlierRaces && { earlierRaces }) });
   const { pin, inboxedAtMs, runningAtMs } = current(progress);
   turn.state.invocations.put(id, {
     kind: "suspended",

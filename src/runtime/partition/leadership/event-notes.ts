@@ -12,6 +12,9 @@ export function withNotes(
   const traced = allows(format, "trace-contexts") ? reported : reported.map(withoutTrace);
   const events = allows(format, "waits") ? traced : traced.map(withoutRejection);
   const last = events.at(-1);
+  if (last?.kind === "suspend" && last.earlierRaces && !allows(format, "short-links")) {
+    return events.with(-1, { ...last, earlierRaces: undefined });
+  }
   if (last === undefined || !allows(format, "event-notes")) return events;
   if (last.kind === "fail-attempt") return events.with(-1, { ...last, isOwnEvent: true });
   if (last.kind === "end") return events.with(-1, END);

@@ -1,9 +1,11 @@
 /** What leaves the cluster: streams, links, events, the change feed, and encrypted backups. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import type { PageEnd } from "#core/api-types/change-feed";
 import { SECRETS } from "../../features/key-operator.ts";
 import { WebhookReceiver } from "../../features/webhook-receiver.ts";
+import { mayBeStopped } from "../client.ts";
 import type { Feature } from "../feature.ts";
 import { type Call, type Job, MARK, targetOf } from "../job.ts";
 import type { Run } from "../run.ts";
@@ -60,10 +62,11 @@ export const CONNECTOR_FEATURES: readonly Feature[] = [
     shape: { oneIn: 4 },
     async step(run, call, attempt) {
       const { id: awakeable, awaited } = attempt.awakeable();
-      const about = { awakeable, value: call.job.name, expires_in: "2d" };
+      const about = { awakeable, from_body: true, expires_in: "2d" };
       const asked = await attempt.call({ service: "stet.links", handler: "resolve" }, about);
       const { path } = (await attempt.value(asked)) as { path: string };
-      if (call.link !== path) run.begin(followLink(run, path));
+      if (path.length > 200) throw new Error(`A link has ${path.length} characters`);
+      if (call.link !== path) run.begin(followLink(run, path, call));
       call.link = path;
       const value = await attempt.value(awaited);
       if (value !== call.job.name) throw new Error(`The link of ${call.job.name} brings ${value}`);
@@ -129,13 +132,24 @@ function streamOf({ isScoped, tenant }: Job): string {
   return isScoped ? `@${tenant}/log` : `log-${tenant}`;
 }
 
-/** Today, a link that is posted again answers 409, also if the first answer was lost. */
-export async function followLink(run: Run, path: string): Promise<void> {
+/** A provider posts its callback twice at once, one of them packed, and then another body. */
+export async function followLink(run: Run, path: string, call: Call): Promise<void> {
+  const isEarly = !call.operations.has("cancel") && !run.isRestored;
   await run.pause(run.random.nextBelow(500));
-  const { status, text } = await run.ask("ingress", `POST ${path}`);
-  const isUndone = run.isRestored && status === 404;
-  if (status !== 200 && status !== 409 && !isUndone)
-    throw new Error(`A link gets ${status} ${text}`);
+  const { name } = call.job;
+  const post = async (more: Parameters<Run["ask"]>[2]) =>
+    (await run.ask("ingress", `POST ${path}`, more)).status;
+  const isLate = isEarly && call.isCancelled === true && !call.operations.has("restart-as-new");
+  const packed = { body: gzipSync(JSON.stringify(name)), headers: { "content-encoding": "gzip" } };
+  const both = await Promise.all([post({ json: name }), post(packed)]);
+  const isRefused = (status: number) => status === 409 || (run.isRestored && status === 404);
+  const mayBeRefused = run.isRestored || mayBeStopped(run, call);
+  const isRight = (status: number) =>
+    status === 200 ? !isLate : mayBeRefused && isRefused(status);
+  if (!both.every(isRight)) throw new Error(`The link of ${name} gets ${both}`);
+  if (!both.includes(200)) return;
+  const later = [await post({ json: "another" }), await post({ json: name })];
+  if (`${later}` !== "409,200") throw new Error(`The used link of ${name} gets ${later}`);
 }
 
 interface Change {

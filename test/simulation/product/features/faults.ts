@@ -193,7 +193,7 @@ async function restore(run: Run): Promise<void> {
   if (attemptsOfHeld() !== before) throw new Error("A service that is held has had an attempt");
   await release("release", {});
   for (const call of calls.filter(({ parent }) => parent === undefined)) {
-    if (call.link !== undefined) run.begin(followLink(run, call.link));
+    if (call.link !== undefined) run.begin(followLink(run, call.link, call));
     if (!run.backedUp.includes(call)) run.beginTraffic(start(run, call));
   }
 }

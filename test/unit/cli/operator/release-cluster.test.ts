@@ -47,6 +47,59 @@ test.each([
   expect(outcome.printed + outcome.noted).toContain(text);
 });
 
+describe("finish-upgrade names the metadata that begins to apply", () => {
+  const effects = [{ subject: "Chat", text: "state expires after 6 minutes without a write" }];
+  const services = [{ name: "Chat", deploymentId: "dp_1", effects }];
+  const line = "Chat: state expires after 6 minutes without a write (dp_1)";
+  const answers = {
+    "cluster.upgradePlan": () => ({ format: 4, newestFormat: 6, services }),
+    "cluster.finishUpgrade": () => ({ format: 6, previousFormat: 4 }),
+    "cluster.status": () => {
+      const [first, second] = status().nodes;
+      return {
+        nodes: [
+          { ...first, report: { format: 6 } },
+          { ...second, report: { format: 5 } },
+        ],
+      };
+    },
+  };
+
+  test.each([
+    ["before it asks", "", { typed: ["n"] }],
+    ["in a dry run", "--dry-run", {}],
+  ])("%s", async (_when, flag, more) => {
+    const { printed, calls } = await runCommand(`cluster finish-upgrade ${flag}`, {
+      answers,
+      ...more,
+    });
+
+    expect(printed).toContain(line);
+    expect(calls.map(({ service }) => service)).not.toContain("cluster.finishUpgrade");
+  });
+
+  test("and goes on in a script", async () => {
+    const dry = await runCommand("cluster finish-upgrade --dry-run --json", { answers });
+    const { printed, exitCode } = await runCommand("cluster finish-upgrade --json", { answers });
+
+    expect(JSON.parse(dry.printed)).toMatchObject({ services, waitsFor: [2], dry_run: true });
+    expect([exitCode, JSON.parse(printed)]).toEqual([
+      0,
+      { format: 6, previousFormat: 4, services },
+    ]);
+  });
+
+  test("or says that an earlier release cannot tell", async () => {
+    const { "cluster.upgradePlan": _unknown, ...older } = answers;
+
+    const dry = await runCommand("cluster finish-upgrade --dry-run", { answers: older });
+    const real = await runCommand("cluster finish-upgrade", { answers: older });
+
+    expect([dry.exitCode, real.exitCode]).toEqual([1, 0]);
+    expect(real.noted).toContain("Could not look for metadata");
+  });
+});
+
 test("names release only those services, and the answer says what is still held", async () => {
   const pause = { released: ["Cart", "Stock"], held: ["Mail"] };
   const answers = { "cluster.releaseServices": () => ({ wasPaused: true, pause }) };

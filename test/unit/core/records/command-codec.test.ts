@@ -191,7 +191,7 @@ const attemptEvent = union<AttemptEvent>({
     command: journalCommand,
   },
   "run-completion": { completionId: uint, result, ackOnly: fc.boolean(), rejection },
-  suspend: { future, recordEvent: fc.boolean() },
+  suspend: { future, recordEvent: fc.boolean(), earlierRaces: optional(future) },
   end: {},
   "fail-attempt": { cause, limits: optional(failureNote) },
   started: { upTo: uint },

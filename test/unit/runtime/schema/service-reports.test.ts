@@ -12,6 +12,7 @@ import {
   type StoredDeployment,
   type StoredService,
 } from "#runtime/schema/index";
+import { findUpgradeEffects } from "#runtime/schema/upgrade-effects";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -407,5 +408,43 @@ describe("a limit", () => {
     expect(unmatched([jobs({ "stet.limit": "api" })], rule("api"), rule("open ai"))).toEqual([
       expect.stringContaining('The rule open ai applies to no call: "open ai" can only be'),
     ]);
+  });
+});
+
+describe("finishing an upgrade", () => {
+  const chat = service(
+    "Chat",
+    { "stet.expires-after": "6m", "stet.on-expiry": "run" },
+    { run: { "stet.limit": "model/{$.tenant}" } },
+  );
+  const schema = schemaOf([
+    chat,
+    service("Confined", { "stet.scope": "confined" }),
+    service("Plain", { team: "a", "stet.expires-after": "soon" }),
+    service("Scoped", { "stet.scope": "required" }),
+  ]);
+  const CONFINED = [
+    "Confined: calls without a scope are refused",
+    "Confined: a call from a handler inherits the scope of that handler",
+    "Confined: its handlers use only the streams, lists and links of their scope",
+  ];
+  const ALL = [
+    "Chat: state expires after 6 minutes without a write",
+    "Chat: the handler run runs before the state expires",
+    "Chat: calls count against the limit model/{$.tenant}",
+    ...CONFINED,
+    "Scoped: calls without a scope are refused",
+  ];
+
+  test.each([
+    [2, ALL],
+    [3, ALL],
+    [4, ALL],
+    [5, ["Chat/run: its calls before an expiry count against the limit model", ...CONFINED]],
+    [6, []],
+  ])("from format %i lists the metadata that has had no effect", (format, lines) => {
+    const effects = findUpgradeEffects(schema, format).flatMap(({ effects }) => effects);
+
+    expect(effects.map(({ subject, text }) => `${subject}: ${text}`)).toEqual(lines);
   });
 });

@@ -1,0 +1,30 @@
+/** A service may be unknown only because this node has not heard of its registration yet. */
+import { IngressError } from "#runtime/submit/ingress-error";
+import type { RouteEnvironment } from "./http/environment.ts";
+import type { IngressRequest } from "./http/ingress-request.ts";
+
+/** Load balancers expect the refusal of these paths, also while the metadata has no leader. */
+const PROBES: ReadonlySet<string> = new Set(["/", "/AWS.ALB/healthcheck"]);
+
+/**
+ * Handles the failure of `find`. If a service or handler was unknown, it calls `find` once more,
+ * with the latest registry.
+ *
+ * @throws the error, if it is another one
+ */
+export function findAgain<T>(
+  error: unknown,
+  { request, environment }: { request: IngressRequest; environment: RouteEnvironment },
+  find: () => T | Promise<T>,
+): Promise<T> {
+  const { catchUp } = environment;
+  const code = error instanceof IngressError ? error.code : undefined;
+  const isUnknown = code === "SERVICE_NOT_FOUND" || code === "HANDLER_NOT_FOUND";
+  if (!isUnknown || catchUp === undefined || PROBES.has(request.path)) throw error;
+  return catchUp().then((isLatest) => {
+    if (isLatest) return find();
+    const text =
+      "this node does not know the service or handler, and cannot ask whether it is new. Try again";
+    throw new IngressError("NOT_LEADER", text);
+  });
+}

@@ -1,0 +1,50 @@
+/** Reads the body of a callback, which may be packed. */
+import { isUtf8 } from "node:buffer";
+import { gunzipSync, inflateSync } from "node:zlib";
+import { isJson } from "#base/json-text";
+import type { ServerExchange } from "#platform/listener/server-exchange";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError } from "#runtime/submit/ingress-error";
+import type { LinkGrant } from "#security/signing/grant";
+import { readBoundedBody } from "../http/ingress-request.ts";
+
+/** They stop at the link's bound, which is at most 1 MiB, so they need no other thread. */
+const UNPACKERS = new Map([
+  ["gzip", gunzipSync],
+  ["x-gzip", gunzipSync],
+  ["deflate", inflateSync],
+]);
+/** Packing makes short and random bodies longer. */
+const PACKING_BYTES_MAX = 1024;
+
+/** @throws IngressError as a rejection */
+export async function readLinkBody(
+  exchange: ServerExchange,
+  { body, bytesMax = 0 }: LinkGrant,
+): Promise<Uint8Array> {
+  const content = await readUnpacked(exchange, bytesMax);
+  // A handler that cannot parse the value would fail in every attempt.
+  if (body === "json" && !(isUtf8(content) && isJson(Buffer.from(content).toString()))) {
+    throw new IngressError("INVALID_ARGUMENT", "This link takes a body of JSON");
+  }
+  return content;
+}
+
+async function readUnpacked(exchange: ServerExchange, bytesMax: number): Promise<Uint8Array> {
+  const problem = `This link takes at most ${bytesMax} bytes`;
+  const encoding = findHeader(exchange.headers, "content-encoding")?.trim().toLowerCase();
+  if (!encoding || encoding === "identity") return readBoundedBody(exchange, bytesMax, problem);
+  const unpack = UNPACKERS.get(encoding);
+  if (unpack === undefined) {
+    const text = "This link takes the content-encoding gzip or deflate, or none";
+    throw new IngressError("UNSUPPORTED_MEDIA_TYPE", text, ["accept-encoding", "gzip, deflate"]);
+  }
+  const packed = await readBoundedBody(exchange, bytesMax + PACKING_BYTES_MAX, problem);
+  try {
+    return unpack(packed, { maxOutputLength: bytesMax });
+  } catch (error) {
+    const isTooLarge = (error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE";
+    if (isTooLarge) throw new IngressError("PAYLOAD_TOO_LARGE", problem);
+    throw new IngressError("INVALID_ARGUMENT", `The body is not valid ${encoding}`);
+  }
+}

@@ -1,0 +1,34 @@
+import { decodeJson, encodeJson } from "#base/json-bytes";
+import type { UpgradePlan } from "#core/api-types/server";
+import { NEWEST_FORMAT } from "#core/records/formats";
+import { RegistrySync } from "#runtime/schema/registry-sync";
+import { findUpgradeEffects } from "#runtime/schema/upgrade-effects";
+import type { NodeParts } from "../feature.ts";
+
+const REACH_SERVICE = "registry.reach";
+
+/** Keeps the registries of all nodes in step, and tells what an upgrade does to their services. */
+export function openRegistry({ registry, cluster, world }: NodeParts) {
+  const { calls, membership } = cluster;
+  const sync = new RegistrySync({
+    registry,
+    scheduler: world.scheduler,
+    peers: () => membership.nodes().filter(({ nodeId }) => nodeId !== membership.self.nodeId),
+    tell: (nodeId, version, timeoutMs) =>
+      calls.call({ nodeId, service: REACH_SERVICE }, encodeJson({ version }), { timeoutMs }),
+  });
+  calls.register(REACH_SERVICE, async (payload) => {
+    await sync.reach(decodeJson<{ version: number }>(payload).version);
+    return encodeJson({});
+  });
+  calls.register("cluster.upgradePlan", async () => {
+    await registry.refresh();
+    const { format } = cluster;
+    const services = findUpgradeEffects(registry.view(), format);
+    return encodeJson({ format, newestFormat: NEWEST_FORMAT, services } satisfies UpgradePlan);
+  });
+  return {
+    catchUp: () => sync.catchUp(),
+    routeServices: { spreadRegistry: () => sync.spread() },
+  };
+}

@@ -1,0 +1,100 @@
+/**
+ * Finds out whether a handler has stopped waiting for the awakeable or promise of a link.
+ *
+ * An answer may come before the handler waits for it, so "not awaited now" is no reason to refuse
+ * it. It takes evidence that the handler has waited before: in a suspension, or in a race that the
+ * invoker has seen. A cancellation after the link was made counts as well.
+ */
+import {
+  CANCEL_SIGNAL,
+  type Future,
+  flattenFuture,
+  type InvocationId,
+  instanceOf,
+} from "#core/model/index";
+import {
+  type Awaited,
+  findSignalEntry,
+  isResolved,
+  type PartitionState,
+  stateOfAwaited,
+} from "#core/state-machine/index";
+import type { AskedNode, AskedPlace } from "./leader-question.ts";
+
+/** `left`: the handler waits for other things, or was cancelled. `busy`: it may wait again. */
+export type EndedWait = "left" | "busy";
+
+/** Bounds the work for one request. */
+const EVENTS_MAX = 10_000;
+
+/** Undefined if the handler waits for it, has not waited yet, or does not say. */
+export async function findEndedWait(
+  awaited: Awaited,
+  madeAtMs: number,
+  { node, processor }: AskedPlace,
+): Promise<EndedWait | undefined> {
+  const { invocationId: id } = awaited;
+  const isPending = (future: Future) =>
+    processor.store.readStored(
+      (state) =>
+        stateOfAwaited(state, awaited) === "open" &&
+        !isResolved(future, state.journals.index(id).notifications),
+    );
+  const attempt = node.attemptOf(id);
+  const stored = await processor.store.readStored((state) => readWait(state, awaited));
+  if (stored === undefined) return undefined;
+  const { isIn, cancelledAtMs, hasEvents } = stored;
+  const present = stored.awaiting ?? attempt?.lastAwaitingOn;
+  const isWaiting = present !== undefined && (await isPending(present));
+  if (isWaiting && isIn(present)) return undefined;
+  const suspensions = hasEvents ? await readSuspensions(node, processor.partitionId, id) : [];
+  // A handler that is paused, or replays its journal, still waits for what it has named last.
+  const last = present === undefined ? suspensions.at(-1) : undefined;
+  if (last !== undefined && isIn(last) && (await isPending(last))) return undefined;
+  if (cancelledAtMs !== undefined && cancelledAtMs > madeAtMs) return "left";
+  if (![attempt?.earlierRaces, ...suspensions].some((each) => each && isIn(each))) return undefined;
+  return isWaiting ? "left" : "busy";
+}
+
+/** Undefined unless the answer is for this invocation alone, and it has started. */
+function readWait(state: PartitionState, awaited: Awaited) {
+  const { invocationId: id, signal, promise } = awaited;
+  const status = state.invocations.get(id);
+  if (status === undefined || stateOfAwaited(state, awaited) !== "open") return undefined;
+  const started = status.kind === "inboxed" ? status.resumed : status;
+  if (started === undefined || !("journal" in started)) return undefined;
+  const instance = promise === undefined ? undefined : instanceOf(status.metadata.target);
+  const { listeners = [], listenerPage } =
+    (instance && state.objects.promise(instance, promise as string)) || {};
+  // Other handlers of a workflow may wait for the same promise.
+  if (listenerPage !== undefined || listeners.some((each) => each.invocationId !== id)) {
+    return undefined;
+  }
+  const completionIds = new Set(listeners.map(({ completionId }) => completionId));
+  return {
+    isIn(future: Future): boolean {
+      const { completions, signals } = flattenFuture(future);
+      return (
+        signals.some((each) => each === signal) ||
+        completions.some((each) => completionIds.has(each))
+      );
+    },
+    awaiting: status.kind === "suspended" ? status.awaiting : undefined,
+    cancelledAtMs: findSignalEntry(state, id, CANCEL_SIGNAL)?.appendedAtMs,
+    hasEvents: started.journal.eventCount > 0,
+  };
+}
+
+/** What the handler has awaited before and in each suspension, in that order. */
+async function readSuspensions(node: AskedNode, partitionId: number, id: InvocationId) {
+  await node.flush();
+  const futures: Future[] = [];
+  let count = 0;
+  for await (const [, { event }] of node.tables(partitionId).events(id)) {
+    if (++count > EVENTS_MAX) return [];
+    if (event.kind !== "suspended") continue;
+    if (event.earlierRaces !== undefined) futures.push(event.earlierRaces);
+    futures.push(event.awaiting);
+  }
+  return futures;
+}

@@ -1,0 +1,42 @@
+/** Finds the metadata that an earlier release has stored, and that waits for `finish-upgrade`. */
+import type { InForce } from "#core/api-types/registry";
+import type { UpgradedService } from "#core/api-types/server";
+import { withoutInput } from "#core/model/flow-metadata";
+import { allows } from "#core/records/formats";
+import { describeInForce, describeScope } from "./in-force.ts";
+import { printLimit } from "./limit-rules.ts";
+import { objectSettingsOf } from "./object-settings.ts";
+import type { StoredService } from "./schema-document.ts";
+import type { SchemaSnapshot } from "./schema-snapshot.ts";
+import { declaredScopeRule } from "./scope-rule.ts";
+import { handlerFlowOf } from "./service-flow.ts";
+import { servingRevisions } from "./service-reports.ts";
+
+/** The services whose behaviour changes when the cluster goes from this format to the newest. */
+export function findUpgradeEffects(snapshot: SchemaSnapshot, format: number): UpgradedService[] {
+  return servingRevisions(snapshot).flatMap(({ service, deployment }) => {
+    const effects = effectsOf(service, format);
+    return effects.length === 0 ? [] : { name: service.name, deploymentId: deployment.id, effects };
+  });
+}
+
+/** Before format 5, no `stet.*` metadata has any effect. */
+function effectsOf(service: StoredService, format: number): readonly InForce[] {
+  if (!allows(format, "flow-control")) return describeInForce(service, undefined);
+  const rule = declaredScopeRule(service);
+  // With the word "confined", format 5 ignores the other words too.
+  const isEarly = rule?.isConfined === true && !allows(format, "confined-scopes");
+  return [
+    ...(isEarly ? describeScope(rule).map((text) => ({ subject: service.name, text })) : []),
+    ...(allows(format, "limited-expiry") ? [] : describeLimitedExpiry(service)),
+  ];
+}
+
+function describeLimitedExpiry(service: StoredService): readonly InForce[] {
+  const handler = service.handlers.find(({ name }) => name === objectSettingsOf(service).handler);
+  const flow = handler && handlerFlowOf(service, handler);
+  const limit = flow && withoutInput(flow).limit;
+  if (handler === undefined || limit === undefined) return [];
+  const text = `its calls before an expiry count against the limit ${printLimit(limit)}`;
+  return [{ subject: `${service.name}/${handler.name}`, text }];
+}

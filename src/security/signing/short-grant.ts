@@ -1,0 +1,54 @@
+/** The short form of a link's grant, for providers that keep only 255 characters of an address. */
+import {
+  bool,
+  bytes,
+  type Codec,
+  decode,
+  encode,
+  field,
+  message,
+  optional,
+  string,
+  uint,
+  word,
+} from "#base/wire-codec";
+import { type InvocationId, invocationIdFromBytes, invocationIdToBytes } from "#core/model/index";
+import { DEFAULT_FIXED, type LinkGrant, type ShortTarget } from "./grant.ts";
+
+type ShortGrant = LinkGrant & { readonly target: ShortTarget };
+type Fields = Omit<LinkGrant, "kind" | "target"> & ShortTarget;
+
+const idCodec: Codec<InvocationId> = {
+  wireType: bytes.wireType,
+  write: (writer, id) => bytes.write(writer, invocationIdToBytes(id)),
+  read: (reader) => invocationIdFromBytes(bytes.read(reader)),
+};
+
+/** Links last for a year, so the numbers of fields and the order of words never change. */
+const fieldsCodec = message<Fields>({
+  invocationId: field(1, idCodec),
+  signal: optional(2, uint),
+  promise: optional(3, string),
+  isWorkflow: optional(4, bool),
+  action: field(5, word("resolve", "reject", "result")),
+  madeAtMs: field(6, uint),
+  expiresAtMs: field(7, uint),
+  within: optional(8, string),
+  fixed: optional(9, string),
+  body: optional(10, word("json", "bytes")),
+  bytesMax: optional(11, uint),
+  title: optional(12, string),
+  button: optional(13, string),
+});
+
+/** Its first byte is the tag of field 1, and so never the `{` of a grant in JSON. */
+export function encodeShortGrant({ target, fixed, ...grant }: ShortGrant): Uint8Array {
+  const own = fixed === DEFAULT_FIXED[grant.action] ? undefined : fixed;
+  return encode(fieldsCodec, { ...grant, ...target, fixed: own });
+}
+
+export function decodeShortGrant(encoded: Uint8Array): ShortGrant {
+  const { invocationId, signal, promise, isWorkflow, ...rest } = decode(fieldsCodec, encoded);
+  const fixed = rest.fixed ?? (rest.body === undefined ? DEFAULT_FIXED[rest.action] : undefined);
+  return { kind: "link", ...rest, fixed, target: { invocationId, signal, promise, isWorkflow } };
+}
