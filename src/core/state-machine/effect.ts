@@ -98,6 +98,13 @@ export type Effect =
     }
   | { readonly kind: "reply"; readonly requestId: RequestId; readonly reply: PartitionReply }
   | { readonly kind: "set-timer"; readonly timer: Timer }
+  /** A debounce or batch has begun to gather calls, and ends with this timer at the earliest. */
+  | {
+      readonly kind: "window-opened";
+      readonly service: string;
+      readonly handler: string;
+      readonly timer: Timer;
+    }
   /** A schedule has stopped making calls although it should, or has resumed. */
   | {
       readonly kind: "schedule-stopped";

@@ -34,6 +34,7 @@ const ACTIONS: Record<Effect["kind"], string> = {
   "object-expired": "ObjectExpired",
   reply: "IngressResponse",
   "set-timer": "RegisterTimer",
+  "window-opened": "WindowOpened",
   "schedule-stopped": "ScheduleStopped",
   "enqueue-outbox": "NewOutboxMessage",
 };

@@ -37,6 +37,10 @@ export function joinWindow(
     removeTimer(turn, homeId, group);
     wakeMs = setTimer(turn, homeId, dueMs);
   }
+  if (group.window === undefined && handler !== undefined) {
+    const timer = { kind: "group", timeMs: wakeMs, groupId: homeId } as const;
+    turn.effects.push({ kind: "window-opened", service: group.service, handler, timer });
+  }
   const window = { openedAtMs, dueMs, wakeMs };
   turn.state.groups.put(homeId, { ...group, waiting, window, handler });
 }

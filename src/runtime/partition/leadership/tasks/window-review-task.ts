@@ -1,5 +1,5 @@
 import { sleep } from "#async/sleep";
-import type { Timer } from "#core/state-machine/index";
+import type { Effect, Timer } from "#core/state-machine/index";
 import { GROUPS } from "#runtime/partition-store/group-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
@@ -9,9 +9,11 @@ const RETRY_MS = 20;
 /**
  * Runs the open debounces and batches of a handler that no longer has one. Its new calls start at
  * once, and the earlier input must not run after them. The task fires the timers of those groups
- * early, when the partition gets a leader and after each change of the registry.
+ * early: when the partition gets a leader, after each change of the registry, and when a call that
+ * was accepted before the change arrives after it.
  */
 export class WindowReviewTask implements LeaderTask {
+  readonly effectKinds = ["window-opened"] as const;
   readonly #context: TaskContext;
   /** The version of the registry for which the last walk was queued. */
   #version: number | undefined;
@@ -28,6 +30,12 @@ export class WindowReviewTask implements LeaderTask {
     if (version === this.#version || paused() !== undefined) return;
     this.#version = version;
     this.#walks = this.#walks.then(() => this.#walk(version)).catch(onError);
+  }
+
+  onEffect(effect: Effect): void {
+    if (effect.kind !== "window-opened" || this.#gathers(effect.service, effect.handler)) return;
+    const { paused, onError } = this.#context;
+    if (paused() === undefined) this.#fire([effect.timer]).catch(onError);
   }
 
   onRules(): void {
