@@ -207,6 +207,14 @@ export const CONDITION_KINDS = {
     holdsMs: 300_000,
     alertAfter: "15m",
   },
+  RELEASE_FAILING: {
+    component: "deployment",
+    severity: "warning",
+    meaning: "The new deployment of a gradual release does badly, and still takes its share",
+    action:
+      '"stet releases describe" compares both sides; "stet releases roll-back" ends the release',
+    alertAfter: "1m",
+  },
   SUBSCRIPTION_STUCK: {
     component: "ingress",
     severity: "warning",

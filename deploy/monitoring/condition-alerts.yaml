@@ -128,6 +128,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: Invocations fail again and again, and are still retried"
           description: "Correct the handler, or pause, cancel or kill the invocations by id"
+      - alert: StetReleaseFailing
+        expr: max by (cluster_name, node_name) (stet_condition{code="RELEASE_FAILING"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The new deployment of a gradual release does badly, and still takes its share"
+          description: '"stet releases describe" compares both sides; "stet releases roll-back" ends the release'
       - alert: StetSubscriptionStuck
         expr: max by (cluster_name, node_name) (stet_condition{code="SUBSCRIPTION_STUCK"}) > 0
         for: 1m

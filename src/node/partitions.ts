@@ -51,6 +51,8 @@ export class NodePartitions {
   /** Reads what handlers ask of streams and links. */
   readonly builtIn: BuiltInCalls;
   #started: Pick<StartedParts, "format"> | undefined;
+  /** Known once the node has joined, and so before any request. */
+  #fingerprint: string | undefined;
   #pause: ClusterPause | undefined;
   #cluster: Cluster | undefined;
 
@@ -121,6 +123,7 @@ export class NodePartitions {
   /** Call it once the cluster has started. On a node without replicas, it creates the parts. */
   async join(cluster: Cluster) {
     this.#cluster = cluster;
+    this.#fingerprint = cluster.membership.clusterFingerprint.toString();
     const registry = await this.#openRegistry(cluster);
     const keys = await this.#openKeys(cluster);
     const signingKeys = await this.#openSigningKeys(cluster);
@@ -177,6 +180,7 @@ export class NodePartitions {
     const registry = await SchemaRegistry.open({
       documents: measuredMetadata(cluster.metadata, metrics),
       format: () => cluster.format,
+      fingerprint: () => this.#fingerprint,
       secrets: this.#secrets,
       defaults: schemaDefaults(configuration),
       routingHeaders: configuration.admin.deploymentRoutingHeaders,

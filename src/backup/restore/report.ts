@@ -2,8 +2,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { decodeReport, REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import { noteOnRestore } from "#connectors/subscriptions/after-restore";
-import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { RESTORED_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
 import type { RestoreReply } from "#core/api-types/operators";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
@@ -14,18 +12,22 @@ const PATIENCE_MS = 1_000;
 /** Invocations that are named; a list has them all. */
 const NAMED_MAX = 10;
 
-/** Answers `cluster.restored` with the source of the restore and the waits that it has lost. */
+/**
+ * Answers `cluster.restored` with the source of the restore and the waits that it has lost.
+ *
+ * @param readNotes sentences about what features have inherited
+ */
 export function registerRestoreReport(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
   lostWaits: LostWaits,
-  subscriptions: Pick<SubscriptionService, "list">,
+  readNotes: () => Promise<readonly string[]>,
 ): void {
   calls.register(REPORT_SERVICE, async () => {
     const document = await metadata.get(REPORT_DOCUMENT);
     const snapshots = document && decodeReport(document.contents);
     const { ids, part } = await lostWaits.find(sleep(PATIENCE_MS, undefined, { ref: false }));
     const invocations = [...ids.values().take(NAMED_MAX)];
-    const notes = (await subscriptions.list()).flatMap((each) => noteOnRestore(each) ?? []);
+    const notes = await readNotes();
     const reply: RestoreReply = {
       ...(notes.length === 0 ? {} : { notes }),
       ...(snapshots === undefined ? {} : { snapshots }),

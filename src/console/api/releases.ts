@@ -25,6 +25,11 @@ export function changeShare(id: string, percent: number): Promise<ReleaseReply> 
   return request([...PATH, id], { method: "PATCH", json: { percent } });
 }
 
+/** The first of the steps is the new share. */
+export function changeSteps(id: string, steps: readonly number[]): Promise<ReleaseReply> {
+  return request([...PATH, id], { method: "PATCH", json: { steps } });
+}
+
 export function endRelease(id: string, how: "promote" | "roll-back"): Promise<ReleaseReply> {
   return request([...PATH, id, how], { method: "POST" });
 }

@@ -9,9 +9,9 @@ export interface SideFigures {
   readonly calls: number;
   /** Calls with a failed attempt. */
   readonly failed: number;
-  /** Calls that ended with an error. */
+  /** Calls that ended with an error, or that their retry policy has killed. */
   readonly terminal: number;
-  /** Calls whose first attempt returned a result, or suspended. */
+  /** Calls that ended with a result. */
   readonly succeeded: number;
   /** The geometric mean of the durations of first attempts; null if none was timed. */
   readonly typical_ms: number | null;

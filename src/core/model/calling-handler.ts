@@ -1,4 +1,6 @@
-/** What decides the scope of the calls that a handler makes. */
+/** What decides the scope and the side of the calls that a handler makes. */
+import type { ReleaseSide } from "./command.ts";
+import type { DeploymentId } from "./ids.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 
 export interface ScopeRule {
@@ -14,4 +16,7 @@ export interface CallingHandler {
   readonly target: Pick<InvocationTarget, "service" | "handler" | "scope">;
   /** Of its own service, in the deployment that it runs on. */
   readonly scopeRule?: ScopeRule | undefined;
+  readonly deploymentId?: DeploymentId | undefined;
+  /** Undefined unless a gradual release counts its attempt. */
+  readonly side?: ReleaseSide | undefined;
 }

@@ -20,6 +20,7 @@ export type InvokedBy =
       readonly kind: "service";
       readonly invocationId: InvocationId;
       readonly target: InvocationTarget;
+      readonly side?: ReleaseSide | undefined;
     }
   | { readonly kind: "subscription"; readonly subscriptionId: string }
   | { readonly kind: "restart-as-new"; readonly invocationId: InvocationId };
@@ -55,6 +56,32 @@ export interface ResolvedCall {
   /** Trace context of the attempt that calls; undefined: the callee gets that of its caller. */
   readonly traceParent?: string | undefined;
   readonly flow: CallFlow | undefined;
+  readonly side?: ReleaseSide | undefined;
+}
+
+/** The side of a gradual release on which a caller runs, and on which its callee stays. */
+export interface ReleaseSide {
+  /** The name of the release. The side has no effect once that has ended. */
+  readonly release: string;
+  readonly isNew: boolean;
+  /** The draw that has placed the first caller of the chain; undefined if none has. */
+  readonly draw?: ReleaseDraw | undefined;
+  /** The nearest caller that holds up other calls while it waits for this one. */
+  readonly blocker?: ReleaseBlocker | undefined;
+}
+
+/** An invocation that holds up the other calls of its singleton or its key until it ends. */
+export interface ReleaseBlocker {
+  /** Such as `Cart/add`. */
+  readonly handler: string;
+  readonly blocks: "singleton" | "key";
+}
+
+/** Says where a release counts an invocation. */
+export interface ReleaseDraw {
+  /** The change in the history of the release whose share has applied. */
+  readonly step: number;
+  readonly group: number;
 }
 
 /** Id of a signal: an index (1 is cancel) or a name. */

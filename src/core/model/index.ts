@@ -16,6 +16,9 @@ export type {
   JournalCommand,
   NotificationResult,
   PermitRequest,
+  ReleaseBlocker,
+  ReleaseDraw,
+  ReleaseSide,
   ResolvedCall,
   Retention,
   SignalId,
@@ -92,10 +95,12 @@ export {
   bucketOfGroup,
   type CallGroup,
   GROUP_CALLS_MAX,
+  type GroupPolicy,
   type GroupSeat,
   groupIdOf,
   NO_LIST_PROBLEM,
   NO_OPTIONS,
+  SINGLETON_MODES,
 } from "./group.ts";
 export type { IfContents } from "./has-contents.ts";
 export type { DeploymentId, InvocationId } from "./ids.ts";

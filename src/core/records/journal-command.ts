@@ -20,6 +20,7 @@ import {
   invocationResultCodec,
   notificationResultCodec,
   optionalList,
+  releaseSideCodec,
   retentionCodec,
   signalIdCodec,
   targetCodec,
@@ -36,6 +37,7 @@ const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
   retention: field(7, retentionCodec),
   traceParent: optional(8, string),
   flow: optional(9, callFlowCodec),
+  side: optional(10, releaseSideCodec),
 });
 
 const permitRequestCodec = union<PermitRequest>({

@@ -1,6 +1,7 @@
 /** Stored form of domain values. Field and case numbers are never reused; see the README. */
 
 import {
+  bool,
   bytes,
   type Codec,
   type Field,
@@ -30,6 +31,9 @@ import type {
   InvokedBy,
   NotificationResult,
   Pin,
+  ReleaseBlocker,
+  ReleaseDraw,
+  ReleaseSide,
   ResponseSink,
   Retention,
   SignalId,
@@ -83,15 +87,39 @@ export const retentionCodec: Codec<Retention> = message<Retention>({
   journalMs: field(2, uint),
 });
 
-export const invokedByCodec: Codec<InvokedBy> = union<InvokedBy>({
+export const releaseSideCodec: Codec<ReleaseSide> = message<ReleaseSide>({
+  release: field(1, string),
+  isNew: field(2, bool),
+  draw: optional(3, message<ReleaseDraw>({ step: field(1, uint), group: field(2, uint) })),
+  blocker: optional(
+    4,
+    message<ReleaseBlocker>({
+      handler: field(1, string),
+      blocks: field(2, word("singleton", "key")),
+    }),
+  ),
+});
+
+const callerCodec = union<InvokedBy>({
   ingress: variant(1, {}),
   service: variant(2, {
     invocationId: field(1, invocationIdCodec),
     target: field(2, targetCodec),
+    side: optional(3, releaseSideCodec),
   }),
   subscription: variant(3, { subscriptionId: field(1, string) }),
   "restart-as-new": variant(4, { invocationId: field(1, invocationIdCodec) }),
 });
+
+/** Nearly no call has a side, and the state machine leaves the property out then. */
+export const invokedByCodec: Codec<InvokedBy> = {
+  ...callerCodec,
+  read(reader) {
+    const read = callerCodec.read(reader);
+    if (read.kind !== "service" || read.side !== undefined) return read;
+    return { kind: "service", invocationId: read.invocationId, target: read.target };
+  },
+};
 
 export const headerCodec = stringPair;
 

@@ -38,6 +38,8 @@ export class Deployments {
   builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
   /** Answers calls of `stet.objects`. It is set before partitions start. */
   lists: BuiltInCalls = () => ({ notYet: "the node is starting" });
+  /** Reads the newest registry. It is set when the features open. */
+  refreshSchema: () => Promise<unknown> = () => Promise.resolve();
   readonly #transports: DeploymentTransports<Transport>;
 
   /**
@@ -91,6 +93,7 @@ export class Deployments {
       tracer: options.tracer,
       trials: this.trials,
       schema,
+      refreshSchema: () => this.refreshSchema(),
       partitions,
       builtIn: (request, call) =>
         (request.service === OBJECTS_SERVICE ? this.lists : partitions.builtIn)(request, call),

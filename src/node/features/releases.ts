@@ -1,5 +1,6 @@
 /** Gradual releases on a node: it tells others what it has counted, and may be their keeper. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import { seedOriginOf } from "#cluster";
 import { type Counted, needsKeeper, ReleaseKeeper } from "#runtime/releases/release-keeper";
 import type { Cohort } from "#runtime/releases/tally";
 import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
@@ -24,8 +25,10 @@ export function openReleases(parts: AnnouncingParts) {
     logger: parts.logger.child({ component: "releases" }),
     isKeeper: () => host.processor(host.partitionOfKey(0n))?.isLeader === true,
     count: (release) => askNodes(parts, release),
+    isInherited: async (release) => (await findInherited(parts, [release])).length > 0,
     announce: (release, index) => announceRelease(parts, release, index),
   });
+  deployments.refreshSchema = () => registry.latest();
   cluster.calls.register(COUNTS_SERVICE, async (question) => {
     const { release, version } = decodeJson<Question>(question);
     if (registry.view().version < version) await registry.refresh();
@@ -40,11 +43,24 @@ export function openReleases(parts: AnnouncingParts) {
   return {
     routeServices: { releases: keeper },
     start: follow,
+    reportConditions: () => parts.conditions.replace("RELEASE_FAILING", keeper.findings()),
     close() {
       unwatch();
       keeper.close();
     },
   };
+}
+
+/** The running releases that a restore has brought, and that no operator has confirmed since. */
+export async function findInherited(
+  { cluster, registry }: NodeParts,
+  releases: readonly Release[],
+): Promise<readonly Release[]> {
+  const foreign = releases.filter(
+    (each) => isRunning(each) && each.chosenIn !== registry.fingerprint,
+  );
+  // A release of an earlier build names no cluster, which only matters after a restore.
+  return foreign.length > 0 && (await seedOriginOf(cluster.metadata)) !== undefined ? foreign : [];
 }
 
 async function askNodes({ cluster, registry }: NodeParts, release: Release): Promise<Counted> {

@@ -1,6 +1,9 @@
 import { registerRelease } from "#backup/restore/pause";
 import { registerRestoreReport } from "#backup/restore/report";
+import { noteOnRestore } from "#connectors/subscriptions/after-restore";
+import { noteOnInherited } from "#runtime/releases/after-restore";
 import type { Feature, NodeParts } from "../feature.ts";
+import { findInherited } from "./releases.ts";
 import type { NodeSubscriptions } from "./subscriptions.ts";
 
 /** Lets operators release a cluster that was restored paused. */
@@ -13,6 +16,13 @@ export function openPause({ cluster, registry }: NodeParts): Feature {
 export function openRestoreReport(
   parts: NodeParts & { subscriptions: NodeSubscriptions },
 ): Feature {
-  registerRestoreReport(parts.cluster, parts.lostWaits, parts.subscriptions.service);
+  registerRestoreReport(parts.cluster, parts.lostWaits, async () => {
+    const subscriptions = await parts.subscriptions.service.list();
+    const { releases = [] } = (await parts.registry.latest()).document;
+    return [
+      ...subscriptions.flatMap((each) => noteOnRestore(each) ?? []),
+      ...(await findInherited(parts, releases)).map(noteOnInherited),
+    ];
+  });
   return {};
 }

@@ -13,7 +13,7 @@ import type { AttemptTrace } from "./attempt-tracer.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { InvocationLimits } from "./invocation-limits.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
-import type { AttemptResult } from "./invoker-observer.ts";
+import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
 import type { Line } from "./line.ts";
 import type { Waiting } from "./quota.ts";
 import type { Trial } from "./release-trial.ts";
@@ -166,10 +166,11 @@ export class ActiveInvocation implements Deadline, Waiting {
     this.trial?.note(events);
   }
 
-  noteEnd(result: AttemptResult | "abandoned", cause?: AttemptFailure): void {
+  noteEnd(result: AttemptResult | "abandoned", cause?: AttemptFailure, next?: AfterFailure): void {
     this.trace?.end(result, cause);
     this.trace = undefined;
-    this.trial?.end(result);
+    const sinceMs = (this.isFailing ? this.failingSinceMs : this.lastStartAtMs) ?? 0;
+    this.trial?.end(result, next && { next, sinceMs });
     this.trial = undefined;
   }
 

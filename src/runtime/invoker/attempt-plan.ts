@@ -3,7 +3,6 @@ import type { ScopeRule } from "#core/model/calling-handler";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
-  type DeploymentId,
   INVOCATION_ID_BYTES,
   type InvocationId,
   isNotificationType,
@@ -29,6 +28,7 @@ import type { AttemptFacts, ResolveCommand } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { InvokerLimits } from "./limits.ts";
+import type { Joined } from "./release-trial.ts";
 
 /** Where an attempt runs. */
 export interface AttemptPlan {
@@ -37,6 +37,7 @@ export interface AttemptPlan {
   readonly options: HandlerOptions;
   readonly used?: AttemptFacts["used"];
   readonly scopeRule?: ScopeRule | undefined;
+  readonly side?: Joined["side"] | undefined;
 }
 
 /** A plan, or why there is none; the policy says how to go on. */
@@ -54,17 +55,17 @@ export type PlannedAttempt =
  * call was accepted, so that it may go where new ones do not.
  *
  * @param versionMax newest protocol version for invocations that are not pinned
- * @param sideId the side of a running release that takes the call, in place of the latest
+ * @param joined the side of a running release that takes the call, in place of the latest
  */
 export function planAttempt(
   input: AttemptInput,
   view: SchemaView,
   versionMax: number,
-  sideId?: DeploymentId,
+  joined?: Joined,
 ): PlannedAttempt {
   const schema = view.forAcceptedCalls ?? view;
   const { target } = input;
-  const chosenId = input.pinnedDeploymentId ?? sideId;
+  const chosenId = input.pinnedDeploymentId ?? joined?.deploymentId;
   const latest = schema.resolveHandler(target.service, target.handler);
   const handler =
     chosenId === undefined
@@ -91,7 +92,7 @@ export function planAttempt(
     handler.scopeRule && view.allowsFlow?.() !== false
       ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule
       : undefined;
-  return { ok: true, plan: { deployment, version, options, used, scopeRule } };
+  return { ok: true, plan: { deployment, version, options, used, scopeRule, side: joined?.side } };
 }
 
 /** Says what is missing, and how the call can go on. */
@@ -190,6 +191,7 @@ export function factsOf(
     resolveCommand: shared.resolveCommand,
     used: plan.used,
     scopeRule: plan.scopeRule,
+    side: plan.side,
   };
 }
 

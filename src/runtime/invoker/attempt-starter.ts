@@ -17,7 +17,7 @@ import type { DeploymentCalls } from "./deployment-call.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { confirmGrant } from "./late-grants.ts";
-import { joinRelease } from "./release-trial.ts";
+import { joinRelease, mayLackRelease } from "./release-trial.ts";
 import type { SlotRelief } from "./slot-relief.ts";
 import type { OpenRequest } from "./transport/transport.ts";
 
@@ -72,12 +72,19 @@ export class AttemptStarter {
 
   #continueWithInput(active: ActiveInvocation, input: AttemptInput): void {
     active.owner = input.owner ?? active.target;
+    const { schema, refreshSchema } = this.#options;
+    if (refreshSchema && mayLackRelease(input, schema(), active.lastStartAtMs ?? 0))
+      this.#whenRead(active, refreshSchema(), () => this.#plan(active, input));
+    else this.#plan(active, input);
+  }
+
+  #plan(active: ActiveInvocation, input: AttemptInput): void {
     const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
     const schema = this.#options.schema();
     active.schemaVersion = schema.version;
     const split = schema.splitOf?.(input.target.service, input.target.handler);
-    const sideId = split && joinRelease(active, input, split, this.#options.trials);
-    const planned = planAttempt(input, schema, versionMax, sideId);
+    const joined = split && joinRelease(active, input, split, this.#options.trials);
+    const planned = planAttempt(input, schema, versionMax, joined);
     active.trace = this.#options.tracer?.beginAttempt({
       invocationId: active.invocationId,
       input,

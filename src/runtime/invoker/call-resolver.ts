@@ -28,6 +28,7 @@ import { scopeOfAttach } from "#runtime/calls/inherited-scope";
 import { checkLimitKey, type FlowFeatures, type FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
+import { sideOfCaller } from "#runtime/schema/split";
 import type { CommandRefusal, LateCommand, ResolvedCommand } from "./attempt/attempt.ts";
 import { readPermitRequest } from "./permit-request.ts";
 
@@ -108,14 +109,25 @@ export class CallResolver {
     }
     const built = this.#resolveCall(request, entry);
     if ("kind" in built) return refused(built);
-    const { call, problem } = built;
-    if (problem !== undefined) return this.#invalid(command, problem);
+    if (built.problem !== undefined) return this.#invalid(command, built.problem);
+    const call = this.#withSide(built.call, caller, command.kind);
     if (command.kind === "call") {
       const { completionId } = command;
       return accepted({ kind: "call", call, invocationIdCompletionId, completionId });
     }
     const { invokeTimeMs } = command;
     return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
+  }
+
+  /** During a gradual release, a call of a plain service stays on the side of its caller. */
+  #withSide(call: ResolvedCall, caller: CallingHandler, kind: CallCommand["kind"]): ResolvedCall {
+    const { serviceType, service, handler } = call.target;
+    if (serviceType !== "service") return call;
+    const split = this.#options.schema().splitOf?.(service, handler);
+    const side = split && sideOfCaller(split, caller);
+    if (side === undefined) return call;
+    // Nobody waits for a send, so it holds up nobody.
+    return { ...call, side: kind === "call" ? side : { ...side, blocker: undefined } };
   }
 
   /** A caller that waits can handle a failure. A send would get lost, so its attempt fails. */

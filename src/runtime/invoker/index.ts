@@ -44,7 +44,7 @@ export type { InvokerLimits } from "./limits.ts";
 export { FRAMING_BYTES, INVOKER_LIMITS } from "./limits.ts";
 export type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoker.ts";
 export { readPermitRequest } from "./permit-request.ts";
-export type { Trial, TrialFacts, Trials } from "./release-trial.ts";
+export type { Trial, TrialFacts, TrialFailure, Trials } from "./release-trial.ts";
 export type { IdentityHeaders, RequestIdentityOptions } from "./request-identity.ts";
 export { RequestIdentity } from "./request-identity.ts";
 export { parseRetryAfter } from "./retry-after.ts";

@@ -4,6 +4,7 @@ import type {
   ContentOwner,
   DeploymentId,
   Future,
+  GroupPolicy,
   InvocationId,
   InvocationTarget,
   InvokedBy,
@@ -44,6 +45,8 @@ export interface AttemptInput {
   readonly createdAtMs: number;
   /** When it first ran. */
   readonly runningAtMs?: number;
+  /** Undefined unless it runs for a group. */
+  readonly groupMode?: GroupPolicy["mode"] | undefined;
   /** Seed of the journal that it goes on with; undefined: its own. */
   readonly randomSeed?: Uint64Halves | undefined;
   /** The id that the handler is told, if it is not its own: that of an event that is sent again. */

@@ -3,6 +3,9 @@ import type { AttemptFailure, DeploymentId, InvocationId } from "#core/model/ind
 /** How an attempt ended, as counted. */
 export type AttemptResult = "completed" | "suspended" | "failed";
 
+/** What becomes of an invocation whose attempt has failed. */
+export type AfterFailure = "retry" | "pause" | "kill";
+
 /** How a deployment is spoken to. */
 export type AttemptMode = "bidi-stream" | "request-response";
 

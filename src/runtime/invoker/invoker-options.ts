@@ -16,6 +16,8 @@ import type { Transport } from "./transport/transport.ts";
 export interface InvokerOptions {
   /** The registry as it is now; asked at each attempt and each call of a handler. */
   readonly schema: () => SchemaView;
+  /** Reads what other nodes have just registered. Never rejects. */
+  readonly refreshSchema?: () => Promise<unknown>;
   /** The transport of a deployment; the caller keeps and closes it. */
   readonly transports: (deployment: ResolvedDeployment) => Transport;
   readonly clock: Clock;

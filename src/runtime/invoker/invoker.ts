@@ -22,9 +22,9 @@ import { withRace } from "./earlier-races.ts";
 import { FailureLog } from "./failure-log.ts";
 import { failureNoteOf, InvocationLimits } from "./invocation-limits.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
-import type { AttemptResult, InvokerObserver } from "./invoker-observer.ts";
+import type { AfterFailure, AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { eventOf, exhaustedEvent, guiltOf, resultOf } from "./last-events.ts";
+import { eventOf, exhaustedEvent, guiltOf, nextOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
 import { holdLatePermit } from "./late-grants.ts";
 import { LimitRelief } from "./limit-relief.ts";
@@ -457,7 +457,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     events.push(eventOf(outcome, active.earlierRaces));
-    this.#observeEnd(active, resultOf(outcome), false);
+    this.#observeEnd(active, resultOf(outcome), nextOf(outcome));
     this.#report(active, events, "over");
     this.#outages.noteAnswer(active);
   }
@@ -483,7 +483,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#options,
       this.#failures,
     );
-    this.#observeEnd(active, "failed", decision.kind === "retry");
+    const next = decision.kind === "retry" ? "retry" : decision.onMaxAttempts;
+    this.#observeEnd(active, "failed", next);
     if (decision.kind === "exhausted") {
       events.push(exhaustedEvent(decision.onMaxAttempts, cause));
       this.#report(active, events, "over");
@@ -574,16 +575,16 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     else active.pendingCalls.push(call);
   }
 
-  #observeEnd(active: ActiveInvocation, result: AttemptResult, isTransient: boolean): void {
+  #observeEnd(active: ActiveInvocation, result: AttemptResult, next?: AfterFailure): void {
     const cause = result === "failed" ? active.lastFailure : undefined;
-    active.noteEnd(result, cause);
+    active.noteEnd(result, cause, next);
     if (this.#observer.onAttemptFinished === undefined) return;
     const durationMs = this.#options.clock.monotonicMs() - active.startedAtMs;
     const { invocationId, lastDeploymentId: deploymentId, attemptCount: attempt } = active;
     this.#observer.onAttemptFinished(active.host.partitionId, {
       result,
       durationMs,
-      isTransient,
+      isTransient: next === "retry",
       invocationId,
       deploymentId,
       attempt,

@@ -3,7 +3,7 @@ import type { AttemptEvent, AttemptFailure, Future } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { withoutAwaited } from "./earlier-races.ts";
-import type { AttemptResult } from "./invoker-observer.ts";
+import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
 
 export function guiltOf(ends: number): string {
   return (
@@ -42,4 +42,10 @@ export function eventOf(outcome: FinalOutcome, races: Future | undefined): Attem
 export function resultOf(outcome: FinalOutcome): AttemptResult {
   if (outcome.kind === "ended") return "completed";
   return outcome.kind === "suspended" ? "suspended" : "failed";
+}
+
+/** Undefined unless the attempt has failed. */
+export function nextOf({ kind }: FinalOutcome): AfterFailure | undefined {
+  if (kind === "paused") return "pause";
+  return kind === "failed-for-good" ? "kill" : undefined;
 }

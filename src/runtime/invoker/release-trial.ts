@@ -1,9 +1,23 @@
 /** An attempt of a handler whose calls a running release shares between two deployments. */
-import type { AttemptEvent, DeploymentId, InvocationId } from "#core/model/index";
-import type { Release } from "#runtime/schema/release";
-import { type Placement, placeOf, type Split } from "#runtime/schema/split";
+import {
+  type AttemptEvent,
+  COMMAND_TYPES,
+  type DeploymentId,
+  decodeOutput,
+  type InvocationId,
+  isExclusive,
+  type ReleaseBlocker,
+  type ReleaseSide,
+  SINGLETON_MODES,
+} from "#core/model/index";
+import type { SchemaView } from "#runtime/schema/index";
+import { type Release, releaseNameOf } from "#runtime/schema/release";
+import { type Placement, placeOf, placeOn, type Split } from "#runtime/schema/split";
 import type { AttemptInput } from "./invoker-contract.ts";
-import type { AttemptResult } from "./invoker-observer.ts";
+import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
+
+/** A node hears of a release within this time, or it is cut off and leads no partition. */
+const REGISTRY_LAG_MS = 60_000;
 
 export interface TrialFacts extends Placement {
   readonly release: Release;
@@ -13,6 +27,16 @@ export interface TrialFacts extends Placement {
   readonly isFirst: boolean;
   /** An attempt before it has failed, and the invocation has not suspended since. */
   readonly isRetry: boolean;
+  /** An earlier attempt has recorded an error as the result. */
+  readonly hasFailedOutput?: boolean;
+  /** The invocation itself, or a caller that waits for it. */
+  readonly blocker?: ReleaseBlocker | undefined;
+}
+
+export interface TrialFailure {
+  readonly next: AfterFailure;
+  /** When the first of the attempts began that have failed in a row. */
+  readonly sinceMs: number;
 }
 
 /** Follows one attempt. Its methods are cheap and do not throw. */
@@ -20,7 +44,8 @@ export interface Trial {
   /** The side with fewer calls waits for a connection more often, which is not its fault. */
   timeFromNow(): void;
   note(events: readonly AttemptEvent[]): void;
-  end(result: AttemptResult | "abandoned"): void;
+  /** @param failure is there if the attempt has failed */
+  end(result: AttemptResult | "abandoned", failure?: TrialFailure): void;
 }
 
 export interface Trials {
@@ -36,28 +61,65 @@ interface TrialInvocation {
   trial: Trial | undefined;
 }
 
-/** Returns the side that takes the attempt unless it is pinned, and begins its trial. */
+export interface Joined {
+  /** It takes the attempt unless that is pinned. */
+  readonly deploymentId: DeploymentId;
+  /** For the calls that the attempt makes; undefined if the release does not count it. */
+  readonly side?: ReleaseSide;
+}
+
+/** Chooses the side of an attempt, and begins its trial. */
 export function joinRelease(
   active: TrialInvocation,
-  { target, runningAtMs = 0, pinnedDeploymentId, entries }: AttemptInput,
+  input: AttemptInput,
   split: Split,
   trials: Trials | undefined,
-): DeploymentId {
+): Joined {
+  const { target, runningAtMs = 0, pinnedDeploymentId, entries } = input;
   const { release, oldId } = split;
-  const placement = placeOf(split, active.invocationId, target, runningAtMs);
+  const [name, stored] = [releaseNameOf(release), givenSideOf(input)];
+  const given = stored?.release === name ? stored : undefined;
+  const placement = given
+    ? placeOn(split, given)
+    : placeOf(split, active.invocationId, target, runningAtMs);
+  const { step, group } = placement;
   // This node may have made the first attempt before it heard of a change of the share.
   const { lastDeploymentId: lastId } = active;
-  const sideId =
+  const deploymentId =
     lastId === oldId || lastId === release.deploymentId ? lastId : placement.deploymentId;
   // Only calls that the draw has placed are a fair sample.
-  if (placement.step < 0 || (pinnedDeploymentId ?? sideId) !== placement.deploymentId)
-    return sideId;
+  if (step < 0 || (pinnedDeploymentId ?? deploymentId) !== placement.deploymentId)
+    return { deploymentId };
+  const handler = `${target.service}/${target.handler}`;
+  const blocks = blockedBy(input);
+  const blocker = blocks === undefined ? given?.blocker : { handler, blocks };
+  const output = entries.findLast(({ type }) => type === COMMAND_TYPES.output);
   active.trial = trials?.begin({
     ...placement,
     release,
-    handler: `${target.service}/${target.handler}`,
+    handler,
     isFirst: active.attemptCount === 1 && entries.length === 1,
     isRetry: active.lastFailure !== undefined,
+    hasFailedOutput: output !== undefined && decodeOutput(output.body).kind === "failure",
+    blocker,
   });
-  return sideId;
+  const isNew = placement.deploymentId === release.deploymentId;
+  return { deploymentId, side: { release: name, isNew, draw: { step, group }, blocker } };
+}
+
+/** Whether the caller's node may have heard of the call's release before this one has. */
+export function mayLackRelease(input: AttemptInput, schema: SchemaView, nowMs: number): boolean {
+  const side = givenSideOf(input);
+  if (side?.isNew !== true || nowMs > input.createdAtMs + REGISTRY_LAG_MS) return false;
+  const split = schema.splitOf?.(input.target.service, input.target.handler);
+  return split === undefined || releaseNameOf(split.release) !== side.release;
+}
+
+function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
+  return invokedBy?.kind === "service" ? invokedBy.side : undefined;
+}
+
+function blockedBy({ groupMode, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
+  if (SINGLETON_MODES.some((mode) => mode === groupMode)) return "singleton";
+  return isExclusive(target) ? "key" : undefined;
 }

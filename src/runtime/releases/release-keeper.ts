@@ -1,4 +1,5 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
+import type { ConditionFinding } from "#base/conditions";
 import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
 import type { SchemaRegistry } from "#runtime/schema/index";
@@ -25,6 +26,8 @@ export interface KeeperOptions {
   isKeeper(): boolean;
   /** Asks all nodes. Those that answer know the registry as this one does. */
   count(release: Release): Promise<Counted>;
+  /** Whether a restore has brought the release, and no operator has confirmed it since. */
+  isInherited(release: Release): Promise<boolean>;
   /** Tells the audit log and the event rules of a change. Repeating that has no effect. */
   announce(release: Release, changeIndex: number): Promise<void>;
 }
@@ -44,6 +47,8 @@ export class ReleaseKeeper {
   readonly #busy = new Set<string>();
   /** The last error of each, which is logged once. */
   readonly #errors = new Map<string, string>();
+  /** How the running releases do badly, by their names, as of the last look. */
+  readonly #problems = new Map<string, ConditionFinding>();
   #nextLook: ScheduledCall | undefined;
   #isClosed = false;
 
@@ -57,9 +62,13 @@ export class ReleaseKeeper {
     this.#nextLook = this.#options.scheduler.after(LOOK_MS, () => {
       this.#nextLook = undefined;
       const releases = this.#options.registry.view().document.releases?.filter(needsKeeper) ?? [];
+      const isKeeper = this.#options.isKeeper();
+      const kept = isKeeper ? releases.filter(isRunning).map(releaseNameOf) : [];
+      for (const name of this.#problems.keys())
+        if (!kept.includes(name)) this.#problems.delete(name);
       if (releases.length === 0) return this.#errors.clear();
       this.wake();
-      if (this.#options.isKeeper()) for (const release of releases) void this.#keep(release);
+      if (isKeeper) for (const release of releases) void this.#keep(release);
     });
   }
 
@@ -72,7 +81,13 @@ export class ReleaseKeeper {
   async inspect(release: Release): Promise<Partial<Verdict> & Pick<Counted, "silentNodes">> {
     const { cohorts, silentNodes } = await this.#options.count(release);
     if (!isRunning(release)) return { silentNodes };
-    return { ...judge(release, cohorts, this.#options.clock.nowMs()), silentNodes };
+    const isInherited = await this.#options.isInherited(release);
+    return { ...judge(release, cohorts, this.#options.clock.nowMs(), isInherited), silentNodes };
+  }
+
+  /** For the condition `RELEASE_FAILING`; only the node that keeps the releases has any. */
+  findings(): readonly ConditionFinding[] {
+    return [...this.#problems.values()];
   }
 
   async #keep(release: Release): Promise<void> {
@@ -105,7 +120,10 @@ export class ReleaseKeeper {
   }
 
   async #decide(judged: Release): Promise<void> {
-    const { decision } = await this.inspect(judged);
+    const { decision, problem } = await this.inspect(judged);
+    const name = releaseNameOf(judged);
+    if (problem === undefined) this.#problems.delete(name);
+    else this.#problems.set(name, { deployment: judged.deploymentId, detail: problem });
     if (decision === undefined || this.#isClosed) return;
     await this.#change(judged, (document, release, nowMs) =>
       holdsFor(decision, judged, release) ? decide(document, release, decision, nowMs) : document,

@@ -1,8 +1,12 @@
 /** What the calls of both sides of a release did, counted in groups. */
 import type { SideFigures } from "#core/api-types/releases";
+import type { ReleaseBlocker } from "#core/model/index";
 import { GROUP_COUNT } from "#runtime/schema/split";
 
-/** The numbers of one group. `logMs` is the sum of the logarithms of the `timed` durations. */
+/**
+ * The numbers of one group. `logMs` is the sum of the logarithms of the `timed` durations. Nodes
+ * of different builds exchange tallies as arrays, so further numbers go into `Progress`.
+ */
 export const COUNTS = {
   calls: 0,
   failed: 1,
@@ -51,6 +55,19 @@ export function sumOf(tallies: readonly Tally[]): Tally {
   return emptyTally().map((_, at) => tallies.reduce((sum, tally) => sum + (tally[at] ?? 0), 0));
 }
 
+/**
+ * Raises the calls of each group to those that have ended or failed. These may have begun before
+ * the recent minutes, or on a node that has restarted since.
+ */
+export function withMissedCalls(tally: Tally): Tally {
+  for (let cell = 0; cell < CELL_COUNT; cell++) {
+    const of = (count: Count) => read(tally, cell, count);
+    const missed = Math.max(of("succeeded") + of("terminal"), of("failed")) - of("calls");
+    if (missed > 0) add(tally, cell, "calls", missed);
+  }
+  return tally;
+}
+
 export function totalOf(tally: Tally, isNew: boolean, count: Count): number {
   let total = 0;
   for (let group = 0; group < GROUP_COUNT; group++)
@@ -78,4 +95,20 @@ export interface Cohort {
   readonly whole: Tally;
   /** What happened in the last one to two minutes. */
   readonly recent: Tally;
+  /** Missing from nodes of 0.4.0, which count a call as a success when it suspends. */
+  readonly progress?: Progress;
+}
+
+/** How far the calls of a cohort have come. Times are in milliseconds since the Unix epoch. */
+export interface Progress {
+  /** Calls on the new side whose first attempt has suspended. */
+  suspended: number;
+  /** Calls on the new side that have ended in a later attempt than their first. */
+  endedLater: number;
+  /** Whether each call holds up others until it ends. */
+  blocks?: ReleaseBlocker["blocks"] | undefined;
+  /** When such a call on either side has last ended, or gone on after a failure. */
+  movedAtMs: number;
+  /** Since when such a call on the new side fails, or its callee; set after 30 s or at a pause. */
+  blockedSinceMs?: number | undefined;
 }

@@ -1,7 +1,14 @@
 import type { Clock } from "#base/clock";
 import type { AttemptEvent } from "#core/model/index";
-import type { Trial, TrialFacts, Trials } from "#runtime/invoker/index";
+import type {
+  AttemptResult,
+  Trial,
+  TrialFacts,
+  TrialFailure,
+  Trials,
+} from "#runtime/invoker/index";
 import { type Release, releaseNameOf } from "#runtime/schema/release";
+import { BLOCKED_MS } from "./standstill.ts";
 import {
   add,
   addDuration,
@@ -9,6 +16,7 @@ import {
   type Count,
   cellOf,
   emptyTally,
+  type Progress,
   sumOf,
   type Tally,
 } from "./tally.ts";
@@ -21,7 +29,7 @@ export const OTHER_HANDLERS = "other handlers";
 const WINDOW_MS = 60_000;
 /** New processes are slow. Attempts that end this early are not timed, unless steps are short. */
 const WARM_UP_MS = 30_000;
-/** A first attempt counts as stuck after this time, multiplied by the slowdown that is allowed. */
+/** An attempt counts as stuck after this time, multiplied by the slowdown that is allowed. */
 const HANGS_MS = 5_000;
 
 /** A cohort as one node counts it. */
@@ -30,7 +38,8 @@ class CohortCounts {
   /** Of the present minute, and of the one before. */
   #windows: [Tally, Tally] = [emptyTally(), emptyTally()];
   #minute = 0;
-  /** First attempts that are under way. */
+  readonly progress: Progress = { suspended: 0, endedLater: 0, movedAtMs: 0 };
+  /** Attempts that are under way, except retries: those count as stuck already. */
   readonly open = new Set<OpenTrial>();
 
   windowsAt(nowMs: number): readonly [Tally, Tally] {
@@ -45,20 +54,30 @@ class CohortCounts {
 class OpenTrial implements Trial {
   readonly #facts: TrialFacts;
   readonly #counts: CohortCounts;
+  /** Of the handler that holds up other calls while this one runs. */
+  readonly #blocker: Progress | undefined;
   readonly #clock: Clock;
   readonly #cell: number;
+  readonly #isNew: boolean;
   #startMs: number;
-  #isTerminal = false;
+  #isTerminal: boolean;
 
-  constructor(facts: TrialFacts, counts: CohortCounts, clock: Clock) {
+  constructor(
+    facts: TrialFacts,
+    counts: CohortCounts,
+    blocker: Progress | undefined,
+    clock: Clock,
+  ) {
+    this.#blocker = blocker;
     this.#facts = facts;
     this.#counts = counts;
     this.#clock = clock;
-    this.#cell = cellOf(facts.deploymentId === facts.release.deploymentId, facts.group);
+    this.#isNew = facts.deploymentId === facts.release.deploymentId;
+    this.#cell = cellOf(this.#isNew, facts.group);
+    this.#isTerminal = facts.hasFailedOutput === true;
     this.#startMs = clock.monotonicMs();
-    if (!facts.isFirst) return;
-    this.#count("calls");
-    counts.open.add(this);
+    if (facts.isFirst) this.#count("calls");
+    if (!facts.isRetry) counts.open.add(this);
   }
 
   timeFromNow(): void {
@@ -72,42 +91,66 @@ class OpenTrial implements Trial {
     }
   }
 
-  end(result: Parameters<Trial["end"]>[0]): void {
+  end(result: AttemptResult | "abandoned", failure?: TrialFailure): void {
     const { isFirst, isRetry } = this.#facts;
-    this.#counts.open.delete(this);
+    const { open, progress } = this.#counts;
+    open.delete(this);
     if (result === "abandoned") return;
-    if (result === "failed") {
-      // One call that is retried for an hour says no more than one that fails once.
-      if (isRetry) return;
-      this.#count("failed");
-      this.#count("stuck");
+    // One call that is retried for an hour says no more than one that fails once.
+    if (failure !== undefined && !isRetry) this.#count("failed");
+    if (failure !== undefined && failure.next !== "kill") {
+      this.#stayStuck(failure);
       return;
     }
     if (isRetry) this.#count("stuck", -1);
-    if (this.#isTerminal) {
-      this.#count("terminal");
-    } else if (isFirst) {
-      this.#count("succeeded");
-      this.#time(this.#tallies());
+    this.#unblock(result);
+    const isTerminal = this.#isTerminal || failure !== undefined;
+    if (isFirst && !isTerminal) this.#time(this.#tallies());
+    if (result === "suspended") {
+      if (this.#isNew && isFirst) progress.suspended++;
+      return;
     }
+    this.#count(isTerminal ? "terminal" : "succeeded");
+    if (this.#isNew && !isFirst) progress.endedLater++;
+  }
+
+  #stayStuck({ next, sinceMs }: TrialFailure): void {
+    if (!this.#facts.isRetry) this.#count("stuck");
+    const blocker = this.#blocker;
+    const mayRecover = next === "retry" && this.#clock.nowMs() < sinceMs + BLOCKED_MS;
+    if (blocker !== undefined && this.#isNew && !mayRecover)
+      blocker.blockedSinceMs = Math.max(blocker.blockedSinceMs ?? 0, sinceMs);
+  }
+
+  /** Calls move again when one that blocks them has ended, or one that has failed goes on. */
+  #unblock(result: AttemptResult): void {
+    const { isFirst, isRetry, handler, blocker } = this.#facts;
+    // A callee that ends in a later attempt may have been paused.
+    const hasEnded = result !== "suspended" && (blocker?.handler === handler || !isFirst);
+    if (this.#blocker === undefined || !(isRetry || hasEnded)) return;
+    this.#blocker.movedAtMs = this.#clock.nowMs();
+    this.#blocker.blockedSinceMs = undefined;
   }
 
   /** Adds an attempt that is under way. */
   addTo(whole: Tally, recent: Tally): void {
-    const ageMs = this.#time([whole, recent]);
-    if (ageMs < HANGS_MS * this.#facts.release.policy.slowdownMax) return;
+    if (this.#facts.isFirst) this.#time([whole, recent]);
+    const ageMs = this.#clock.monotonicMs() - this.#startMs;
+    if (this.#warmsUp() || ageMs < HANGS_MS * this.#facts.release.policy.slowdownMax) return;
     add(whole, this.#cell, "stuck");
     if (ageMs < 2 * WINDOW_MS) add(recent, this.#cell, "stuck");
   }
 
-  /** Adds how long it has taken so far, and returns that; 0 during the warm-up. */
-  #time(tallies: readonly Tally[]): number {
-    const { history, policy } = this.#facts.release;
-    const warmUpMs = Math.min(WARM_UP_MS, policy.stepMs / 4);
-    if (this.#clock.nowMs() < history[0].atMs + warmUpMs) return 0;
+  /** Adds how long it has taken so far. */
+  #time(tallies: readonly Tally[]): void {
+    if (this.#warmsUp()) return;
     const durationMs = this.#clock.monotonicMs() - this.#startMs;
     for (const tally of tallies) addDuration(tally, this.#cell, durationMs);
-    return durationMs;
+  }
+
+  #warmsUp(): boolean {
+    const { history, policy } = this.#facts.release;
+    return this.#clock.nowMs() < history[0].atMs + Math.min(WARM_UP_MS, policy.stepMs / 4);
   }
 
   #count(count: Count, amount = 1): void {
@@ -122,8 +165,9 @@ class OpenTrial implements Trial {
 type Steps = Map<number, Map<string, CohortCounts>>;
 
 /**
- * Counts the attempts that this node makes for running releases. The counts are in memory only: a
- * node that restarts loses those of both sides alike, and the comparison takes a little longer.
+ * Counts how the invocations of running releases begin, fail and end on this node. One that ends
+ * under another leader is counted there, and the keeper adds up all nodes. The counts are in memory
+ * only: a node that restarts loses those of both sides alike, and the comparison takes longer.
  */
 export class TrialCounts implements Trials {
   readonly #clock: Clock;
@@ -138,13 +182,15 @@ export class TrialCounts implements Trials {
     if (step < firstKeptStep(release)) return undefined;
     const steps = entryOf(this.#releases, releaseNameOf(release), (): Steps => new Map());
     const handlers = entryOf(steps, step, () => new Map<string, CohortCounts>());
-    const hasRoom = handlers.has(facts.handler) || handlers.size < HANDLERS_MAX;
-    const counts = entryOf(
-      handlers,
-      hasRoom ? facts.handler : OTHER_HANDLERS,
-      () => new CohortCounts(),
-    );
-    return new OpenTrial(facts, counts, this.#clock);
+    const find = (handler: string) =>
+      handlers.has(handler) || handlers.size < HANDLERS_MAX
+        ? entryOf(handlers, handler, () => new CohortCounts())
+        : undefined;
+    const counts =
+      find(facts.handler) ?? entryOf(handlers, OTHER_HANDLERS, () => new CohortCounts());
+    const blocker = facts.blocker && find(facts.blocker.handler)?.progress;
+    if (blocker !== undefined) blocker.blocks = facts.blocker?.blocks;
+    return new OpenTrial(facts, counts, blocker, this.#clock);
   }
 
   /** Attempts that are under way count with their age, so that handlers that hang show up. */
@@ -154,7 +200,7 @@ export class TrialCounts implements Trials {
         const whole = [...counts.whole];
         const recent = sumOf(counts.windowsAt(this.#clock.nowMs()));
         for (const trial of counts.open) trial.addTo(whole, recent);
-        return { step, handler, whole, recent };
+        return { step, handler, whole, recent, progress: { ...counts.progress } };
       }),
     );
   }

@@ -1,10 +1,13 @@
 /** Whether a running release goes on, waits or is rolled back. */
 import { formatDuration } from "#base/duration";
-import type { ReleaseFigures } from "#core/api-types/releases";
+import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
 import { lastChangeOf, type Release } from "#runtime/schema/release";
 import type { Decision } from "#runtime/schema/release-changes";
+import { WAITS_AFTER_RESTORE } from "./after-restore.ts";
 import { chanceOf } from "./chance.ts";
-import { type Cohort, type Count, figuresOf, sumOf, type Tally, totalOf } from "./tally.ts";
+import { type Finding, type Sample, samplesOf } from "./samples.ts";
+import { findBlocker, findStandstill, hasOutage, stuckOf } from "./standstill.ts";
+import { type Cohort, type Count, totalOf } from "./tally.ts";
 
 /** To be worse, a rate has to be this many times the old one, and this much above it. */
 const RATE_FACTOR = 2;
@@ -21,8 +24,9 @@ const ALL_FAILED_MIN = 30;
 const CLEAR_CHANCE = { whole: 1e-6, recent: 1e-8 };
 /** The chance below which a difference is no reason to roll back, but one to wait. */
 const DOUBTFUL_CHANCE = 0.01;
-/** For a side that stands still: the chance that as many calls in a row fail on the old one. */
-const STANDSTILL_CHANCE = 0.001;
+/** As many calls are worth a warning if all fail; one more may still be under way. */
+const WARNING_CALLS_MIN = 5;
+const GO_ON = "To go on without them, set the next step or promote";
 
 export interface Verdict {
   /** At the present share: all handlers together, then each one. */
@@ -30,25 +34,20 @@ export interface Verdict {
   /** One of these two is there. */
   readonly decision?: Decision;
   readonly waitsFor?: string;
+  /** How the new side does badly although it is not rolled back. */
+  readonly problem?: string | undefined;
 }
 
-interface Sample {
-  readonly step: number;
-  readonly figures: ReleaseFigures;
-  readonly tally: Tally;
-  /** The last one to two minutes of the same calls. */
-  readonly recent: Tally;
-}
-
-/** A way in which the new side is worse. */
-interface Finding {
-  readonly text: string;
-  readonly figures: ReleaseFigures;
-  readonly chance: number;
-}
-
-/** @param cohorts those of all nodes */
-export function judge(release: Release, cohorts: readonly Cohort[], nowMs: number): Verdict {
+/**
+ * @param cohorts those of all nodes
+ * @param isInherited a restore has brought the release: it can be rolled back, but takes no step
+ */
+export function judge(
+  release: Release,
+  cohorts: readonly Cohort[],
+  nowMs: number,
+  isInherited = false,
+): Verdict {
   const samples = samplesOf(release, cohorts);
   const present = samples.filter(
     ({ step, figures }) => step === release.history.length - 1 && !figures.is_recent,
@@ -61,28 +60,36 @@ export function judge(release: Release, cohorts: readonly Cohort[], nowMs: numbe
   const clearOnes = findings.filter((each) =>
     isBelow(CLEAR_CHANCE[each.figures.is_recent ? "recent" : "whole"], each),
   );
+  const blocker = findBlocker(samples, nowMs);
+  const isCompared = lastChangeOf(release).percent < 100 && !hasOutage(samples);
   // A handler tells the operator more than all of them together.
   const clear =
     clearOnes.find((each) => each.figures.handler !== null) ??
     clearOnes[0] ??
-    present.flatMap(findStandstill).at(-1);
+    present.flatMap(findStandstill).at(-1) ??
+    (isCompared ? blocker : undefined);
   if (clear !== undefined && release.policy.rollsBack) {
     const grounds = { reason: clear.text, figures: clear.figures };
     return { figures, decision: { to: "rolled-back", by: "stet", ...grounds } };
   }
-  if (clear !== undefined)
-    return { figures, waitsFor: `An operator, since automatic rollback is off. ${clear.text}` };
+  if (clear !== undefined) {
+    const waitsFor = `An operator, since automatic rollback is off. ${clear.text}`;
+    return { figures, waitsFor, problem: clear.text };
+  }
   const doubt = findings.find((each) => isBelow(DOUBTFUL_CHANCE, each));
-  if (doubt !== undefined)
-    return { figures, waitsFor: `More calls, to tell whether this is chance: ${doubt.text}` };
-  return { figures, ...goOn(release, present[0] as Sample, nowMs) };
+  const problem = doubt?.text ?? blocker?.text ?? present.flatMap(findAllFailed).at(-1);
+  if (isInherited) return { figures, problem, waitsFor: WAITS_AFTER_RESTORE };
+  if (doubt === undefined) return { figures, problem, ...goOn(release, present, nowMs) };
+  return { figures, problem, waitsFor: `More calls, to tell whether this is chance: ${problem}` };
 }
 
+/** @param present the samples of the present share, first that of all handlers */
 function goOn(
   release: Release,
-  { figures, recent }: Sample,
+  present: readonly Sample[],
   nowMs: number,
 ): Omit<Verdict, "figures"> {
+  const { figures, recent, cohorts } = present[0] as Sample;
   const { steps, stepMs, callsMin } = release.policy;
   const { percent, atMs } = lastChangeOf(release);
   if (steps.length === 0) {
@@ -92,43 +99,60 @@ function goOn(
       : `. At ${percent}%, only one side gets calls: nothing is compared`;
     return { waitsFor: `An operator, to change the share, promote or roll back${note}` };
   }
-  const { succeeded } = figures.new;
-  if (succeeded < callsMin)
-    return { waitsFor: `${callsMin} successful calls of the new deployment; it has ${succeeded}` };
+  if (cohorts.some(({ progress }) => progress === undefined))
+    return { waitsFor: "The upgrade of all nodes: some do not count how calls end" };
+  const { succeeded, calls } = figures.new;
+  if (succeeded < callsMin) {
+    const open = calls - endedOf(figures.new);
+    const note = open > 0 ? `, and ${open} have not ended. ${GO_ON}` : "";
+    const wanted = `${callsMin} successful calls of the new deployment`;
+    return { waitsFor: `${wanted}; it has ${succeeded}${note}` };
+  }
   const leftSeconds = Math.ceil((atMs + stepMs - nowMs) / 1_000);
   if (leftSeconds > 0)
     return { waitsFor: `The end of the step, in ${formatDuration(leftSeconds * 1_000)}` };
   const stuck = stuckOf(recent, percent);
   if (stuck.isWorse) return { waitsFor: `Calls that fail or hang to recover: ${stuck.text}` };
+  const [unended] = present.slice(1).flatMap((each) => findUnended(each, callsMin));
+  if (unended !== undefined) return { waitsFor: `${unended}. ${GO_ON}` };
   const reason = `${succeeded} calls at ${percent}% succeeded, and the new code was not worse`;
   const to = steps.find((each) => each > percent) ?? "promoted";
   return { decision: { to, by: "stet", reason, figures } };
 }
 
-/** Calls that began at different shares are never mixed: the sides would differ in their times. */
-function samplesOf({ history }: Release, cohorts: readonly Cohort[]): readonly Sample[] {
-  const steps = new Set([history.length - 1, ...cohorts.map(({ step }) => step)]);
-  return [...steps].flatMap((step) => {
-    // A node may know a later change than this one does.
-    const percent = history[step]?.percent;
-    if (percent === undefined) return [];
-    const all = cohorts.filter((each) => each.step === step);
-    const byHandler = [...Map.groupBy(all, ({ handler }) => handler)].toSorted(([left], [right]) =>
-      left < right ? -1 : 1,
-    );
-    return [[null, all] as const, ...byHandler].flatMap(([handler, members]) => {
-      const recent = sumOf(members.map((each) => each.recent));
-      return [sumOf(members.map((each) => each.whole)), recent].map((tally) => {
-        const sides = { new: figuresOf(tally, true), old: figuresOf(tally, false) };
-        return {
-          step,
-          tally,
-          recent,
-          figures: { handler, percent, is_recent: tally === recent, ...sides },
-        };
-      });
-    });
+/**
+ * Quick calls must not pass a step for those that take long, and may fail only at their end. So
+ * `callsMin` or half of a handler's calls have to end, and also of those of them that suspend.
+ */
+function findUnended({ figures, cohorts }: Sample, callsMin: number): readonly string[] {
+  const total = (count: "suspended" | "endedLater") =>
+    cohorts.reduce((sum, { progress }) => sum + (progress?.[count] ?? 0), 0);
+  const counts = [
+    ["calls", figures.new.calls, endedOf(figures.new)],
+    ["suspended calls", total("suspended"), total("endedLater")],
+  ] as const;
+  return counts.flatMap(([what, begun, ended]) => {
+    const needed = Math.min(callsMin, Math.ceil(begun / 2));
+    if (ended >= needed) return [];
+    const calls = `${what} of ${figures.handler} on the new deployment`;
+    return `The end of ${needed} of the ${begun} ${calls}; ${ended} have ended`;
   });
+}
+
+function endedOf({ succeeded, terminal }: SideFigures): number {
+  return succeeded + terminal;
+}
+
+/** Too few calls or keys for a rollback are still enough for a warning. */
+function findAllFailed({ figures: { new: own, old, handler } }: Sample): readonly string[] {
+  const badOf = ({ failed, terminal }: SideFigures) => Math.max(failed, terminal);
+  const isAllBad = badOf(own) >= Math.max(WARNING_CALLS_MIN, own.calls - 1);
+  if (!isAllBad || RATE_FACTOR * badOf(old) > old.calls) return [];
+  const calls = handler === null ? "calls" : `calls of ${handler}`;
+  return [
+    `${badOf(own)} of ${own.calls} ${calls} failed on the new deployment, ` +
+      `and ${badOf(old)} of ${old.calls} on the old one`,
+  ];
 }
 
 const RATES = [
@@ -146,11 +170,13 @@ function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Fi
     figures,
     chance: isCertain ? 0 : chanceOf(tally, amount, base, percent / 100),
   });
+  // Calls that are still under way must not dilute the failures of those that have come far.
+  const margin = RATE_MARGIN * Math.min(1, (endedOf(own) + own.failed) / own.calls);
+  const isOldGood = old.succeeded > 0 && old.succeeded >= 9 * (old.failed + old.terminal);
   const findings = RATES.flatMap(([count, what]) => {
     const [rate, oldRate] = [own[count] / own.calls, old[count] / old.calls];
-    const isWorse = rate >= RATE_FACTOR * oldRate && rate >= oldRate + RATE_MARGIN;
-    const isHopeless =
-      own.succeeded === 0 && own[count] >= ALL_FAILED_MIN && old.succeeded >= 0.9 * old.calls;
+    const isWorse = rate >= RATE_FACTOR * oldRate && rate >= oldRate + margin;
+    const isHopeless = own.succeeded === 0 && own[count] >= ALL_FAILED_MIN && isOldGood;
     if (own[count] < BAD_CALLS_MIN || !(isWorse || isMostlyBad(rate, oldRate))) return [];
     const text =
       `${own[count]} of ${own.calls} ${calls} ${what} on the new deployment, ` +
@@ -162,33 +188,6 @@ function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Fi
   if (!isSlower || totalOf(tally, true, "timed") < TIMED_CALLS_MIN) return findings;
   const times = `${ms} ms on the new deployment, and ${oldMs} ms on the old one`;
   return [...findings, found("logMs", "timed", `Typical ${calls} took ${times}`)];
-}
-
-function stuckOf(tally: Tally, percent: number) {
-  // A call may recover in a later minute than it has failed in.
-  const countOf = (isNew: boolean) => Math.max(0, totalOf(tally, isNew, "stuck"));
-  const [own, old] = [countOf(true), countOf(false)];
-  const isWorse = own * (100 - percent) > RATE_FACTOR * old * percent;
-  return { own, old, isWorse, text: `${own} on the new deployment, and ${old} on the old one` };
-}
-
-/**
- * A call that fails or hangs blocks its key. So a broken deployment of objects gets one call per
- * key, too few for any rate, and shows in the calls that it no longer completes.
- */
-function findStandstill({ figures, tally, recent }: Sample): readonly Finding[] {
-  const { percent, handler, old } = figures;
-  const stuck = stuckOf(tally, percent);
-  const oldCount = totalOf(recent, false, "succeeded");
-  const standsStill =
-    totalOf(recent, true, "succeeded") === 0 &&
-    oldCount * percent >= ALL_FAILED_MIN * (100 - percent);
-  const isRare = ((old.failed + 1) / old.calls) ** stuck.own < STANDSTILL_CHANCE;
-  if (!(standsStill && isRare && stuck.isWorse && stuck.own > stuck.old)) return [];
-  const text =
-    `${handler === null ? "Calls" : `Calls of ${handler}`} fail or hang: ${stuck.text}. ` +
-    `No recent call has succeeded on the new one, and ${oldCount} have on the old one`;
-  return [{ text, figures, chance: 0 }];
 }
 
 /** Where the old side fails half of its calls, no rate is twice as high: what is left counts. */

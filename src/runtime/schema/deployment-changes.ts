@@ -46,6 +46,8 @@ export interface RegistrationFacts {
   readonly nowMs: number;
   /** Headers, in lower case, that make two deployments at one address distinct. */
   readonly routingHeaders: readonly string[];
+  /** Of the cluster. */
+  readonly fingerprint?: string | undefined;
 }
 
 export interface ChangedSchema {
@@ -140,7 +142,8 @@ export function registerDeployment(
     if (present !== undefined) requireNoSide(superseded, present);
     return { ...withRegistered(superseded, deployment), outcome };
   }
-  const started = startRelease(document, deployment, { wish, isBreakingAllowed });
+  const { fingerprint } = facts;
+  const started = startRelease(document, deployment, { wish, fingerprint, isBreakingAllowed });
   return { document: started, deployment: requireDeployment(started, deployment.id), outcome };
 }
 

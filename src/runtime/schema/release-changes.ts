@@ -26,6 +26,12 @@ export interface ReleaseWish extends Partial<ReleasePolicy> {
   readonly percent?: number;
 }
 
+interface Choice {
+  readonly wish: ReleaseWish;
+  /** Of the cluster in which the operator asks. */
+  readonly fingerprint?: string | undefined;
+}
+
 /** A change whose time and state follow from what it is. */
 export type Decision = Pick<ReleaseChange, "by" | "reason" | "figures"> &
   ({ readonly to: "promoted" | "rolled-back" | "superseded" } | { readonly to: number });
@@ -59,7 +65,7 @@ export function requireRelease(document: SchemaDocument, id: string): Release {
 export function startRelease(
   document: SchemaDocument,
   deployment: StoredDeployment,
-  { wish, isBreakingAllowed }: { readonly wish: ReleaseWish; readonly isBreakingAllowed: boolean },
+  { wish, fingerprint, isBreakingAllowed }: Choice & { readonly isBreakingAllowed: boolean },
 ): SchemaDocument {
   const { id, uri, services, createdAtMs: nowMs } = deployment;
   requireRoom(document, deployment);
@@ -78,6 +84,7 @@ export function startRelease(
     notes: oldIds.size === 0 ? [] : checkSides(services, latest, isBreakingAllowed),
     history: [{ atMs, state: "running", percent, by: "operator" }],
     announcedCount: 1,
+    chosenIn: fingerprint,
   };
   const started = {
     ...withDeployment(document, { ...deployment, isHeld: true }),
@@ -156,14 +163,16 @@ export function requireNoSide(document: SchemaDocument, deployment: StoredDeploy
  */
 export function adjustRelease(
   document: SchemaDocument,
-  { id, wish }: { readonly id: DeploymentId; readonly wish: ReleaseWish },
+  { id, wish, fingerprint }: Choice & { readonly id: DeploymentId },
   nowMs: number,
 ): SchemaDocument {
   const present = requireRelease(document, id);
   requireRunning(present);
-  const release = { ...present, policy: policyOf(present.policy, wish) };
-  const changed = withRelease(document, release);
   const to = wish.percent ?? wish.steps?.[0];
+  // Another limit alone is no decision that a restored release is to go on.
+  const chosenIn = to === undefined ? present.chosenIn : fingerprint;
+  const release = { ...present, policy: policyOf(present.policy, wish), chosenIn };
+  const changed = withRelease(document, release);
   // The same share keeps its figures, and its step goes on.
   if (to === undefined || to === lastChangeOf(release).percent) return changed;
   return decide(changed, release, { to, by: "operator" }, nowMs);

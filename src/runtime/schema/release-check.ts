@@ -38,7 +38,28 @@ export function checkSides(
   refuse("impossible", "Register it without a share, or use a new name");
   if (!isBreakingAllowed)
     refuse("breaking", "Change that in a release of its own, or allow it with breaking");
-  return named(differences.map(({ text, effect }) => `${text}: ${effect}`));
+  const notes = named(differences.map(({ text, effect }) => `${text}: ${effect}`));
+  return [...notes, ...findCrossings(services.filter(({ name }) => latest.has(name)))];
+}
+
+/** Says where a call does not stay on the side of its caller. */
+function findCrossings(shared: readonly StoredService[]): readonly string[] {
+  const keyed = shared.filter(({ type }) => type !== "service").map(({ name }) => name);
+  const grouped = shared.flatMap(({ name, type, metadata, handlers }) =>
+    handlers
+      .filter((each) => type === "service" && (hasGroup(metadata) || hasGroup(each.metadata)))
+      .map((each) => `${name}/${each.name}`),
+  );
+  const note = (names: readonly string[], text: string) =>
+    names.length === 0 ? [] : [`${named(names).join(", ")}: ${text}`];
+  return [
+    ...note(keyed, "the key decides the side, so old and new code call each other"),
+    ...note(grouped, "a group combines the calls of old and new code, and runs on either side"),
+  ];
+}
+
+function hasGroup(metadata: StoredService["metadata"] = {}): boolean {
+  return ["stet.debounce", "stet.batch", "stet.singleton"].some((key) => key in metadata);
 }
 
 function named(texts: readonly string[]): readonly string[] {

@@ -43,6 +43,11 @@ export interface Release {
   readonly history: readonly [ReleaseChange, ...ReleaseChange[]];
   /** How many of these changes the audit log and the event rules have been told. */
   readonly announcedCount: number;
+  /**
+   * The fingerprint of the cluster in which an operator last chose its share or steps. A restored
+   * cluster has another one. Earlier builds do not note it.
+   */
+  readonly chosenIn?: string | undefined;
 }
 
 export function lastChangeOf({ history }: Release): ReleaseChange {

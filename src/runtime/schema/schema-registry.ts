@@ -44,6 +44,8 @@ export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> 
   readonly documents: PartStore;
   /** Format that the cluster has released; the newest if nothing is said. */
   readonly format?: () => number;
+  /** Of the cluster; releases note it, so that a restored cluster knows the inherited ones. */
+  readonly fingerprint?: () => string | undefined;
   /** Without it, secrets are stored as they are. */
   readonly secrets?: SecretKeeper;
   readonly defaults: SchemaDefaults;
@@ -130,6 +132,10 @@ export class SchemaRegistry {
     return this.#options.routingHeaders;
   }
 
+  get fingerprint(): string | undefined {
+    return this.#options.fingerprint?.();
+  }
+
   /** As `view`, with what other nodes have just registered, unless the metadata has no leader. */
   async latest(): Promise<SchemaSnapshot> {
     await this.#document.refresh().catch(() => undefined);
@@ -160,7 +166,12 @@ export class SchemaRegistry {
     const { clock, random, routingHeaders } = this.#options;
     const nowMs = clock.nowMs();
     const ulid = ulidFromParts(nowMs, random.nextBytes(ULID_RANDOM_BYTES));
-    const facts = { freshId: deploymentIdFromUlid(ulid), nowMs, routingHeaders };
+    const facts = {
+      freshId: deploymentIdFromUlid(ulid),
+      nowMs,
+      routingHeaders,
+      fingerprint: this.fingerprint,
+    };
     const { snapshot, ...outcome } = await this.#document.change((document, version) => {
       const { outcome, deployment, ...changed } = registerDeployment(document, registration, facts);
       if (changed.document !== document) this.#refuseEarly(deployment.services);

@@ -1,8 +1,10 @@
 /** Which side of a running release takes an invocation. */
+import type { CallingHandler } from "#core/model/calling-handler";
 import {
   type DeploymentId,
   type InvocationId,
   type InvocationTarget,
+  type ReleaseSide,
   xxh3,
 } from "#core/model/index";
 import { type Release, releaseNameOf } from "./release.ts";
@@ -16,10 +18,10 @@ export interface Split {
   readonly oldId: DeploymentId;
 }
 
-/** Where the draw has put an invocation. */
+/** Where the draw has put an invocation, or the first of its callers. */
 export interface Placement {
   readonly deploymentId: DeploymentId;
-  /** The change in the history of the release whose share applies; -1 if it began before all. */
+  /** The change in the history of the release whose share applies; -1 if there was no draw. */
   readonly step: number;
   readonly group: number;
 }
@@ -41,4 +43,20 @@ export function placeOf(
   const isNew = Number(hash >> 32n) / 2 ** 32 < (release.history[step]?.percent ?? 0) / 100;
   const group = Number(hash % BigInt(GROUP_COUNT));
   return { deploymentId: isNew ? release.deploymentId : oldId, step, group };
+}
+
+/** Where a call runs that stays on the side of its caller. It counts with that caller's draw. */
+export function placeOn({ release, oldId }: Split, { isNew, draw }: ReleaseSide): Placement {
+  return { deploymentId: isNew ? release.deploymentId : oldId, step: -1, group: 0, ...draw };
+}
+
+/**
+ * The side that a handler passes on to a plain service of this release; undefined if the handler's
+ * own service is no part of it. Any other deployment than the new one is on the old side.
+ */
+export function sideOfCaller({ release }: Split, caller: CallingHandler): ReleaseSide | undefined {
+  if (!release.services.includes(caller.target.service)) return undefined;
+  const name = releaseNameOf(release);
+  if (caller.side?.release === name) return caller.side;
+  return { release: name, isNew: caller.deploymentId === release.deploymentId };
 }

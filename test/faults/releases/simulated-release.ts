@@ -1,10 +1,15 @@
 /** A release under made-up calls and virtual time, with the real draw, counts and verdict. */
 import { assertPresent } from "#base/assert";
-import { type AttemptEvent, failureOf, type InvocationId } from "#core/model/index";
+import {
+  type AttemptEvent,
+  failureOf,
+  type InvocationId,
+  type ReleaseBlocker,
+} from "#core/model/index";
 import { cart, register } from "#fixtures/release-registry";
 import type { TrialFacts } from "#runtime/invoker/index";
 import { TrialCounts } from "#runtime/releases/trial-counts";
-import { judge } from "#runtime/releases/verdict";
+import { judge, type Verdict } from "#runtime/releases/verdict";
 import {
   isRunning,
   lastChangeOf,
@@ -28,12 +33,16 @@ export interface Call {
 export interface Behaviour {
   readonly outcome: "succeeds" | "fails" | "terminal";
   readonly durationMs: number;
+  /** Its first attempt suspends for so long, and the outcome is that of the next one. */
+  readonly sleepMs?: number | undefined;
 }
 
 export interface Workload {
   readonly callsPerSecond: number;
   /** Calls that fail are retried, and a key takes no other call until its present one has ended. */
   readonly retries?: boolean | undefined;
+  /** With `singleton`, the key stands for the group. */
+  readonly blocks?: ReleaseBlocker["blocks"] | undefined;
   nextCall(atMs: number): Call;
   behave(call: Call, isNew: boolean): Behaviour;
 }
@@ -42,6 +51,7 @@ export interface Played extends ReleaseChange {
   readonly calls: number;
   readonly newCalls: number;
   readonly waitsFor: string | undefined;
+  readonly problem: string | undefined;
 }
 
 const TERMINAL = {
@@ -62,21 +72,29 @@ class Attempts {
     this.#workload = workload;
   }
 
-  begin(call: Call, facts: TrialFacts, backoffMs = 500): void {
+  begin(call: Call, facts: TrialFacts, backoffMs = 500, sinceMs = this.nowMs): void {
     const isNew = facts.deploymentId === facts.release.deploymentId;
-    const { outcome, durationMs } = this.#workload.behave({ ...call, atMs: this.nowMs }, isNew);
+    const behaviour = this.#workload.behave({ ...call, atMs: this.nowMs }, isNew);
+    const { outcome, durationMs, sleepMs } = behaviour;
     const trial = assertPresent(this.counts.begin(facts), "the step is a recent one");
     const isRetried = this.#workload.retries && outcome === "fails";
     if (this.#workload.retries && call.key !== undefined) this.heldKeys.add(call.key);
+    if (sleepMs !== undefined && facts.isFirst) {
+      this.#after(durationMs, () => trial.end("suspended"));
+      this.#after(durationMs + sleepMs, () => this.begin(call, { ...facts, isFirst: false }));
+      return;
+    }
     this.#after(durationMs, () => {
       if (!isRetried) this.heldKeys.delete(call.key);
       if (outcome === "terminal") trial.note([TERMINAL]);
-      trial.end(outcome === "fails" ? "failed" : "completed");
+      if (outcome === "fails")
+        trial.end("failed", { next: isRetried ? "retry" : "pause", sinceMs });
+      else trial.end("completed");
     });
     if (!isRetried) return;
     const retry = { ...facts, isFirst: false, isRetry: true };
     const nextMs = Math.min(2 * backoffMs, 60_000);
-    this.#after(durationMs + backoffMs, () => this.begin(call, retry, nextMs));
+    this.#after(durationMs + backoffMs, () => this.begin(call, retry, nextMs, sinceMs));
   }
 
   #after(delayMs: number, act: () => void): void {
@@ -109,7 +127,8 @@ export function playRelease(
   const old = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: [cart()], nowMs: 0 });
   let { document, id } = register(old.document, `new-${seed}`, { release: wish, nowMs: 1 });
   const attempts = new Attempts(workload);
-  const totals = { calls: 0, newCalls: 0, waitsFor: undefined as string | undefined };
+  const totals = { calls: 0, newCalls: 0 };
+  let verdict: Verdict | undefined;
   for (let lookMs = LOOK_MS; lookMs <= endMs; lookMs += LOOK_MS) {
     const release = requireRelease(document, id);
     if (!isRunning(release)) break;
@@ -123,7 +142,7 @@ export function playRelease(
       const placed = placeOf(
         { release, oldId: old.id },
         `inv_${totals.calls++}` as InvocationId,
-        { ...call, scope: undefined },
+        { key: workload.blocks === "singleton" ? undefined : call.key, scope: undefined },
         Math.ceil(call.atMs),
       );
       if (placed.deploymentId === id) totals.newCalls++;
@@ -133,19 +152,21 @@ export function playRelease(
         handler: call.handler,
         isFirst: true,
         isRetry: false,
+        blocker: workload.blocks && { handler: call.handler, blocks: workload.blocks },
       });
     }
     const cohorts = attempts.counts.cohortsOf(releaseNameOf(release));
-    const { decision, waitsFor } = judge(release, cohorts, lookMs);
-    totals.waitsFor = waitsFor;
+    verdict = judge(release, cohorts, lookMs);
+    const { decision } = verdict;
     if (decision !== undefined) document = decide(document, release, decision, lookMs);
   }
-  return { ...lastChangeOf(requireRelease(document, id)), ...totals };
+  const { waitsFor, problem } = verdict ?? {};
+  return { ...lastChangeOf(requireRelease(document, id)), ...totals, waitsFor, problem };
 }
 
 /**
  * Calls whose outcome does not depend on their side, in all the ways that mislead a comparison:
- * few keys or very busy ones, keys that always fail or are slow, outages, and long tails.
+ * few keys or very busy ones, keys that always fail or are slow, outages, long tails, and sleeps.
  */
 export function equalWorkload(seed: number, callsPerSecond: number): Workload {
   const random = new SimRandom(seed);
@@ -159,9 +180,11 @@ export function equalWorkload(seed: number, callsPerSecond: number): Workload {
     const startMs = random.nextBelow(300_000);
     return { startMs, endMs: startMs + random.between(1_000, 90_000), rate: random.pick([0.5, 1]) };
   });
+  const retries = seed % 4 !== 0;
   return {
     callsPerSecond,
-    retries: seed % 4 !== 0,
+    retries,
+    blocks: retries && keyCount > 0 ? "key" : undefined,
     nextCall: (atMs) => ({
       handler: `Cart/${Math.floor(fraction() ** 2 * handlerCount)}`,
       key: keyCount === 0 ? undefined : `${Math.floor(fraction() ** skew * keyCount)}`,
@@ -175,7 +198,8 @@ export function equalWorkload(seed: number, callsPerSecond: number): Workload {
       const isTerminal = oddity === 0 || fraction() < (terminalRate as number);
       const usualMs = 10 * handler.length * (oddity === 1 ? 50 : 1);
       const outcome = fails ? "fails" : isTerminal ? "terminal" : "succeeds";
-      return { outcome, durationMs: Math.min(usualMs / fraction() ** 0.7, 60_000) };
+      const sleepMs = seed % 3 === 0 && handler === "Cart/0" ? 1_000 * (seed % 45) : undefined;
+      return { outcome, sleepMs, durationMs: Math.min(usualMs / fraction() ** 0.7, 60_000) };
     },
   };
 }

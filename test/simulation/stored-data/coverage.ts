@@ -223,7 +223,7 @@ function requirements(): string[] {
     ...every("pin change", PIN_CHANGES),
     ...BY_HAND.map((what) => `by hand ${what}`),
     ...every("rule", RULES),
-    ...[...METADATA_FIELDS, "landmark", "earlierRaces"].map((name) => `field ${name}`),
+    ...[...METADATA_FIELDS, "landmark", "earlierRaces", "side"].map((name) => `field ${name}`),
     ...OF_TENANTS,
     ...LIMIT_FIELDS.map((name) => `limits ${name}`),
     ...every("timer", TIMERS),
@@ -288,6 +288,8 @@ async function seeTables(partition: TestPartition, see: See): Promise<void> {
   for await (const [, status] of tables.invocations()) {
     see("status", status.kind);
     see("invoked by", status.metadata.invokedBy.kind);
+    const { invokedBy } = status.metadata;
+    if (invokedBy.kind === "service" && invokedBy.side?.draw !== undefined) see("field", "side");
     for (const name of METADATA_FIELDS) if (status.metadata[name] !== undefined) see("field", name);
   }
   for await (const { callee } of tables.schedules()) {

@@ -1,5 +1,6 @@
-/** Chapters of the story for the features that have tables of their own. */
+/** Chapters of the story for the features that have tables or fields of their own. */
 import type { TestPartition } from "#fixtures/partition";
+import { callOf, command, END, invoke, local, output, PIN } from "#fixtures/partition-commands";
 import { ingest, listProducers } from "#fixtures/partition-producers";
 
 export async function audit(partition: TestPartition): Promise<void> {
@@ -22,4 +23,19 @@ export async function subscriptions(partition: TestPartition): Promise<void> {
     { floor: 5, landmark: "4 1000040 78" },
   ];
   for (const floor of floors) await partition.apply(ingest([], { epoch: 2, ...floor }));
+}
+
+/** A handler on the new side of a gradual release passes that side on. */
+export async function releaseSides(partition: TestPartition): Promise<void> {
+  const blocker = { handler: "Cart/add", blocks: "key" } as const;
+  const side = { release: "dp_1@1", isNew: true, draw: { step: 1, group: 7 }, blocker };
+  const [caller, call] = [local("canary"), { ...callOf(local("canary-callee")), side }];
+  const send = command({
+    kind: "one-way-call",
+    call,
+    invocationIdCompletionId: 1,
+    invokeTimeMs: 0,
+  });
+  await partition.apply(invoke(caller));
+  await partition.attempt(caller, PIN, send, output(), END);
 }

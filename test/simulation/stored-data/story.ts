@@ -41,7 +41,7 @@ import { groups } from "./group-story.ts";
 import { limits, tickets } from "./limit-story.ts";
 import { catalogue, STORY_RULE, tenants } from "./object-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
-import { audit, subscriptions } from "./side-chapters.ts";
+import { audit, releaseSides, subscriptions } from "./side-chapters.ts";
 import { links, streams } from "./stream-story.ts";
 import { waits } from "./wait-story.ts";
 
@@ -104,6 +104,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     catalogue,
     tenants,
     imports,
+    releaseSides,
     whatStaysOpen,
     waits,
   ];

@@ -88,8 +88,9 @@ const changeRelease = route({
 
   async handle({ params, body }, services) {
     const id = deploymentIdOf(params["deployment"]);
+    const { fingerprint } = services.registry;
     const { document } = await services.registry.changeReleases((before, nowMs) =>
-      adjustRelease(before, { id, wish: wishOf(body) }, nowMs),
+      adjustRelease(before, { id, wish: wishOf(body), fingerprint }, nowMs),
     );
     return { status: 200, json: await inspected(services, requireRelease(document, id)) };
   },

@@ -72,13 +72,14 @@ export function printFigures(run: Run, { figures, history }: ReleaseReply): stri
   if (all.length === 0) return "";
   const rows = all.flatMap((each) =>
     (["new", "old"] as const).map((side) => {
-      const { calls, failed, terminal, typical_ms: typicalMs } = each[side];
+      const { calls, failed, terminal, succeeded, typical_ms: typicalMs } = each[side];
       const withRate = (count: number) =>
         count === 0 ? "0" : `${count} (${((100 * count) / calls).toFixed(1)}%)`;
       const name = each.handler ?? "all";
-      return [name, side, calls, withRate(failed), withRate(terminal), typicalMs ?? undefined];
+      const rates = [withRate(failed), withRate(terminal)];
+      return [name, side, calls, ...rates, typicalMs ?? undefined, calls - succeeded - terminal];
     }),
   );
   const headers = ["HANDLER", "SIDE", "CALLS", "FAILED AN ATTEMPT", "ENDED WITH ERROR"];
-  return run.table([...headers, "TYPICAL MS"], rows);
+  return run.table([...headers, "TYPICAL MS", "NOT ENDED"], rows);
 }

@@ -38,13 +38,14 @@ function Sides({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
           <th>Calls</th>
           <th>Failed attempt</th>
           <th>Ended with error</th>
+          <th>Not ended</th>
           <th>Typical time</th>
         </tr>
       </thead>
       {figures.map((each) => (
         <tbody key={each.handler}>
           <tr>
-            <th scope="rowgroup" colSpan={5} class="users">
+            <th scope="rowgroup" colSpan={6} class="users">
               {visible(each.handler ?? "All handlers")}
             </th>
           </tr>
@@ -57,7 +58,7 @@ function Sides({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
 }
 
 function Side({ name, side }: { readonly name: string; readonly side: SideFigures }) {
-  const { calls, failed, terminal, typical_ms: ms } = side;
+  const { calls, failed, terminal, succeeded, typical_ms: ms } = side;
   const part = (count: number) =>
     count === 0 ? (
       "0"
@@ -73,6 +74,7 @@ function Side({ name, side }: { readonly name: string; readonly side: SideFigure
       <td>{formatCount(calls)}</td>
       <td>{part(failed)}</td>
       <td>{part(terminal)}</td>
+      <td>{formatCount(calls - succeeded - terminal)}</td>
       <td>{ms === null ? "–" : formatDuration(ms)}</td>
     </tr>
   );

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
-import { changeShare, endRelease, foreseePromotion } from "../../api/releases.ts";
+import { changeShare, changeSteps, endRelease, foreseePromotion } from "../../api/releases.ts";
 import { to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, shortId, visible } from "../../model/format.ts";
@@ -102,6 +102,7 @@ export function Notes({ notes }: { readonly notes: readonly string[] }) {
 
 function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
   const { deployment_id: id, percent, steps } = release;
+  const later = steps.filter((each) => each > percent);
   const written = useSignal("");
   const wanted = written.value === "" ? Number.NaN : Number(written.value);
   // Also after a refusal: the release may have ended meanwhile.
@@ -138,6 +139,13 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
           written.value = "";
         })}
       />
+      {later.length > 0 && (
+        <Deed
+          name="Next step"
+          warning={`${later[0]} % of new calls go here, and Stet goes on from there.`}
+          run={then(() => changeSteps(id, later))}
+        />
+      )}
       <Deed
         name="Promote"
         warning={<Promotion id={id} />}

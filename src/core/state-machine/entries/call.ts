@@ -66,7 +66,7 @@ function requestOf(
     limitKey: call.limitKey,
     executionTimeMs,
     retention: call.retention,
-    invokedBy: { kind: "service", invocationId: id, target },
+    invokedBy: { kind: "service", invocationId: id, target, ...(call.side && { side: call.side }) },
     traceParent: call.traceParent ?? traceParent,
     lineage: place === undefined || isEvent ? undefined : lineageOfCallee(place),
     flow: withPriority(call.flow, flow?.priority),

@@ -48,6 +48,7 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
     invokedBy: metadata.invokedBy,
     createdAtMs: metadata.createdAtMs,
     runningAtMs: status.runningAtMs,
+    groupMode: metadata.flow?.group?.mode,
     randomSeed: metadata.randomSeed,
     shownId:
       metadata.restartedFrom && isEventService(metadata.target.service)

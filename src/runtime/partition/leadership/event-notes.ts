@@ -10,7 +10,8 @@ export function withNotes(
   format: number,
 ): readonly AttemptEvent[] {
   const traced = allows(format, "trace-contexts") ? reported : reported.map(withoutTrace);
-  const events = allows(format, "waits") ? traced : traced.map(withoutRejection);
+  const sided = allows(format, "release-sides") ? traced : traced.map(withoutSide);
+  const events = allows(format, "waits") ? sided : sided.map(withoutRejection);
   const last = events.at(-1);
   if (last?.kind === "suspend" && last.earlierRaces && !allows(format, "short-links")) {
     return events.with(-1, { ...last, earlierRaces: undefined });
@@ -25,6 +26,12 @@ function withoutTrace(event: AttemptEvent): AttemptEvent {
   if (event.kind !== "command" || !("call" in event.command)) return event;
   const { traceParent, ...call } = event.command.call;
   return traceParent === undefined ? event : { ...event, command: { ...event.command, call } };
+}
+
+function withoutSide(event: AttemptEvent): AttemptEvent {
+  if (event.kind !== "command" || !("call" in event.command)) return event;
+  const { side, ...call } = event.command.call;
+  return side === undefined ? event : { ...event, command: { ...event.command, call } };
 }
 
 function withoutRejection(event: AttemptEvent): AttemptEvent {

@@ -6,6 +6,7 @@ import {
   type Call,
   equalWorkload,
   playRelease,
+  type Workload,
 } from "../../../faults/releases/simulated-release.ts";
 
 const MINUTE_MS = 60_000;
@@ -17,6 +18,7 @@ interface Scene {
   readonly keyOf?: (number: number) => string;
   readonly callsPerSecond?: number;
   readonly retries?: boolean;
+  readonly blocks?: Workload["blocks"];
   readonly minutes?: number;
 }
 
@@ -38,6 +40,7 @@ function play(
   const workload = {
     callsPerSecond,
     retries: scene.retries,
+    blocks: scene.blocks,
     nextCall,
     behave: (call: Call, isNew: boolean) => behave(isNew, call, counts[`${isNew}`]++),
   };
@@ -195,7 +198,116 @@ test("without automatic rollback, bad code gets no larger share", () => {
     state: "running",
     percent: 5,
     waitsFor: expect.stringContaining("is off"),
+    problem: expect.stringContaining("had a failed attempt"),
   });
+});
+
+const SLEEP_MS = 3 * MINUTE_MS;
+/** One step, after which a wrong promotion could not be taken back. */
+const LAST_STEP = { wish: { steps: [50], stepMs: MINUTE_MS }, callsPerSecond: 10, minutes: 7 };
+
+test.for<[string, (call: Call, number: number) => boolean]>([
+  ["all calls", () => true],
+  ["one rare handler", ({ handler }) => handler === "Cart/rare"],
+  ["a fifth of the calls", ({ key }) => Number(key) % 5 === 1],
+])("code that fails only after a sleep of %s is rolled back", ([, sleeps]) => {
+  const played = play(
+    (isNew, call, n) =>
+      sleeps(call, n)
+        ? { ...GOOD, sleepMs: SLEEP_MS, outcome: isNew ? "terminal" : "succeeds" }
+        : GOOD,
+    { ...LAST_STEP, keyOf: (n) => `${n}` },
+  );
+
+  expect(played).toMatchObject({ state: "rolled-back", reason: expect.stringMatching(/an error/) });
+});
+
+test("calls that still sleep do not hide that a tenth of those that woke have failed", () => {
+  let wokenCount = 0;
+  const fails = (isNew: boolean, { key, atMs }: Call) =>
+    isNew && atMs > Number(key) * 100 + SLEEP_MS && wokenCount++ % 7 === 0;
+
+  const played = play(
+    (isNew, call) => ({
+      ...GOOD,
+      sleepMs: 2 * SLEEP_MS,
+      ...(fails(isNew, call) && { outcome: "terminal" }),
+    }),
+    { ...LAST_STEP, keyOf: (n) => `${n}`, minutes: 8 },
+  );
+
+  expect(played.state).toBe("rolled-back");
+});
+
+test("a step says which calls have to end, and passes when they have", () => {
+  const behave = (_: boolean, { handler }: Call) =>
+    handler === "Cart/rare" ? { ...GOOD, sleepMs: SLEEP_MS } : GOOD;
+
+  const [early, late] = [2, 7].map((minutes) => play(behave, { ...LAST_STEP, minutes }));
+
+  expect([early?.waitsFor, late?.state]).toEqual([
+    expect.stringMatching(
+      /^The end of \d+ of the \d+ calls of Cart\/rare .* 0 have ended. To go on/,
+    ),
+    "promoted",
+  ]);
+});
+
+test.for([1, 3])("code that fails the runs of %i singletons is rolled back", (count) => {
+  const scene = { keyOf: (n: number) => `${n % count}`, retries: true, minutes: 1 };
+
+  const played = play((isNew) => (isNew ? FAILS : GOOD), { ...scene, blocks: "singleton" });
+
+  expect(played).toMatchObject({ state: "rolled-back", reason: expect.stringMatching(/holds up/) });
+});
+
+test("a singleton's run that recovers within half a minute is no reason to roll back", () => {
+  const scene = { keyOf: () => "all", retries: true, minutes: 2, wish: { percent: 50 } };
+
+  const played = play((isNew, { atMs }) => (isNew && atMs < 15_000 ? FAILS : GOOD), {
+    ...scene,
+    blocks: "singleton",
+  });
+
+  expect([played.state, played.problem]).toEqual(["running", undefined]);
+});
+
+test("code that fails the only key of an object is rolled back", () => {
+  const scene = { keyOf: () => "all", retries: true, minutes: 1, wish: { percent: 99 } };
+
+  const played = play((isNew) => (isNew ? FAILS : GOOD), { ...scene, blocks: "key" });
+
+  expect(played).toMatchObject({ state: "rolled-back", reason: expect.stringMatching(/its key/) });
+});
+
+test.for(["singleton", "key"] as const)(
+  "one %s that fails while others work is no reason to roll back",
+  (blocks) => {
+    let badKey: string | undefined;
+    const scene = { keyOf: (n: number) => `${n % 41}`, retries: true, minutes: 2, blocks };
+
+    const played = play(
+      (isNew, { key }) => {
+        if (isNew) badKey ??= key;
+        return key === badKey ? FAILS : GOOD;
+      },
+      { ...scene, wish: { percent: 50 } },
+    );
+
+    expect([played.state, played.problem]).toEqual(["running", undefined]);
+  },
+);
+
+test.for([50, 100])("a few calls that all fail at %i percent are a problem", (percent) => {
+  const scene = { wish: { percent }, callsPerSecond: 0.3, minutes: 1 };
+
+  const [bad, good] = [FAILS, GOOD].map((own) => play((isNew) => (isNew ? own : GOOD), scene));
+
+  expect([bad?.state, bad?.problem, good?.problem]).toEqual([
+    "running",
+    expect.stringMatching(/^\d+ of \d+ calls of Cart\/add .*on the new deployment/),
+    undefined,
+  ]);
 });
 
 test("equally good code is not rolled back", () => {

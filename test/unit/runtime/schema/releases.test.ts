@@ -161,7 +161,25 @@ test.for([
 
   expect(() => start({ services, isForced: true })).toThrow(refusal("RELEASE_INCOMPATIBLE", text));
   const { document } = start({ services, isBreakingAllowed: true });
-  expect(requireRelease(document, running.id).notes).toEqual([expect.stringContaining(text)]);
+  expect(requireRelease(document, running.id).notes).toEqual([
+    expect.stringContaining(text),
+    expect.stringMatching(/^Cart: the key decides/),
+  ]);
+});
+
+test.for([
+  [cart(), [expect.stringMatching(/^Cart: the key decides .* call each other$/)]],
+  [cart({ type: "service" }), []],
+  [
+    cart({ type: "service", metadata: { "stet.batch": "max-wait=1s" } }),
+    [expect.stringMatching(/^Cart\/add, Cart\/get: a group combines/)],
+  ],
+] as const)("the registration says where the sides call each other: %#", ([service, notes]) => {
+  const old = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: [service] });
+
+  const { document, id } = start({ services: [service] }, old.document);
+
+  expect(requireRelease(document, id).notes).toEqual(notes);
 });
 
 test("a release that drops the confinement of a service needs breaking", () => {

@@ -1,0 +1,79 @@
+// Method: whole nodes under virtual time play the scenes of the product's simulation, each alone.
+import { expect, test } from "vitest";
+import type { BackupStatus } from "#core/api-types/backups";
+import type { ReleaseReply } from "#core/api-types/releases";
+import { ENDINGS, expectSidesKept, NEW_URI } from "./product/features/release-scenes.ts";
+import { RELEASE_FEATURES } from "./product/features/releases.ts";
+import { Plan } from "./product/plan.ts";
+import { Run } from "./product/run.ts";
+
+/** Its plan has every feature of the table that it is given. */
+const SEED = 100;
+const BACKUP = { intervalMs: undefined, archiveIntervalMs: undefined };
+
+async function startRelease(release: object = { percent: 50 }) {
+  const run = new Run(SEED, new Plan(SEED, RELEASE_FEATURES), "", {});
+  await run.startCluster({ backup: BACKUP });
+  const ask = <Reply>(line: string, json?: object) => run.settle(run.administer<Reply>(line, json));
+  const { id } = await ask<{ id: string }>("POST /deployments", { uri: NEW_URI, release });
+  return { run, id, ask, describe: () => ask<ReleaseReply>(`GET /stet/releases/${id}`) };
+}
+
+test("calls and sends stay on the side of their caller, also after a crash of the leader", async () => {
+  const { run, describe } = await startRelease();
+
+  await expectSidesKept(run, async () => {
+    for (const server of run.bank.cluster.servers) server.crash();
+    await run.world.runFor(100);
+  });
+
+  // The counts began anew, with the delayed sends, and these have reached both sides.
+  await run.settle(run.pause(5_000));
+  const quotes = (await describe()).figures?.find(({ handler }) => handler === "Pricing/quote");
+  expect([quotes?.new.succeeded, quotes?.old.succeeded]).not.toContain(0);
+  expect(quotes).toBeDefined();
+});
+
+test.for([
+  "a late failure",
+  "a failing singleton",
+  "a singleton's failing callee",
+  "a warning of health",
+] as const)("%s ends a release", async (ending) => {
+  const { run, id, describe } = await startRelease();
+
+  await ENDINGS[ending](run, id);
+
+  expect((await describe()).state).toBe("rolled-back");
+});
+
+test("a restored release takes no step until an operator sets its steps again", async () => {
+  const { run, id, ask, describe } = await startRelease({
+    steps: [50],
+    step_time: "1s",
+    min_calls: 1,
+  });
+  await ask("POST /stet/cluster/backups.create", {});
+  while ((await ask<BackupStatus>("POST /stet/cluster/backups.status", {})).last === undefined)
+    await run.settle(run.pause(500));
+  await ask(`POST /stet/releases/${id}/roll-back`, {});
+  const { store, cluster } = run.bank;
+  for (const server of cluster.servers) server.crash();
+  const wish = { restoreBackup: "latest", wallMs: run.world.wallMs };
+  await run.startCluster({ store, backup: BACKUP, restore: { ...wish, restore: "paused" } });
+
+  const report = await ask("POST /stet/cluster/cluster.restored", {});
+  await ask("POST /stet/cluster/cluster.release", {});
+  await ask(`PATCH /stet/releases/${id}`, { max_slowdown: 3 });
+  await expectSidesKept(run);
+  await run.settle(run.pause(10_000));
+  const held = await describe();
+  await ask(`PATCH /stet/releases/${id}`, { steps: [50] });
+  await run.settle(run.pause(5_000));
+
+  expect([report, held, await describe()]).toMatchObject([
+    { notes: [expect.stringContaining(`stet releases set ${id} --steps 50%`)] },
+    { state: "running", waits_for: expect.stringContaining("the cluster was restored") },
+    { state: "promoted" },
+  ]);
+});
