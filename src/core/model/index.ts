@@ -196,6 +196,7 @@ export {
   keyedPartitionKey,
   SERVICE_BUCKET_COUNT,
   scopePartitionKey,
+  keyInBucket,
   serviceBucketOf,
   servicePartitionKey,
   writeKeyPartition,

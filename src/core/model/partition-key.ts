@@ -9,6 +9,7 @@ import { xxh3Into, xxh3Low32 } from "./xxh3.ts";
 export const SERVICE_BUCKET_COUNT = 512;
 
 const STRING_END = 0xff;
+const DIGIT_ZERO = 0x30;
 const SCRATCH_BYTES = 4096;
 const scratch = new Uint8Array(SCRATCH_BYTES);
 
@@ -32,6 +33,24 @@ export function serviceBucketOf(idempotencyKey: string): number {
   const bytes = scratchFor(idempotencyKey.length);
   const end = writeString(idempotencyKey, bytes, 0);
   return xxh3Low32(bytes, 0, end) % SERVICE_BUCKET_COUNT;
+}
+
+/**
+ * The idempotency key with last four digits that bring it into a bucket. That takes 512 tries on
+ * average, so only the bytes of the digits are written for each.
+ */
+export function keyInBucket(idempotencyKey: string, bucket: number): string {
+  const bytes = scratchFor(idempotencyKey.length);
+  const end = writeString(idempotencyKey, bytes, 0);
+  for (let digits = 1_000; digits < 10_000; digits++) {
+    for (let rest = digits, at = end - 2; rest > 0; rest = Math.floor(rest / 10)) {
+      bytes[at--] = DIGIT_ZERO + (rest % 10);
+    }
+    if (xxh3Low32(bytes, 0, end) % SERVICE_BUCKET_COUNT === bucket) {
+      return idempotencyKey.slice(0, -4) + digits;
+    }
+  }
+  return keyInBucket(`${idempotencyKey}0`, bucket);
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   type InvocationTarget,
   mintInvocationId,
   SERVICE_BUCKET_COUNT,
+  keyInBucket,
   serviceBucketOf,
   ULID_RANDOM_BYTES,
   ulidFromParts,
@@ -100,12 +101,4 @@ function keyAtHome(key: string, home: Uint8Array): string {
     if (home[serviceBucketOf(other)] === 1) return other;
   }
   return key;
-}
-
-/** The key with last digits that bring its call into a bucket, which takes 512 tries on average. */
-function keyInBucket(key: string, bucket: number): string {
-  const start = key.slice(0, -4);
-  for (let digits = 1_000; ; digits++) {
-    if (serviceBucketOf(start + digits) === bucket) return start + digits;
-  }
 }

@@ -8,6 +8,7 @@ import {
   partitionKeyOf,
   randomSeedOf,
   scopePartitionKey,
+  keyInBucket,
   serviceBucketOf,
   servicePartitionKey,
 } from "#core/model/index";
@@ -93,6 +94,15 @@ describe("partition keys", () => {
     expect(Math.max(...buckets)).toBeLessThan(512);
     expect(new Set(buckets).size).toBeGreaterThan(450);
     expect(serviceBucketOf("fixed")).toBe(serviceBucketOf("fixed"));
+  });
+
+  test("other last digits bring a key into each bucket", () => {
+    for (let bucket = 0; bucket < 512; bucket++) {
+      const key = keyInBucket("01JFZ3M8Q6T2V9X4B7N5K0WXYZ", bucket);
+
+      expect(key).toMatch(/^01JFZ3M8Q6T2V9X4B7N5K0\d{4}$/);
+      expect(serviceBucketOf(key)).toBe(bucket);
+    }
   });
 });
 
