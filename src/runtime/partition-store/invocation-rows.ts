@@ -10,6 +10,9 @@ import type { PartitionStoreOptions } from "./store-options.ts";
 import type { TableContext } from "./table-registry.ts";
 import type { RecordObservers } from "./table-watcher.ts";
 
+/** A call that waits this long for its start leaves the caches, and is read once more. */
+const LONG_WAIT_MS = 10_000;
+
 /** The statuses of invocations, and an index of the running ones for a new leader. */
 export class InvocationRows implements InvocationTable {
   readonly journals: JournalRows;
@@ -54,7 +57,7 @@ export class InvocationRows implements InvocationTable {
     this.#observers.watcher?.onPut(id, before, status);
     this.#statuses.put(id, status);
     this.#observers.changedIds?.add(id);
-    if (status.kind !== "completed") return;
+    if (status.kind !== "completed" && !waitsLong(status)) return;
     this.journals.release(id);
     this.#statuses.release(id);
   }
@@ -89,4 +92,10 @@ export class InvocationRows implements InvocationTable {
   getIfStored(id: InvocationId): InvocationStatus | undefined {
     return this.#statuses.storedValue(id);
   }
+}
+
+function waitsLong(status: InvocationStatus): boolean {
+  if (status.kind !== "inboxed" || status.queue.kind !== "group") return false;
+  const { quietMs, maxWaitMs } = status.metadata.flow?.group ?? {};
+  return Math.min(quietMs ?? maxWaitMs ?? 0, maxWaitMs ?? Infinity) >= LONG_WAIT_MS;
 }

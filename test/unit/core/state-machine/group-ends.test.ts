@@ -187,3 +187,20 @@ describe("a replaced call", () => {
     expect((await partition.journal(idOf("old"))).slice(1)).toEqual(["+Signal"]);
   });
 });
+
+test.each([
+  ["quiet=1h", false],
+  ["quiet=1h, max-wait=2s", true],
+])("a call that waits for %s stays in memory: %s", async (debounce, staysLoaded) => {
+  const cluster = await GroupCluster.start(1);
+  const partition = cluster.plain.of(idOf("a"));
+
+  await cluster.call("a", { debounce });
+  await partition.tables();
+
+  const { invocations, journals } = partition.store;
+  expect(invocations.isLoaded(idOf("a"))).toBe(staysLoaded);
+  expect(journals.isLoaded(idOf("a"))).toBe(staysLoaded);
+  await cluster.advance(3_600_000);
+  expect(await cluster.inputs()).toEqual(['"a"']);
+});
