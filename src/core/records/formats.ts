@@ -109,7 +109,7 @@ const FIRST_FORMATS = {
   waits: 6,
   /** A call from one side of a gradual release stays on that side. */
   "release-sides": 6,
-  /** Signed links have the short form. */
+  /** Signed links have the short form, and suspensions record what the handler has raced before. */
   "short-links": 6,
 } as const satisfies Record<string, number>;
 

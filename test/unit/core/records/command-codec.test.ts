@@ -6,22 +6,11 @@ import type {
   AttemptEvent,
   AttemptFailure,
   BuiltInRequest,
-  Failure,
-  Future,
-  InvocationRequest,
-  InvocationResult,
-  InvocationTarget,
-  InvokedBy,
   JournalCommand,
-  NotificationResult,
   PermitRequest,
-  ResolvedCall,
-  Retention,
   ScheduleDefinition,
   ScheduleTiming,
-  SignalId,
 } from "#core/model/index";
-import { deploymentIdFromUlid } from "#core/model/index";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import type { TicketOutcome } from "#core/state-machine/flow-control/tickets";
 import type {
@@ -50,87 +39,24 @@ import {
   union,
 } from "./arbitraries.ts";
 import {
+  call,
+  callFlow,
+  deploymentId,
+  failure,
+  future,
+  notification,
+  request,
+  result,
+  retention,
+  signal,
+  target,
+} from "./model-arbitraries.ts";
+import {
   streamBatch,
   streamMessages,
   streamRequest,
   streamRequestFields,
 } from "./stream-arbitraries.ts";
-
-const deploymentId = fc.uint8Array({ minLength: 16, maxLength: 16 }).map(deploymentIdFromUlid);
-
-const target: fc.Arbitrary<InvocationTarget> = fc.record({
-  serviceType: fc.constantFrom("service", "virtual-object", "workflow"),
-  handlerType: fc.constantFrom("exclusive", "shared", "workflow"),
-  service: text,
-  handler: text,
-  key: optional(text),
-  scope: optional(text),
-});
-const retention: fc.Arbitrary<Retention> = fc.record({ completionMs: uint, journalMs: uint });
-const headers = list(fc.tuple(text, text));
-const failure: fc.Arbitrary<Failure> = fc.record({
-  code: fc.nat({ max: 65_535 }),
-  message: text,
-  metadata: optional(fc.array(fc.tuple(text, text), { minLength: 1, maxLength: 2 })),
-  stacktrace: optional(text),
-});
-const result = union<InvocationResult>({ success: { value: payload }, failure: { failure } });
-const notification = union<NotificationResult>({
-  void: {},
-  success: { value: payload },
-  failure: { failure },
-  "invocation-id": { invocationId },
-  "state-keys": { keys: list(text) },
-});
-const signal: fc.Arbitrary<SignalId> = fc.oneof(fc.nat(), text);
-const invokedBy = union<InvokedBy>({
-  ingress: {},
-  service: { invocationId, target },
-  subscription: { subscriptionId: text },
-  "restart-as-new": { invocationId },
-});
-const callFlow = optional(
-  fc.record({ limit: optional(text), cost: list(fc.tuple(text, uint)), priority: optional(uint) }),
-);
-const request: fc.Arbitrary<InvocationRequest> = fc.record({
-  id: invocationId,
-  target,
-  headers,
-  payload,
-  idempotencyKey: optional(text),
-  limitKey: optional(text),
-  executionTimeMs: optional(uint),
-  retention,
-  invokedBy,
-  traceParent: optional(text),
-  flow: callFlow,
-});
-const call: fc.Arbitrary<ResolvedCall> = fc.record({
-  calleeId: invocationId,
-  target,
-  headers,
-  payload,
-  idempotencyKey: optional(text),
-  limitKey: optional(text),
-  retention,
-  traceParent: optional(text),
-  flow: callFlow,
-});
-const { future } = fc.letrec<{ future: Future }>((tie) => ({
-  future: fc.record({
-    combinator: fc.constantFrom(
-      "unknown",
-      "first-completed",
-      "all-completed",
-      "first-succeeded-or-all-failed",
-      "all-succeeded-or-first-failed",
-    ),
-    completions: list(fc.nat()),
-    signals: list(fc.nat()),
-    namedSignals: list(text),
-    nested: fc.oneof({ maxDepth: 3 }, fc.constant([]), list(tie("future"))),
-  }),
-}));
 
 const units = list(fc.tuple(text, uint));
 const numbered = { key: text, completionId: uint };
