@@ -102,14 +102,24 @@ function endingWithoutRun(
 
 const NOT_INBOXED = { inboxedAtMs: undefined, resumed: undefined };
 
-/** Ends a call that a limit or its group has refused, and keeps that result like that of a run. */
+/**
+ * Ends a call that a limit or its group has refused, and keeps that result like that of a run.
+ *
+ * @param isHeard its caller gets the refusal and tries again, so no restart may run its input
+ */
 export function completeRefused(
   turn: Turn,
   id: InvocationId,
   status: InboxedStatus,
-  result: InvocationResult,
+  { result, isHeard }: { readonly result: InvocationResult; readonly isHeard: boolean },
 ): void {
-  keepUnstarted(turn, id, status, { result, isRefused: true });
+  const { metadata } = status;
+  // The calls of a batch keep its refusal, and each of them is repeated or restarted by itself.
+  const isBatch = hasWaitRule(turn.state) && (metadata.flow?.group?.parts.length ?? 0) > 0;
+  const completionMs = isBatch ? 0 : metadata.retention.completionMs;
+  const retention = isBatch || isHeard ? { completionMs, journalMs: 0 } : metadata.retention;
+  const refused = { ...status, metadata: { ...metadata, retention } };
+  keepUnstarted(turn, id, refused, { result, isRefused: true });
 }
 
 function keepUnstarted(

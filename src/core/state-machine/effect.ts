@@ -2,6 +2,7 @@ import type {
   AttemptFailure,
   DeploymentId,
   Future,
+  GroupPolicy,
   InvocationId,
   InvocationTarget,
   JournalEntry,
@@ -103,6 +104,7 @@ export type Effect =
       readonly kind: "window-opened";
       readonly service: string;
       readonly handler: string;
+      readonly mode: GroupPolicy["mode"];
       readonly timer: Timer;
     }
   /** A schedule has stopped making calls although it should, or has resumed. */

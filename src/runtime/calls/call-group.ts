@@ -41,7 +41,8 @@ export function withGroup(
   const fields = name && readName(name, facts, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
-  const staysInKey = isBatch || name === undefined || hasKey;
+  // A singleton with a name keeps the id that it had in format 5, since its call may run for ever.
+  const staysInKey = isBatch || name === undefined || (hasKey && policy.mode === "debounce");
   const isOfKey = (staysInKey && isExclusive(target) && source.allowsWaits()) || undefined;
   const key = isOfKey || (name === undefined && !isWorkflowRun(target)) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";

@@ -3,24 +3,39 @@
  * It also lists the groups of its key. Their calls have not queued for the key yet, and a later
  * call would overtake them, so that call ends their wait first.
  */
-import { type InvocationId, type InvocationMetadata, instanceOf } from "#core/model/index";
+import {
+  type InvocationId,
+  type InvocationMetadata,
+  type InvocationTarget,
+  instanceOf,
+} from "#core/model/index";
+import { dropWaitingExpiry } from "../objects/expiry.ts";
 import type { Turn } from "../turn.ts";
 import type { OpenGroup } from "./group-row.ts";
-import { emptyGroup, newRunId, runNewest } from "./runs.ts";
+import { earlierRunId, emptyGroup, runNewest } from "./runs.ts";
 import { closeWindow } from "./window.ts";
 
 /** With more open groups than this, the oldest one of a key runs early. It bounds a record. */
 export const KEY_GROUPS_MAX = 256;
 
 /** Notes that a call of an object begins to wait in its group. */
-export function countGroupedCall(turn: Turn, { target, flow }: InvocationMetadata): void {
+export function countGroupedCall(turn: Turn, target: InvocationTarget): void {
   const { objects } = turn.state;
   const instance = instanceOf(target);
   const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
-  const group = flow?.group;
-  const isNew = group?.isOfKey === true && !open.some(({ id }) => id === group.id);
-  const all = isNew ? [...open, { id: group.id, handler: target.handler }] : open;
-  objects.setGroupedCalls(instance, { count: count + 1, open: all.slice(-KEY_GROUPS_MAX) });
+  objects.setGroupedCalls(instance, { count: count + 1, open });
+  const ownerId = objects.lock(instance);
+  if (ownerId !== undefined) dropWaitingExpiry(turn, target.service, ownerId);
+}
+
+/** Lists a group of a key that a call has joined, unless that call has queued for the key. */
+export function listGroup(turn: Turn, target: InvocationTarget, id: InvocationId): void {
+  const { objects, groups } = turn.state;
+  const instance = instanceOf(target);
+  const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
+  if (!groups.get(id)?.waiting.length || open.some((each) => each.id === id)) return;
+  const all = [...open, { id, handler: target.handler }];
+  objects.setGroupedCalls(instance, { count, open: all.slice(-KEY_GROUPS_MAX) });
   if (all.length > KEY_GROUPS_MAX) startWaiting(turn, (all[0] as OpenGroup).id);
 }
 
@@ -61,14 +76,18 @@ export function senderOf({ invokedBy }: InvocationMetadata): string | undefined 
   return invokedBy.kind === "service" ? invokedBy.invocationId : undefined;
 }
 
-/** The next run of a singleton gets a row of its own. The key keeps it behind the present one. */
+/** The next run of a singleton becomes its runner. The key keeps it behind the present one. */
 function startWaiting(turn: Turn, id: InvocationId): void {
-  const group = turn.state.groups.get(id);
+  const { groups } = turn.state;
+  const group = groups.get(id);
   if (group === undefined || group.waiting.length === 0) return;
   if (group.window !== undefined) {
     closeWindow(turn, id, group);
     return;
   }
-  turn.state.groups.put(id, { ...group, waiting: [] });
-  runNewest(turn, newRunId(turn, id), emptyGroup(group.service), group.waiting);
+  const { service, runner, followers, waiting } = group;
+  if (runner !== undefined && followers.length > 0) {
+    groups.put(earlierRunId(id, runner), { ...group, waiting: [] });
+  }
+  runNewest(turn, id, emptyGroup(service), waiting);
 }

@@ -2,7 +2,7 @@
 import type { Turn } from "../turn.ts";
 import { shareParts } from "./batch.ts";
 import type { GroupMessage, Member } from "./group-row.ts";
-import { emptyGroup, runNewest, share } from "./runs.ts";
+import { earlierRunId, emptyGroup, runNewest, share } from "./runs.ts";
 import { joinSingleton } from "./singleton.ts";
 import { joinWindow, removeTimer } from "./window.ts";
 
@@ -19,12 +19,16 @@ export function joinGroup(
 /** The report may come twice, or of a call that the group has forgotten. */
 export function leaveGroup(
   turn: Turn,
-  { targetId: homeId, member, result, hasRun }: GroupMessage & { readonly kind: "leave-group" },
+  { targetId, member, result, hasRun }: GroupMessage & { readonly kind: "leave-group" },
 ): void {
-  const group = turn.state.groups.get(homeId);
+  const { groups } = turn.state;
+  const isOther = ({ id, ticket }: Member) => id !== member.id || ticket !== member.ticket;
+  const present = groups.get(targetId)?.runner;
+  const earlierId = (present === undefined || isOther(present)) && earlierRunId(targetId, member);
+  const homeId = earlierId && groups.get(earlierId) !== undefined ? earlierId : targetId;
+  const group = groups.get(homeId);
   if (group === undefined) return;
   const { service, runner, followers, waiting, parts } = group;
-  const isOther = ({ id, ticket }: Member) => id !== member.id || ticket !== member.ticket;
   if (runner === undefined || isOther(runner)) {
     const rest = {
       ...group,
@@ -52,7 +56,9 @@ export function leaveGroup(
     runNewest(turn, homeId, group, records);
     return;
   }
+  // A batch that was refused is not kept, so its calls name no run.
+  const run = { runner: hasRun || parts.length === 0 ? runner : undefined, followers };
   if (result?.kind === "success" && parts.length > 0) shareParts(turn, homeId, group, result.value);
-  else if (result !== undefined) share(turn, homeId, group, { result, hasRun });
+  else if (result !== undefined) share(turn, homeId, run, { result, hasRun });
   runNewest(turn, homeId, emptyGroup(service), waiting);
 }

@@ -23,6 +23,7 @@ import type { Turn } from "../turn.ts";
 import { type GroupOrder, type Member, REFUSED } from "./group-row.ts";
 import {
   countGroupedCall,
+  listGroup,
   senderOf,
   startEarlierCalls,
   uncountGroupedCall,
@@ -38,7 +39,9 @@ export function enter(turn: Turn, candidate: Candidate): void {
     admit(turn, seated(candidate, { homeId: group.id, ticket: 0 }));
     return;
   }
-  if (isExclusive(metadata.target)) startEarlierCalls(turn, metadata);
+  // A restart has an older input than the calls that wait.
+  const isLater = isExclusive(metadata.target) && metadata.invokedBy.kind !== "restart-as-new";
+  if (isLater) startEarlierCalls(turn, metadata);
   if (group === undefined) admit(turn, candidate);
   else join(turn, candidate, group);
 }
@@ -59,7 +62,7 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
     queue: { kind: "group", sequence: ticket },
     resumed,
   });
-  if (isCounted) countGroupedCall(turn, metadata);
+  if (isCounted) countGroupedCall(turn, metadata.target);
   const member: Member = {
     id,
     ticket,
@@ -74,9 +77,13 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
   };
   const joining = { kind: "join-group", targetId: group.id, service, group, member } as const;
   const message = isFormat6 ? { ...joining, handler } : joining;
-  // The next call of this record has to find it in the group of its key.
-  if (group.isOfKey === true) joinGroup(turn, message);
-  else send(turn, message);
+  if (group.isOfKey === true) {
+    // The next call of this record has to find it in the group of its key.
+    joinGroup(turn, message);
+    listGroup(turn, metadata.target, group.id);
+  } else {
+    send(turn, message);
+  }
 }
 
 function seated(candidate: Candidate, seat: InvocationMetadata["seat"]): Candidate {
@@ -166,8 +173,9 @@ export function takeResult(
   // The group has forgotten it, and needs no report.
   const left = { ...status, metadata: { ...withEnd(status.metadata, { runId }), seat: undefined } };
   const result = message.result as InvocationResult;
+  const isHeard = status.sinks.length > 0;
   if (completionId !== REFUSED) completeWithShared(turn, id, left, result);
-  else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, result);
+  else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, { result, isHeard });
   else completeUnstarted(turn, id, left, result);
 }
 

@@ -22,6 +22,11 @@ export function newRunId(turn: Turn, homeId: InvocationId): InvocationId {
   return withUuid(homeId, sha256(encoder.encode(name)));
 }
 
+/** The id of the row in which followers wait for a runner that a singleton has left behind. */
+export function earlierRunId(homeId: InvocationId, { id, ticket }: Member): InvocationId {
+  return withUuid(homeId, sha256(encoder.encode(`earlier,${homeId},${id},${ticket}`)));
+}
+
 /** A group before its first call. */
 export function emptyGroup(service: string): Group {
   return { service, runner: undefined, followers: [], waiting: [], parts: [] };

@@ -39,7 +39,7 @@ export function joinWindow(
   }
   if (group.window === undefined && handler !== undefined) {
     const timer = { kind: "group", timeMs: wakeMs, groupId: homeId } as const;
-    turn.effects.push({ kind: "window-opened", service: group.service, handler, timer });
+    turn.effects.push({ kind: "window-opened", service: group.service, handler, mode, timer });
   }
   const window = { openedAtMs, dueMs, wakeMs };
   turn.state.groups.put(homeId, { ...group, waiting, window, handler });

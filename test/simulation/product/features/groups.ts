@@ -145,9 +145,10 @@ async function restartBatch(run: Run): Promise<void> {
 async function dropDebounce(run: Run): Promise<void> {
   await run.settle(run.administer("PATCH /services/Drafts", { debounce: "quiet=1h" }));
   await run.settle(run.pause(500));
-  await send(run, "Drafts/save", "old");
-  await run.settle(run.administer("PATCH /services/Drafts", { debounce: "" }));
+  await send(run, "Drafts/save", ["old"]);
+  const instead = run.random.pick([{}, { batch: "max-wait=100ms" }]);
+  await run.settle(run.administer("PATCH /services/Drafts", { debounce: "", ...instead }));
   await run.settle(run.pause(500));
-  await send(run, "Drafts/save", "new");
+  await send(run, "Drafts/save", ["new"]);
   await expectNotes(run, "drafts", ["old", "new"]);
 }

@@ -6,6 +6,7 @@ import { groupedCall } from "#fixtures/grouped-calls";
 import { failed } from "#fixtures/limit-events";
 import { limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
 import { invoke, objectTarget, target, workflowTarget } from "#fixtures/partition-commands";
+import { all } from "../../backup/resize/plain-cluster.ts";
 import { GroupCluster, idOf } from "./group-cluster.ts";
 
 const REPLACE = { singleton: "replace" };
@@ -78,6 +79,28 @@ test.each([
 
   expect(await cluster.statusOf("b")).toMatchObject({ kind: "invoked" });
 });
+
+test.each([{ debounce: "quiet=1s" }, { batch: "quiet=1s" }])(
+  "when a limit refuses %j, only a call whose sender has not heard that can be restarted",
+  async (texts) => {
+    const full = limitRule("model", { concurrency: 1, maxWaiting: 0 });
+    const cluster = await GroupCluster.start(1, [full, WAIT_RULE]);
+    const flow = { limit: "model", cost: [] };
+    await cluster.call("holder", {}, "0", { flow });
+    const sent = groupedCall(idOf("sent"), texts, "[1]", { flow });
+    await cluster.apply(cluster.plain.of(sent.id), invoke(sent.id, { ...sent, mode: "send" }));
+    await cluster.call("heard", texts, "[2]", { flow });
+
+    await cluster.advance(1_000);
+
+    const rows = await all((await cluster.plain.of(sent.id).tables()).invocations());
+    const inputs = rows.flatMap(([id, status]) =>
+      status.kind === "completed" ? [[id, status.journalLength]] : [],
+    );
+    expect(cluster.answerOf("heard")).toMatch(/^429/);
+    expect(Object.fromEntries(inputs)).toEqual({ [sent.id]: 1, [idOf("heard")]: 0 });
+  },
+);
 
 test.each([{ debounce: "quiet=1s" }, { batch: "quiet=1s" }, { singleton: "join" }])(
   "with %j, each of many calls knows the run that has answered it",

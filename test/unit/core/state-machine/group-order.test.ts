@@ -5,8 +5,9 @@ import type { FlowTexts } from "#core/model/flow-metadata";
 import type { InvocationRequest } from "#core/model/index";
 import { KEY_GROUPS_MAX } from "#core/state-machine/groups/grouped-calls";
 import { groupedCall } from "#fixtures/grouped-calls";
+import { WAIT_RULE } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
-import { objectTarget, target } from "#fixtures/partition-commands";
+import { KEPT, objectTarget, target } from "#fixtures/partition-commands";
 import { GroupCluster, idOf } from "./group-cluster.ts";
 
 const HANDLERS = {
@@ -15,6 +16,8 @@ const HANDLERS = {
   save: { debounce: "quiet=1m" },
   field: { debounce: "quiet=1m", group: "{key}/{$[0]}" },
   sync: { singleton: "next" },
+  watch: { singleton: "replace" },
+  crawl: { singleton: "join" },
   plain: {},
 } satisfies Readonly<Record<string, FlowTexts>>;
 
@@ -39,6 +42,10 @@ async function runsOf(words: string, isOneRecord: boolean): Promise<string> {
     const partition = cluster.plain.partitions[0] as TestPartition;
     await cluster.apply(partition, { kind: "deliver", producer: 9, items: each });
   }
+  return finish(cluster);
+}
+
+async function finish(cluster: GroupCluster): Promise<string> {
   const runs: string[] = [];
   while ((await cluster.unfinished()).length > 0) {
     const [input = "-"] = await cluster.inputs();
@@ -85,4 +92,76 @@ test("the oldest group of a key runs early when too many are open", async () => 
   await cluster.submit(requestOf(`field:${KEY_GROUPS_MAX}`, KEY_GROUPS_MAX));
 
   expect(await cluster.inputs()).toEqual(["[0]"]);
+});
+
+/** Makes calls of one key, each under the name of its item, and leaves them where they are. */
+async function submit(cluster: GroupCluster, words: string): Promise<void> {
+  for (const word of words.split(" ")) {
+    await cluster.submit(requestOf(word, Number(word.split(/[:@]/)[1])));
+  }
+}
+
+test("a plain call does not pass a debounce whose timer is late", async () => {
+  const cluster = await GroupCluster.start(1);
+  await submit(cluster, "save:1");
+  cluster.nowMs += 60_001;
+
+  await submit(cluster, "save:2 plain:3");
+
+  expect(await finish(cluster)).toBe("[1] [2] [3]");
+});
+
+test("a restart runs before the newer call that waits", async () => {
+  const cluster = await GroupCluster.start(1);
+  await submit(cluster, "save:1");
+  await finish(cluster);
+  await submit(cluster, "save:2");
+  const ids = { invocationId: idOf("1"), newInvocationId: idOf("again"), requestId: undefined };
+  const how = { from: 0, pinChange: { kind: "keep" }, retention: KEPT } as const;
+
+  await cluster.apply(cluster.plain.of(idOf("1")), { kind: "restart-invocation", ...ids, ...how });
+
+  expect(await finish(cluster)).toBe("[1] - [2]");
+});
+
+test("a singleton knows its next run after a plain call has made that queue", async () => {
+  const cluster = await GroupCluster.start(1);
+  await submit(cluster, "watch:1 watch:2 plain:3");
+  await cluster.finishAll();
+
+  await submit(cluster, "watch:4");
+
+  expect((await cluster.plain.of(idOf("2")).journal(idOf("2"))).slice(1)).toEqual(["+Signal"]);
+});
+
+test("a chain of join goes on after a plain call, and each call gets the page it joined", async () => {
+  const cluster = await GroupCluster.start(1);
+  const send = (word: string, index: number) => {
+    const request = requestOf(word, index);
+    const command = { kind: "invoke", request, mode: "send", requestId: undefined } as const;
+    return cluster.apply(cluster.plain.of(request.id), command);
+  };
+  await submit(cluster, "crawl:1 crawl:8");
+  await send("crawl:2@1", 2);
+  await send("plain:7@1", 7);
+  await cluster.finishAll();
+
+  await submit(cluster, "crawl:9");
+  await send("crawl:3@2", 3);
+
+  expect(await finish(cluster)).toBe("[2] [7] [3]");
+  expect([cluster.answerOf("8"), cluster.answerOf("9")]).toEqual(["[1]", "[2]"]);
+});
+
+test.each([undefined, "{key}/a"])("a singleton named %s outlasts the upgrade", async (group) => {
+  const cluster = await GroupCluster.start(1, []);
+  const texts = { singleton: "refuse", ...(group && { group }) };
+  const call = (name: string, allowsWaits: boolean) =>
+    cluster.submit(groupedCall(idOf(name), texts, name, { target: objectTarget(), allowsWaits }));
+  await call("1", false);
+  await cluster.plain.applyEverywhere({ kind: "update-rules", rules: [WAIT_RULE] });
+
+  await call("2", true);
+
+  expect(await finish(cluster)).toBe("1");
 });

@@ -7,10 +7,10 @@ const TIMERS_MAX = 256;
 const RETRY_MS = 20;
 
 /**
- * Runs the open debounces and batches of a handler that no longer has one. Its new calls start at
- * once, and the earlier input must not run after them. The task fires the timers of those groups
- * early: when the partition gets a leader, after each change of the registry, and when a call that
- * was accepted before the change arrives after it.
+ * Runs the open debounces and batches of a handler that no longer has that mode. Their input
+ * must not run after that of its new calls. The task fires the timers of those groups early: when
+ * the partition gets a leader, after each change of the registry, and when a call that was accepted
+ * before the change arrives after it.
  */
 export class WindowReviewTask implements LeaderTask {
   readonly effectKinds = ["window-opened"] as const;
@@ -33,7 +33,7 @@ export class WindowReviewTask implements LeaderTask {
   }
 
   onEffect(effect: Effect): void {
-    if (effect.kind !== "window-opened" || this.#gathers(effect.service, effect.handler)) return;
+    if (effect.kind !== "window-opened" || this.#gathers(effect)) return;
     const { paused, onError } = this.#context;
     if (paused() === undefined) this.#fire([effect.timer]).catch(onError);
   }
@@ -56,9 +56,10 @@ export class WindowReviewTask implements LeaderTask {
     if (this.#isClosed || version !== this.#version) return;
     const timers: Timer[] = [];
     for await (const [groupId, group] of services.tables(partitionId).scan(GROUPS)) {
-      const { service, handler, window } = group;
-      if (window === undefined || handler === undefined || this.#gathers(service, handler))
-        continue;
+      const { service, handler, window, waiting } = group;
+      if (window === undefined || handler === undefined) continue;
+      const mode = waiting[0]?.call === undefined ? "debounce" : "batch";
+      if (this.#gathers({ service, handler, mode })) continue;
       // The first timer only moves itself to the end of a window that later calls have extended.
       for (const timeMs of new Set([window.wakeMs, window.dueMs])) {
         timers.push({ kind: "group", timeMs, groupId });
@@ -70,10 +71,9 @@ export class WindowReviewTask implements LeaderTask {
   }
 
   /** A handler that is not registered may only be unknown to this node so far. */
-  #gathers(service: string, name: string): boolean {
-    const handler = this.#context.services.schema().resolveHandler(service, name);
-    const mode = handler?.flow?.group?.policy.mode;
-    return handler === undefined || mode === "debounce" || mode === "batch";
+  #gathers({ service, handler, mode }: Record<"service" | "handler" | "mode", string>): boolean {
+    const found = this.#context.services.schema().resolveHandler(service, handler);
+    return found === undefined || found.flow?.group?.policy.mode === mode;
   }
 
   async #fire(timers: readonly Timer[]): Promise<void> {

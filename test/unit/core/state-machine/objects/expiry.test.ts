@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "vitest";
+import type { FlowTexts } from "#core/model/flow-metadata";
 import { failureOf, type InvocationId, splitInstance } from "#core/model/index";
 import { EXPIRY_HANDLERS_MAX } from "#core/state-machine/objects/expiry";
 import { groupedCall } from "#fixtures/grouped-calls";
@@ -51,6 +52,13 @@ test("an idle object leaves the state and the index, and is counted", async () =
   expect(effectsOf(effects, "object-expired")).toHaveLength(1);
 });
 
+async function callInGroup(texts: FlowTexts): Promise<void> {
+  const to = { ...objectTarget(), ...splitInstance(K) };
+  const { flow } = groupedCall(local("later"), texts, "1", { target: to });
+  const group = flow?.group && { ...flow.group, id: local("home") };
+  await notes.apply(invoke(local("later"), { target: to, flow: { cost: [], group } }));
+}
+
 test.each([
   ["of its key", { debounce: "quiet=1h" }, { afterMs: PERIOD }],
   ["over several keys", { debounce: "quiet=1h", group: "all" }, { afterMs: PERIOD }],
@@ -58,10 +66,7 @@ test.each([
 ])("a call that waits in a group %s keeps an object in use", async (_, texts, settings) => {
   await begin(settings);
   await notes.apply({ kind: "update-rules", rules: [noteRule(settings), WAIT_RULE] });
-  const to = { ...objectTarget(), ...splitInstance(K) };
-  const { flow } = groupedCall(local("later"), texts, "1", { target: to });
-  const group = flow?.group && { ...flow.group, id: local("home") };
-  await notes.apply(invoke(local("later"), { target: to, flow: { cost: [], group } }));
+  await callInGroup(texts);
 
   await notes.pass(PERIOD);
   expect([await notes.has(K), await notes.owner(K)]).toEqual([true, undefined]);
@@ -270,7 +275,7 @@ test("only so many handlers run at a time, and the other objects get a later tur
   await expectTurnIn(PERIOD / 10);
 });
 
-test("a call replaces a handler of expiry that waits for its limit, also after a resize", async () => {
+async function letExpiryWait(): Promise<PlainCluster> {
   const cluster = await PlainCluster.empty(1);
   notes = new ObjectPartition(cluster.partitions[0] as TestPartition);
   const rules = [noteRule(HANDLED), limitRule("model", { concurrency: 1 }), WAIT_RULE];
@@ -282,6 +287,19 @@ test("a call replaces a handler of expiry that waits for its limit, also after a
   await notes.pass(PERIOD, flow);
   const expiring = (await notes.owner(K)) as InvocationId;
   expect(await notes.partition.status(expiring)).toBe("inboxed");
+  return cluster;
+}
+
+test("a call in a group ends a handler of expiry that waits for its limit", async () => {
+  await letExpiryWait();
+
+  await callInGroup({ debounce: "quiet=1h" });
+
+  expect([await notes.has(K), await notes.owner(K)]).toEqual([true, undefined]);
+});
+
+test("a call replaces a handler of expiry that waits for its limit, also after a resize", async () => {
+  const cluster = await letExpiryWait();
 
   notes.partition = (await cluster.resized(1)).partitions[0] as TestPartition;
 
