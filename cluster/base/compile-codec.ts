@@ -79,17 +79,16 @@ function compileLater<T>(
 ): Codec<T> {
   const make = (text: string): unknown =>
     new Function(...Object.keys(scope), `"use strict"; return ${text}`)(...Object.values(scope));
-  const codec = {
-    wireType: 2 as const,
-    write: (writer: ByteWriter, value: unknown): void => {
-      codec.write = make(textOf().write) as Write;
-      codec.write(writer, value);
-    },
-    read: (reader: ByteReader): unknown => {
-      codec.read = make(textOf().read) as Read;
-      return codec.read(reader);
-    },
+  // A copy of the codec keeps calling these two, so they must not compile again.
+  const write: Write = (writer, value) => {
+    if (codec.write === write) codec.write = make(textOf().write) as Write;
+    codec.write(writer, value);
   };
+  const read: Read = (reader) => {
+    if (codec.read === read) codec.read = make(textOf().read) as Read;
+    return codec.read(reader);
+  };
+  const codec = { wireType: 2 as const, write, read };
   return codec as unknown as Codec<T>;
 }
 

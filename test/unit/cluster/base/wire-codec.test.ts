@@ -80,3 +80,14 @@ describe("a message that lasts", () => {
     expect(Reflect.ownKeys(decode(older, encode(older, plain)))).toEqual(["name", "shape"]);
   });
 });
+
+test("a copy of a codec does not compile it again for each value", () => {
+  const codec = message<Note>({ text: field(1, string), timeMs: field(2, uint) });
+  const copy = { ...codec };
+  decode(copy, encode(copy, whole));
+  const compiled = { ...codec };
+
+  expect(decode(copy, encode(copy, whole))).toEqual(whole);
+
+  expect(codec).toEqual(compiled);
+});
