@@ -85,7 +85,21 @@ interface Dump {
   readonly owner: string | null;
 }
 
-const counterHandlers = { add, dump: restate.handlers.object.shared(dump) };
+/** Gets the additions of several calls, and returns a count for each. */
+async function addAll(context: restate.ObjectContext, additions: Addition[]): Promise<number[]> {
+  const counts: number[] = [];
+  for (const addition of additions) counts.push(await add(context, addition));
+  return counts;
+}
+
+const counterHandlers = {
+  add,
+  addAll: restate.handlers.object.exclusive(
+    { metadata: { "stet.batch": "max-wait=300ms" } },
+    addAll,
+  ),
+  dump: restate.handlers.object.shared(dump),
+};
 
 /** State comes with the invocation. */
 const counter = restate.object({ name: "Counter", handlers: counterHandlers });

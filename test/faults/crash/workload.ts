@@ -56,6 +56,7 @@ export class Workload {
   async #operate(random: SeededRandom): Promise<void> {
     const kinds = [
       ["add", this.#add, 8],
+      ["batch", this.#batch, 3],
       ["repeat", this.#repeat, 3],
       ["send", this.#send, 4],
       ["delayed send", this.#sendDelayed, 4],
@@ -86,6 +87,20 @@ export class Workload {
     this.#ledger.expectAddition(counter, operation);
     const count = Number(answer.text);
     this.#ledger.addCounted(counter, { operation, startedAtMs, answeredAtMs, count });
+  }
+
+  /** Makes two calls at once that may share a batch, and waits for the count of each. */
+  async #batch(name: string, random: SeededRandom): Promise<void> {
+    const counter = pickCounter(random);
+    const calls = [`${name}-a`, `${name}-b`].map(async (operation) => {
+      const startedAtMs = performance.now();
+      const answer = await this.#call(`${addPath(counter)}All`, [{ operation }], operation);
+      const answeredAtMs = performance.now();
+      this.#ledger.expectAddition(counter, operation);
+      const [count] = JSON.parse(answer.text) as [number];
+      this.#ledger.addCounted(counter, { operation, startedAtMs, answeredAtMs, count });
+    });
+    await Promise.all(calls);
   }
 
   /** Asks again what was answered before. */
