@@ -12,6 +12,7 @@ export interface HandlerReply {
   readonly input_description: string;
   readonly output_description: string;
   readonly input_json_schema?: unknown;
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly [setting: string]: unknown;
 }
 

@@ -32,6 +32,7 @@ const memberCodec = message<Member>({
   sender: optional(6, string),
   isAwaited: optional(7, bool),
   isOfKey: optional(8, bool),
+  isSequel: optional(9, bool),
 });
 
 const windowCodec = message<Window>({

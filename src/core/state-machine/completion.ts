@@ -26,6 +26,7 @@ import {
   releaseLock,
 } from "./flow-control/admission.ts";
 import { hasWaitRule } from "./flow-control/wait-rule.ts";
+import { checkShape } from "./groups/batch.ts";
 import { uncountGroupedCall } from "./groups/grouped-calls.ts";
 import { reportEnd, withEnd } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
@@ -54,7 +55,8 @@ export interface Ending {
  * Ends an invocation: answers all waiting callers, keeps its data for the retention, and passes on
  * its key and its concurrency slots.
  */
-export function complete(turn: Turn, ending: Ending): void {
+export function complete(turn: Turn, reported: Ending): void {
+  const ending = reported.status.metadata.seat ? checkShape(turn, reported) : reported;
   const { id, status, result } = ending;
   const { metadata } = status;
   // Asked first, since its journal may go with its end.

@@ -83,18 +83,34 @@ function readCost({ flow, reportUnreadable }: FlowSource, call: CallFacts) {
 /**
  * The units that a result says its invocation has used. The work is done, so Stet cannot refuse
  * anything here: it rounds a fraction up, and leaves out a unit that it cannot read.
+ *
+ * @param results that of a call, or the part of each call of a batch
  */
 export function readUsed(
   template: UnitsTemplate,
-  result: Uint8Array,
+  results: readonly Uint8Array[],
   report: ReportUnreadable,
 ): Units {
-  const facts = { key: undefined, scope: undefined, headers: [], payload: result };
+  const all = results.map((payload) => ({
+    key: undefined,
+    scope: undefined,
+    headers: [],
+    payload,
+  }));
   return template.flatMap(([unit, amount]) => {
-    const count = readAmount(amount, facts, (number) => number <= Number.MAX_SAFE_INTEGER);
-    if (typeof count === "number") return [[unit, Math.ceil(count)] as const];
-    report("used", `${count.problem}, so such calls keep their cost in ${unit}, if they have one`);
-    return [];
+    let sum = 0;
+    for (const facts of all) {
+      const count = readAmount(amount, facts, (number) => number <= Number.MAX_SAFE_INTEGER);
+      if (typeof count !== "number") {
+        report(
+          "used",
+          `${count.problem}, so such calls keep their cost in ${unit}, if they have one`,
+        );
+        return [];
+      }
+      sum += count;
+    }
+    return [[unit, Math.min(Math.ceil(sum), Number.MAX_SAFE_INTEGER)] as const];
   });
 }
 

@@ -3,6 +3,7 @@ import type { ScopeRule } from "#core/model/calling-handler";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
+  divideList,
   INVOCATION_ID_BYTES,
   type InvocationId,
   isNotificationType,
@@ -85,7 +86,8 @@ export function planAttempt(
   const template = handler.flow && view.allowsFlow?.() !== false ? handler.flow.used : undefined;
   const used =
     template &&
-    ((result: Uint8Array) => readUsed(template, result, unreadableReporter(view, handler)));
+    ((result: Uint8Array) =>
+      readUsed(template, resultsOf(input, result), unreadableReporter(view, handler)));
   // A handler that a release adds also has the rule of the old side, but only until it is pinned.
   // Its streams must not move then, so every attempt takes the rule of its own deployment.
   const scopeRule =
@@ -93,6 +95,11 @@ export function planAttempt(
       ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule
       : undefined;
   return { ok: true, plan: { deployment, version, options, used, scopeRule, side: joined?.side } };
+}
+
+/** The calls of a batch each have their cost, so each part of its result says what one has used. */
+function resultsOf({ group }: AttemptInput, result: Uint8Array): readonly Uint8Array[] {
+  return (group?.parts.length && divideList(result, group.parts)) || [result];
 }
 
 /** Says what is missing, and how the call can go on. */

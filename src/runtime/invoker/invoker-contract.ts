@@ -1,10 +1,10 @@
 import type {
   AttemptEvent,
   AttemptFailure,
+  CallGroup,
   ContentOwner,
   DeploymentId,
   Future,
-  GroupPolicy,
   InvocationId,
   InvocationTarget,
   InvokedBy,
@@ -46,7 +46,7 @@ export interface AttemptInput {
   /** When it first ran. */
   readonly runningAtMs?: number;
   /** Undefined unless it runs for a group. */
-  readonly groupMode?: GroupPolicy["mode"] | undefined;
+  readonly group?: Pick<CallGroup, "mode" | "parts"> | undefined;
   /** Seed of the journal that it goes on with; undefined: its own. */
   readonly randomSeed?: Uint64Halves | undefined;
   /** The id that the handler is told, if it is not its own: that of an event that is sent again. */

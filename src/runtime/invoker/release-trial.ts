@@ -5,6 +5,7 @@ import {
   type DeploymentId,
   decodeOutput,
   type InvocationId,
+  type InvocationResult,
   isExclusive,
   type ReleaseBlocker,
   type ReleaseSide,
@@ -27,8 +28,10 @@ export interface TrialFacts extends Placement {
   readonly isFirst: boolean;
   /** An attempt before it has failed, and the invocation has not suspended since. */
   readonly isRetry: boolean;
-  /** An earlier attempt has recorded an error as the result. */
-  readonly hasFailedOutput?: boolean;
+  /** The result that an earlier attempt has recorded. */
+  readonly output?: InvocationResult | undefined;
+  /** Of a batch: how many items of its result each call gets. */
+  readonly parts?: readonly number[] | undefined;
   /** The invocation itself, or a caller that waits for it. */
   readonly blocker?: ReleaseBlocker | undefined;
 }
@@ -100,7 +103,8 @@ export function joinRelease(
     handler,
     isFirst: active.attemptCount === 1 && entries.length === 1,
     isRetry: active.lastFailure !== undefined,
-    hasFailedOutput: output !== undefined && decodeOutput(output.body).kind === "failure",
+    output: output && decodeOutput(output.body),
+    parts: input.group?.parts,
     blocker,
   });
   const isNew = placement.deploymentId === release.deploymentId;
@@ -119,7 +123,7 @@ function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
   return invokedBy?.kind === "service" ? invokedBy.side : undefined;
 }
 
-function blockedBy({ groupMode, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
-  if (SINGLETON_MODES.some((mode) => mode === groupMode)) return "singleton";
+function blockedBy({ group, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
+  if (SINGLETON_MODES.some((mode) => mode === group?.mode)) return "singleton";
   return isExclusive(target) ? "key" : undefined;
 }

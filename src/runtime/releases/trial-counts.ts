@@ -1,5 +1,5 @@
 import type { Clock } from "#base/clock";
-import type { AttemptEvent } from "#core/model/index";
+import { type AttemptEvent, divideList, type InvocationResult } from "#core/model/index";
 import type {
   AttemptResult,
   Trial,
@@ -74,7 +74,7 @@ class OpenTrial implements Trial {
     this.#clock = clock;
     this.#isNew = facts.deploymentId === facts.release.deploymentId;
     this.#cell = cellOf(this.#isNew, facts.group);
-    this.#isTerminal = facts.hasFailedOutput === true;
+    this.#isTerminal = facts.output !== undefined && this.#isFailure(facts.output);
     this.#startMs = clock.monotonicMs();
     if (facts.isFirst) this.#count("calls");
     if (!facts.isRetry) counts.open.add(this);
@@ -87,8 +87,13 @@ class OpenTrial implements Trial {
   note(events: readonly AttemptEvent[]): void {
     for (const event of events) {
       if (event.kind === "command" && event.command.kind === "output")
-        this.#isTerminal = event.command.result.kind === "failure";
+        this.#isTerminal = this.#isFailure(event.command.result);
     }
+  }
+
+  #isFailure(result: InvocationResult): boolean {
+    const { parts = [] } = this.#facts;
+    return result.kind === "failure" || (parts.length > 0 && !divideList(result.value, parts));
   }
 
   end(result: AttemptResult | "abandoned", failure?: TrialFailure): void {

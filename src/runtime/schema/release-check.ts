@@ -39,10 +39,13 @@ export function checkSides(
   if (!isBreakingAllowed)
     refuse("breaking", "Change that in a release of its own, or allow it with breaking");
   const notes = named(differences.map(({ text, effect }) => `${text}: ${effect}`));
-  return [...notes, ...findCrossings(services.filter(({ name }) => latest.has(name)))];
+  return [
+    ...notes,
+    ...findCrossings(services.flatMap(({ name }) => latest.get(name)?.service ?? [])),
+  ];
 }
 
-/** Says where a call does not stay on the side of its caller. */
+/** Says where a call does not stay on the side of its caller. The old side decides the groups. */
 function findCrossings(shared: readonly StoredService[]): readonly string[] {
   const keyed = shared.filter(({ type }) => type !== "service").map(({ name }) => name);
   const grouped = shared.flatMap(({ name, type, metadata, handlers }) =>
@@ -137,6 +140,6 @@ function compareSettings(
     public: options.public !== false,
   }));
   if (isDeepStrictEqual(own, old)) return [];
-  const text = `${name} has other settings of access, limits, scope, expiry or index`;
+  const text = `${name} has other settings of access, limits, groups, scope, expiry or index`;
   return [{ text, effect: AT_PROMOTION, severity: "none" }];
 }

@@ -308,3 +308,11 @@ describe("an operation on a filter", () => {
     expect(refused.json.message).toContain(message);
   });
 });
+
+test("a debounce for a whole service names the handlers whose own groups it replaces", async () => {
+  const words = ["services", "config", "patch", "Bank", "--debounce", "quiet=1s", "--dry-run"];
+
+  const said = await outputOf(words, { env: { RESTATE_ADMIN_URL: node.admin } });
+
+  expect(said).toMatch(/handler batch +batch max-wait=1h +debounce quiet=1s/);
+});

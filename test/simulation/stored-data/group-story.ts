@@ -82,4 +82,11 @@ export async function groupsOfKeys(partition: TestPartition): Promise<void> {
   await call("replaced", "render", { singleton: "replace" });
   await call("dropped", "render", { singleton: "replace" });
   await call("newest", "render", { singleton: "replace" });
+
+  const to = { ...objectTarget("site"), handler: "crawl" };
+  const made = groupedCall(local("page"), { singleton: "join" }, "1", { target: to }).flow;
+  const flow = { cost: [], group: made?.group && { ...made.group, id: local("of-crawl") } };
+  await partition.apply(invoke(local("page"), { target: to, flow }));
+  const invokedBy = { kind: "service", invocationId: local("page"), target: to } as const;
+  await partition.apply(invoke(local("sequel"), { target: to, flow, invokedBy, mode: "send" }));
 }

@@ -88,6 +88,7 @@ const NAMES = {
     priority: true,
     sender: true,
     isAwaited: true,
+    isSequel: true,
     isOfKey: true,
   } satisfies Every<Exclude<Sparse<Member>, "isRecord">>,
   review: { reviewed: true, held: true, neverStarted: true } satisfies Every<

@@ -3,6 +3,7 @@ import { parse as parseToml, stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
 import type { ExpiryForecast } from "#core/api-types/expiry";
 import { printReports, type ServiceReply } from "#core/api-types/registry";
+import { POLICY_FIELDS } from "#core/model/flow-metadata";
 import { SERVICE_SETTINGS } from "#core/model/index";
 import { LASTING_SETTINGS } from "#core/model/object-settings";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
@@ -93,6 +94,7 @@ async function applyChanges(
   const rows = [
     ...changes.map(([name, value]) => [name, printed(present(name)), printed(value)]),
     ...withdraw.map((name) => [name, printed(service[name]), "as its metadata says"]),
+    ...replacedGroups(service, Object.fromEntries(changes)),
   ];
   const body = { ...Object.fromEntries(changes), ...(withdraw.length > 0 && { withdraw }) };
   const path = urlPath`/services/${service.name}`;
@@ -125,6 +127,19 @@ async function applyChanges(
   for (const line of [...inForce, ...warnings]) run.note(line);
   noteLasting(run, changed);
   return 0;
+}
+
+/** A row for each handler's own debounce, batch or singleton that the changes put out of force. */
+function replacedGroups({ handlers }: ServiceReply, changes: Readonly<Record<string, unknown>>) {
+  const chosen = POLICY_FIELDS.find((field) => changes[field]);
+  const fields = POLICY_FIELDS.filter((field) => chosen !== undefined || field in changes);
+  const instead = chosen === undefined ? "none" : `${chosen} ${changes[chosen]}`;
+  return handlers.flatMap(({ name, metadata }) =>
+    fields.flatMap((field) => {
+      const own = metadata?.[`stet.${field}`];
+      return own === undefined ? [] : [[`handler ${name}`, `${field} ${own}`, instead]];
+    }),
+  );
 }
 
 function readSettings(text: string): Readonly<Record<string, unknown>> {

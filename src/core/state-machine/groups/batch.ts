@@ -20,6 +20,7 @@ import {
   unpackParts,
 } from "#core/model/index";
 import { acceptRequest } from "../accept-request.ts";
+import type { Ending } from "../completion.ts";
 import { ruledLevels } from "../flow-control/levels.ts";
 import { ownPaths } from "../flow-control/ticket-plan.ts";
 import { addUnits, countOf } from "../flow-control/units.ts";
@@ -114,18 +115,35 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
   };
 }
 
+/** The part of each call in the result of a batch; undefined if that has another shape. */
+function divide(value: Uint8Array, parts: readonly number[]): readonly Uint8Array[] | undefined {
+  // The leader has divided an encrypted list, and put the whole before its parts.
+  const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
+  return values?.length === parts.length ? values : undefined;
+}
+
+function wrongShape(id: InvocationId, parts: readonly number[]): InvocationResult {
+  const items = parts.reduce((sum, length) => sum + length, 0);
+  const message =
+    `the handler of the batch ${id} must return nothing, ` +
+    `or a JSON list with one item for each of its ${items} inputs (stet.batch)`;
+  return { kind: "failure", failure: failureOf(500, message) };
+}
+
+/** A batch whose result cannot be divided fails like its calls, so that operators find it. */
+export function checkShape({ state }: Turn, ending: Ending): Ending {
+  const { id, status, result } = ending;
+  const parts = status.metadata.flow?.group?.parts ?? [];
+  if (parts.length === 0 || result.kind !== "success" || !hasWaitRule(state)) return ending;
+  return divide(result.value, parts) ? ending : { ...ending, result: wrongShape(id, parts) };
+}
+
 /** Answers each call of a batch with its part of the list that the handler has returned. */
 export function shareParts(turn: Turn, id: InvocationId, group: Group, value: Uint8Array): void {
   const { followers, parts } = group;
-  // The leader has divided an encrypted list, and put the whole before its parts.
-  const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
-  if (values?.length !== followers.length) {
-    const items = parts.reduce((sum, length) => sum + length, 0);
-    const message =
-      `the handler of the batch ${id} must return nothing, ` +
-      `or a JSON list with one item for each of its ${items} inputs (stet.batch)`;
-    const result: InvocationResult = { kind: "failure", failure: failureOf(500, message) };
-    share(turn, id, group, { result, hasRun: true });
+  const values = divide(value, parts);
+  if (values === undefined) {
+    share(turn, id, group, { result: wrongShape(id, parts), hasRun: true });
     return;
   }
   const runId = hasWaitRule(turn.state) ? id : undefined;

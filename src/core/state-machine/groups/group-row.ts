@@ -22,6 +22,8 @@ export interface Member {
   readonly sender?: string | undefined;
   /** Its sender waits for its result. */
   readonly isAwaited?: boolean | undefined;
+  /** A run of its own `join` or `refuse` singleton has sent it, so it gets a run for itself. */
+  readonly isSequel?: boolean | undefined;
   /** As in `CallGroup`. */
   readonly isOfKey?: boolean | undefined;
 }

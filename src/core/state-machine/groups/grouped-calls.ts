@@ -11,8 +11,8 @@ import {
 } from "#core/model/index";
 import { dropWaitingExpiry } from "../objects/expiry.ts";
 import type { Turn } from "../turn.ts";
-import type { OpenGroup } from "./group-row.ts";
-import { earlierRunId, emptyGroup, runNewest } from "./runs.ts";
+import type { Group, Member, OpenGroup } from "./group-row.ts";
+import { earlierRunId, runNext } from "./runs.ts";
 import { closeWindow } from "./window.ts";
 
 /** With more open groups than this, the oldest one of a key runs early. It bounds a record. */
@@ -66,8 +66,12 @@ export function startEarlierCalls(turn: Turn, call: InvocationMetadata): void {
       return member.call !== undefined || member.sender === sender || handler === target.handler;
     });
   const due = others.filter(goesFirst);
-  invocations.expect(due.flatMap(({ id }) => groups.get(id)?.waiting.at(-1)?.id ?? []));
+  invocations.expect(due.flatMap(({ id }) => nextRunners(groups.get(id)?.waiting ?? [])));
   for (const { id } of due) startWaiting(turn, id);
+}
+
+function nextRunners(waiting: readonly Member[]): readonly InvocationId[] {
+  return (waiting[0]?.isSequel === true ? waiting : waiting.slice(-1)).map(({ id }) => id);
 }
 
 /** Undefined for clients, which Stet cannot tell apart. */
@@ -76,7 +80,7 @@ export function senderOf({ invokedBy }: InvocationMetadata): string | undefined 
   return invokedBy.kind === "service" ? invokedBy.invocationId : undefined;
 }
 
-/** The next run of a singleton becomes its runner. The key keeps it behind the present one. */
+/** The next runs of a singleton queue for the key, and the last of them becomes its runner. */
 function startWaiting(turn: Turn, id: InvocationId): void {
   const { groups } = turn.state;
   const group = groups.get(id);
@@ -85,9 +89,10 @@ function startWaiting(turn: Turn, id: InvocationId): void {
     closeWindow(turn, id, group);
     return;
   }
-  const { service, runner, followers, waiting } = group;
-  if (runner !== undefined && followers.length > 0) {
-    groups.put(earlierRunId(id, runner), { ...group, waiting: [] });
+  if (group.runner !== undefined && group.followers.length > 0) {
+    groups.put(earlierRunId(id, group.runner), { ...group, waiting: [] });
   }
-  runNewest(turn, id, emptyGroup(service), waiting);
+  for (let rest: Group | undefined = group; rest?.waiting.length; rest = groups.get(id)) {
+    runNext(turn, id, rest);
+  }
 }

@@ -2,7 +2,7 @@
 import type { Turn } from "../turn.ts";
 import { shareParts } from "./batch.ts";
 import type { GroupMessage, Member } from "./group-row.ts";
-import { earlierRunId, emptyGroup, runNewest, share } from "./runs.ts";
+import { earlierRunId, emptyGroup, runNewest, runNext, share } from "./runs.ts";
 import { joinSingleton } from "./singleton.ts";
 import { joinWindow, removeTimer } from "./window.ts";
 
@@ -28,7 +28,7 @@ export function leaveGroup(
   const homeId = earlierId && groups.get(earlierId) !== undefined ? earlierId : targetId;
   const group = groups.get(homeId);
   if (group === undefined) return;
-  const { service, runner, followers, waiting, parts } = group;
+  const { runner, followers, waiting, parts } = group;
   if (runner === undefined || isOther(runner)) {
     const rest = {
       ...group,
@@ -60,5 +60,5 @@ export function leaveGroup(
   const run = { runner: hasRun || parts.length === 0 ? runner : undefined, followers };
   if (result?.kind === "success" && parts.length > 0) shareParts(turn, homeId, group, result.value);
   else if (result !== undefined) share(turn, homeId, run, { result, hasRun });
-  runNewest(turn, homeId, emptyGroup(service), waiting);
+  runNext(turn, homeId, group);
 }

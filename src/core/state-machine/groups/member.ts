@@ -10,6 +10,7 @@ import {
   type InvocationRequest,
   type InvocationResult,
   type InvocationStatus,
+  instanceOf,
   isExclusive,
   KILLED,
 } from "#core/model/index";
@@ -72,6 +73,7 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
       priority: metadata.flow?.priority,
       sender: senderOf(metadata),
       isAwaited: sinks.length > 0 || undefined,
+      isSequel: (group.isOfKey && isSentBySelf(metadata)) || undefined,
       isOfKey: group.isOfKey,
     }),
   };
@@ -84,6 +86,14 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
   } else {
     send(turn, message);
   }
+}
+
+/** The sender may no longer be the runner of its key's singleton, since the next run has queued. */
+function isSentBySelf({ invokedBy, target, executionTimeMs }: InvocationMetadata): boolean {
+  if (invokedBy.kind !== "service" || executionTimeMs !== undefined) return false;
+  const sender = invokedBy.target;
+  if (sender.handler !== target.handler || !isExclusive(sender)) return false;
+  return instanceOf(sender) === instanceOf(target);
 }
 
 function seated(candidate: Candidate, seat: InvocationMetadata["seat"]): Candidate {

@@ -58,6 +58,12 @@ export function runNewest(
   tell(turn, homeId, runner, { order: "run", priority });
 }
 
+/** Starts the next run of a singleton: one for all waiting calls, or that of the oldest sequel. */
+export function runNext(turn: Turn, homeId: InvocationId, { service, waiting }: Group): void {
+  const count = waiting[0]?.isSequel === true ? 1 : waiting.length;
+  runNewest(turn, homeId, { service, waiting: waiting.slice(count) }, waiting.slice(0, count));
+}
+
 function priorityOf({ priority = PRIORITIES.usual }: Member): number {
   return priority;
 }

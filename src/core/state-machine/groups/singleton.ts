@@ -20,9 +20,12 @@ const REPEAT_AFTER_MS = 60_000;
 export function joinSingleton(
   turn: Turn,
   known: Group,
-  { targetId: homeId, member, group: { mode } }: GroupMessage & { readonly kind: "join-group" },
+  message: GroupMessage & { readonly kind: "join-group" },
 ): void {
+  const { targetId: homeId } = message;
+  const { mode } = message.group;
   const { runner, followers, waiting, toldAtMs = 0 } = known;
+  const member = withSequel(message, runner);
   if (runner === undefined) {
     runNewest(turn, homeId, known, [member]);
     return;
@@ -32,18 +35,16 @@ export function joinSingleton(
     tell(turn, homeId, runner, { order: "run" });
     group = { ...group, toldAtMs: turn.nowMs };
   }
-  // A runner that sends the next page must not have it answered, or refused, by its own run.
-  const isSequel = member.sender === runner.id && member.isAwaited !== true;
-  if (mode === "refuse" && !(isSequel && waiting.length === 0)) {
-    const message = `another call of this group is unfinished (stet.singleton): ${runner.id}`;
-    refuse(turn, member, failureOf(409, message));
+  if (mode === "refuse" && member.isSequel !== true) {
+    const text = `another call of this group is unfinished (stet.singleton): ${runner.id}`;
+    refuse(turn, member, failureOf(409, text));
   } else if (mode === "replace") {
     if (hasWaitRule(turn.state)) tell(turn, homeId, runner, { order: "replace" });
     // A second signal would interrupt the compensations of the runner.
     else if (known.isReplaced !== true) tell(turn, homeId, runner, { order: "cancel" });
     for (const replaced of waiting) tell(turn, homeId, replaced, { order: "cancel" });
     group = { ...group, waiting: [member], isReplaced: true };
-  } else if (mode === "next" || isSequel) {
+  } else if (mode === "next" || member.isSequel === true) {
     // The oldest gives way, since the next run must have the newest input.
     const isFull = waiting.length >= GROUP_CALLS_MAX;
     if (isFull) refuse(turn, waiting[0] as Member, GROUP_FULL);
@@ -54,4 +55,15 @@ export function joinSingleton(
     group = { ...group, followers: [...followers, member] };
   }
   if (group !== known) turn.state.groups.put(homeId, group);
+}
+
+/** A runner that sends the next page must not have it answered, or refused, by its own run. */
+function withSequel(
+  { member, group: { mode } }: GroupMessage & { readonly kind: "join-group" },
+  runner: Member | undefined,
+): Member {
+  if (member.sender === undefined) return member;
+  const isOwn = member.isSequel === true || member.sender === runner?.id;
+  const isSequel = isOwn && member.isAwaited !== true && (mode === "join" || mode === "refuse");
+  return { ...member, isSequel: isSequel || undefined };
 }

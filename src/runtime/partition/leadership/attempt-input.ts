@@ -48,7 +48,7 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
     invokedBy: metadata.invokedBy,
     createdAtMs: metadata.createdAtMs,
     runningAtMs: status.runningAtMs,
-    groupMode: metadata.flow?.group?.mode,
+    group: metadata.flow?.group,
     randomSeed: metadata.randomSeed,
     shownId:
       metadata.restartedFrom && isEventService(metadata.target.service)

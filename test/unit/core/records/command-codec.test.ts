@@ -156,6 +156,7 @@ const member = fc.record({
   priority: optional(uint),
   sender: optional(text),
   isAwaited: optional(fc.boolean()),
+  isSequel: optional(fc.boolean()),
   isOfKey: optional(fc.boolean()),
 });
 const group = fc.record({

@@ -119,23 +119,36 @@ test.each([{ debounce: "quiet=1s" }, { batch: "quiet=1s" }, { singleton: "join" 
   },
 );
 
+test("a batch whose result cannot be divided fails, and its calls name it", async () => {
+  const cluster = await GroupCluster.start();
+  for (const name of ["a", "b"]) await cluster.call(name, { batch: "max=2, max-wait=1s" }, "[1]");
+  const [runId = idOf("")] = (await cluster.running()).keys();
+
+  await cluster.finishAll('{"written":2}');
+
+  const failed = { result: { failure: { code: 500 } } };
+  expect(await cluster.plain.of(runId).invocation(runId)).toMatchObject(failed);
+  const named = { metadata: { flow: { group: { runId } } } };
+  expect(await cluster.statusOf("a")).toMatchObject({ ...failed, ...named });
+});
+
 describe.each(["join", "refuse"])("with %s, a call that the running one has made", (singleton) => {
   const invokedBy = { kind: "service", invocationId: idOf("1"), target: target() } as const;
 
   test("runs next if it was sent", async () => {
     const cluster = await GroupCluster.start();
     await cluster.call("1", { singleton });
-    const request = groupedCall(idOf("2"), { singleton }, "2", { invokedBy });
-    await cluster.apply(
-      cluster.plain.of(request.id),
-      invoke(request.id, { ...request, mode: "send" }),
-    );
-    await cluster.settle();
-    expect(await cluster.inputs()).toEqual(['"1"']);
+    for (const page of ["2", "3"]) {
+      const request = groupedCall(idOf(page), { singleton }, page, { invokedBy });
+      const sent = invoke(request.id, { ...request, mode: "send" });
+      await cluster.apply(cluster.plain.of(request.id), sent);
+      await cluster.settle();
+    }
 
-    await cluster.finishAll();
-
-    expect(await cluster.inputs()).toEqual(["2"]);
+    for (const page of ['"1"', "2", "3"]) {
+      expect(await cluster.inputs()).toEqual([page]);
+      await cluster.finishAll();
+    }
   });
 
   test("does not run if it has a caller", async () => {

@@ -26,7 +26,8 @@ function requestOf(word: string, index: number): InvocationRequest {
   const [handler = "", item, sender] = word.split(/[:@]/);
   const to = { ...objectTarget(), handler: handler.replace("-now", "") };
   const texts = HANDLERS[handler as keyof typeof HANDLERS] ?? {};
-  const invokedBy = sender && { kind: "service", invocationId: idOf(sender), target: target() };
+  const from = handler === "crawl" ? to : target();
+  const invokedBy = sender && { kind: "service", invocationId: idOf(sender), target: from };
   const change = { target: to, ...(invokedBy && { invokedBy }) } as Partial<InvocationRequest>;
   return groupedCall(idOf(`${index}`), texts, `[${item}]`, change);
 }
@@ -67,6 +68,8 @@ test.each([
   // A new version of the handler has no debounce.
   ["save:1@a save-now:2@b", "[1] [2]"],
   ["field:1 field:2 field:1 plain:3", "[1] [2] [3]"],
+  ["crawl:1 crawl:2@0 crawl:3@0 crawl:9", "[1] [2] [3]"],
+  ["crawl:1 crawl:2@0 crawl:3@0 plain:4@0 crawl:5@0", "[1] [2] [3] [4] [5]"],
   ["sync:1 plain:2", "[1] [2]"],
   ["sync:1 sync:2 sync:3 plain:4 sync:5", "[1] [3] [4] [5]"],
   ["sync:1 sync:2@a plain:3 sync:4@b", "[1] [3] [4]"],

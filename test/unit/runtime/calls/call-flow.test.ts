@@ -13,6 +13,8 @@ import { schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules, ignoredMetadata } from "#node/partition-rules";
 import { readUsed } from "#runtime/calls/call-flow";
+import { planAttempt } from "#runtime/invoker/attempt-plan";
+import type { AttemptInput } from "#runtime/invoker/index";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/call-resolver";
@@ -172,10 +174,21 @@ describe("a call", () => {
     const template = registry.view().resolveHandler("Model", "ask")?.flow?.used ?? [];
     const reported: string[] = [];
 
-    const used = readUsed(template, Buffer.from(result), (_, detail) => reported.push(detail));
+    const used = readUsed(template, [Buffer.from(result)], (_, detail) => reported.push(detail));
 
     expect(used.join(" ")).toBe(units);
     expect(reported).toEqual(reports.map((text) => expect.stringContaining(text)));
+  });
+
+  test("in a batch has used what the parts of all calls say together", async () => {
+    const { register, registry } = await start();
+    await register({ "stet.batch": "max-wait=1s", "stet.used": "tokens={$[0].n}" });
+    const input = { target: { service: "Model", handler: "ask" }, group: { parts: [1, 2] } };
+
+    const planned = planAttempt(input as unknown as AttemptInput, registry.view(), 7);
+
+    const result = Buffer.from('[{"n": 100}, {"n": 20}, {"n": 3}]');
+    expect(planned.ok && planned.plan.used?.(result)).toEqual([["tokens", 120]]);
   });
 
   test("takes {scope} from its address for a limit, and from its input for an amount", async () => {

@@ -80,6 +80,15 @@ test("a call counts by the error that it has recorded under another leader", () 
   expect(figures()).toMatchObject({ calls: 1, terminal: 1, succeeded: 0 });
 });
 
+test("a batch whose result is no list has ended with an error", () => {
+  const { node, figures } = open();
+
+  node.invoke(SERVICE, { group: { mode: "batch", parts: [1, 1] } });
+  answer(node.stream);
+
+  expect(figures()).toMatchObject({ calls: 1, terminal: 1, succeeded: 0 });
+});
+
 test("a call that its retry policy kills has ended with an error", () => {
   const { node, figures } = open();
   const { options } = node.schema;
