@@ -46,6 +46,10 @@ export interface CallGroup extends GroupPolicy {
   readonly parts: readonly number[];
   /** All calls of the group need one object key, so the group has its home with that object. */
   readonly isOfKey?: boolean | undefined;
+  /** Its caller waits for the result, and so hears a refusal. */
+  readonly isAwaited?: boolean | undefined;
+  /** A run of the same singleton has sent it without a delay. */
+  readonly isSequel?: boolean | undefined;
   /** Only of an ended call: the invocation that has run for it, or that was to. */
   readonly runId?: InvocationId | undefined;
   /** Only of a call that has ended without a start: whether a repeat of it is a new try. */

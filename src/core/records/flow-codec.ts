@@ -76,6 +76,8 @@ export const callGroupCodec = message<CallGroup>({
   isOfKey: optional(8, bool),
   runId: optional(9, text<InvocationId>()),
   isRefused: optional(10, bool),
+  isAwaited: optional(11, bool),
+  isSequel: optional(12, bool),
 });
 
 export const callFlowCodec = message<CallFlow>({

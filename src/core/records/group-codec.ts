@@ -30,9 +30,8 @@ const memberCodec = message<Member>({
   isRecord: optional(4, bool),
   priority: optional(5, uint),
   sender: optional(6, string),
-  isAwaited: optional(7, bool),
+  isSequel: optional(7, bool),
   isOfKey: optional(8, bool),
-  isSequel: optional(9, bool),
 });
 
 const windowCodec = message<Window>({

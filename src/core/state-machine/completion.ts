@@ -28,7 +28,7 @@ import {
 import { hasWaitRule } from "./flow-control/wait-rule.ts";
 import { checkShape } from "./groups/batch.ts";
 import { uncountGroupedCall } from "./groups/grouped-calls.ts";
-import { reportEnd, withEnd } from "./groups/member.ts";
+import { changeGroup, reportEnd } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
 import { finishExpiry, hasDoneItsWork } from "./objects/expiry.ts";
 import { afterChange, beforeChange } from "./objects/state-changes.ts";
@@ -96,7 +96,7 @@ function endingWithoutRun(
 ): Ending {
   const { sinks, modifiedAtMs } = waiting;
   const { inboxedAtMs, resumed } = waiting.kind === "inboxed" ? waiting : NOT_INBOXED;
-  const metadata = withEnd(waiting.metadata, hasWaitRule(turn.state) ? { isRefused } : {});
+  const metadata = changeGroup(waiting.metadata, hasWaitRule(turn.state) ? { isRefused } : {});
   const facts = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
   const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...facts };
   return { id, status: { kind: "paused", ...status }, result, ...facts };
@@ -104,22 +104,20 @@ function endingWithoutRun(
 
 const NOT_INBOXED = { inboxedAtMs: undefined, resumed: undefined };
 
-/**
- * Ends a call that a limit or its group has refused, and keeps that result like that of a run.
- *
- * @param isHeard its caller gets the refusal and tries again, so no restart may run its input
- */
+/** Ends a call that a limit or its group has refused, and keeps that result like that of a run. */
 export function completeRefused(
   turn: Turn,
   id: InvocationId,
   status: InboxedStatus,
-  { result, isHeard }: { readonly result: InvocationResult; readonly isHeard: boolean },
+  result: InvocationResult,
 ): void {
   const { metadata } = status;
+  const { parts = [], isAwaited } = metadata.flow?.group ?? {};
   // The calls of a batch keep its refusal, and each of them is repeated or restarted by itself.
-  const isBatch = hasWaitRule(turn.state) && (metadata.flow?.group?.parts.length ?? 0) > 0;
+  const isBatch = parts.length > 0 && hasWaitRule(turn.state);
   const completionMs = isBatch ? 0 : metadata.retention.completionMs;
-  const retention = isBatch || isHeard ? { completionMs, journalMs: 0 } : metadata.retention;
+  // A caller that hears the refusal tries again, so no restart may run the same input.
+  const retention = isBatch || isAwaited ? { completionMs, journalMs: 0 } : metadata.retention;
   const refused = { ...status, metadata: { ...metadata, retention } };
   keepUnstarted(turn, id, refused, { result, isRefused: true });
 }

@@ -1,6 +1,7 @@
 /** The chapter of the story in which calls are debounced, batched and kept from overlapping. */
 import type { FlowTexts } from "#core/model/flow-metadata";
 import { type CallFlow, type CallGroup, type InvocationId, NO_OPTIONS } from "#core/model/index";
+import { changeGroup } from "#core/state-machine/groups/member";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { effectsOf, type TestPartition } from "#fixtures/partition";
 import {
@@ -88,5 +89,6 @@ export async function groupsOfKeys(partition: TestPartition): Promise<void> {
   const flow = { cost: [], group: made?.group && { ...made.group, id: local("of-crawl") } };
   await partition.apply(invoke(local("page"), { target: to, flow }));
   const invokedBy = { kind: "service", invocationId: local("page"), target: to } as const;
-  await partition.apply(invoke(local("sequel"), { target: to, flow, invokedBy, mode: "send" }));
+  const sent = changeGroup({ target: to, flow, invokedBy }, { isSequel: true });
+  await partition.apply(invoke(local("sequel"), { ...sent, mode: "send" }));
 }

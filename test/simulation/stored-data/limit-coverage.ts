@@ -79,15 +79,18 @@ const NAMES = {
     Sparse<Extract<PermitRequest, { kind: "acquire" }>>
   >,
   rule: { handlerLimits: true, released: true } satisfies Every<Sparse<WaitRule>>,
-  group: { isOfKey: true, runId: true, isRefused: true } satisfies Every<
-    Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts">
-  >,
+  group: {
+    isOfKey: true,
+    isAwaited: true,
+    isSequel: true,
+    runId: true,
+    isRefused: true,
+  } satisfies Every<Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts">>,
   seat: { isCounted: true, replacedAtMs: true } satisfies Every<Sparse<GroupSeat>>,
   member: {
     call: true,
     priority: true,
     sender: true,
-    isAwaited: true,
     isSequel: true,
     isOfKey: true,
   } satisfies Every<Exclude<Sparse<Member>, "isRecord">>,

@@ -93,7 +93,7 @@ async function withoutAnswered(run: Run, chosen: readonly Chosen[]): Promise<rea
     if (view?.answered_by && all.has(view.answered_by)) answered.add(id);
   });
   if (answered.size > 0)
-    run.note(`Left out, since the run of their group restarts: ${answered.size}`);
+    run.note(`Left out, since the run that has answered them is chosen too: ${answered.size}`);
   return chosen.filter(({ id }) => !answered.has(id));
 }
 

@@ -2,6 +2,7 @@ import type { CallFlow, InvocationId, InvocationRequest, ResolvedCall } from "#c
 import { isEventService, NOTIFICATION_TYPES } from "#core/model/index";
 import { eventIdOf } from "../event-rules.ts";
 import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
+import { markSequel } from "../groups/member.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
@@ -34,7 +35,8 @@ export function applyOneWayCall(
   { call, invocationIdCompletionId, invokeTimeMs }: JournalCommandOf<"one-way-call">,
 ): void {
   const executionTimeMs = invokeTimeMs > turn.nowMs ? invokeTimeMs : undefined;
-  const request = requestOf(turn, issuer, call, executionTimeMs);
+  const made = requestOf(turn, issuer, call, executionTimeMs);
+  const request = markSequel(turn, made, issuer.status.metadata);
   announceCallee(issuer, request.id, invocationIdCompletionId);
   send(turn, { kind: "invoke", request, sink: undefined });
 }

@@ -173,7 +173,7 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
   const isKept = !isHeard && (hasWaitRule(turn.state) || !isWorkflowRun(target));
   if (isKept || keepsEveryResult(turn, status.metadata)) {
-    completeRefused(turn, id, status, { result, isHeard });
+    completeRefused(turn, id, status, result);
     return;
   }
   // Nothing remembers its request, so a repeat of that is a new try.

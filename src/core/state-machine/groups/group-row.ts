@@ -20,8 +20,6 @@ export interface Member {
   readonly priority?: number | undefined;
   /** The id of the invocation or subscription that has made the call. Clients have none. */
   readonly sender?: string | undefined;
-  /** Its sender waits for its result. */
-  readonly isAwaited?: boolean | undefined;
   /** A run of its own `join` or `refuse` singleton has sent it, so it gets a run for itself. */
   readonly isSequel?: boolean | undefined;
   /** As in `CallGroup`. */

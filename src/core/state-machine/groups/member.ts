@@ -2,6 +2,7 @@
 import { assertPresent } from "#base/assert";
 import {
   CANCELED,
+  type CallFlow,
   type CallGroup,
   decodeInputPayload,
   type InboxedStatus,
@@ -10,7 +11,6 @@ import {
   type InvocationRequest,
   type InvocationResult,
   type InvocationStatus,
-  instanceOf,
   isExclusive,
   KILLED,
 } from "#core/model/index";
@@ -32,6 +32,13 @@ import {
 import { joinGroup } from "./home.ts";
 import { replace } from "./replacement.ts";
 
+const OF_NEW_CALL = {
+  isAwaited: undefined,
+  isSequel: undefined,
+  runId: undefined,
+  isRefused: undefined,
+};
+
 /** Lets a call in whose time has come: through its group, if it has one. */
 export function enter(turn: Turn, candidate: Candidate): void {
   const { metadata } = candidate;
@@ -47,13 +54,15 @@ export function enter(turn: Turn, candidate: Candidate): void {
   else join(turn, candidate, group);
 }
 
-function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
+function join(turn: Turn, candidate: Candidate, given: CallGroup): void {
   const { service, handler, serviceType } = candidate.metadata.target;
-  const isFormat6 = group.isOfKey === true || hasWaitRule(turn.state);
+  const isFormat6 = given.isOfKey === true || hasWaitRule(turn.state);
+  const group = isFormat6 && candidate.sinks.length > 0 ? { ...given, isAwaited: true } : given;
   const isCounted = (isFormat6 && serviceType === "virtual-object") || undefined;
   const ticket = turn.state.nextSequence();
   const seat = { homeId: group.id, ticket, isCounted };
-  const { id, metadata, sinks, resumed } = seated(candidate, seat);
+  const { id, sinks, resumed } = candidate;
+  const metadata = { ...changeGroup(candidate.metadata, group), seat };
   turn.state.invocations.put(id, {
     kind: "inboxed",
     metadata,
@@ -72,8 +81,6 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
     ...(isFormat6 && {
       priority: metadata.flow?.priority,
       sender: senderOf(metadata),
-      isAwaited: sinks.length > 0 || undefined,
-      isSequel: (group.isOfKey && isSentBySelf(metadata)) || undefined,
       isOfKey: group.isOfKey,
     }),
   };
@@ -86,14 +93,6 @@ function join(turn: Turn, candidate: Candidate, group: CallGroup): void {
   } else {
     send(turn, message);
   }
-}
-
-/** The sender may no longer be the runner of its key's singleton, since the next run has queued. */
-function isSentBySelf({ invokedBy, target, executionTimeMs }: InvocationMetadata): boolean {
-  if (invokedBy.kind !== "service" || executionTimeMs !== undefined) return false;
-  const sender = invokedBy.target;
-  if (sender.handler !== target.handler || !isExclusive(sender)) return false;
-  return instanceOf(sender) === instanceOf(target);
 }
 
 function seated(candidate: Candidate, seat: InvocationMetadata["seat"]): Candidate {
@@ -128,19 +127,29 @@ export function forRestart(metadata: InvocationMetadata): InvocationMetadata {
   const { flow } = metadata;
   if (flow?.group === undefined) return metadata;
   const isSingleton = flow.group.mode !== "debounce" && flow.group.mode !== "batch";
-  const group = isSingleton ? { ...flow.group, runId: undefined, isRefused: undefined } : undefined;
+  const group = isSingleton ? { ...flow.group, ...OF_NEW_CALL } : undefined;
   return { ...metadata, seat: undefined, flow: { ...flow, group } };
 }
 
-/** Notes in the metadata of a grouped call how it has ended. */
-export function withEnd(
-  metadata: InvocationMetadata,
-  end: Pick<CallGroup, "runId" | "isRefused">,
-): InvocationMetadata {
-  const { flow } = metadata;
-  return flow?.group
-    ? { ...metadata, flow: { ...flow, group: { ...flow.group, ...end } } }
-    : metadata;
+/** Changes what a call knows of its group, if it has one. */
+export function changeGroup<Call extends { readonly flow: CallFlow | undefined }>(
+  call: Call,
+  change: Partial<CallGroup>,
+): Call {
+  const { flow } = call;
+  return flow?.group ? { ...call, flow: { ...flow, group: { ...flow.group, ...change } } } : call;
+}
+
+/** Marks a call that a singleton sends to itself. It may reach the group after its sender's end. */
+export function markSequel(
+  { state }: Turn,
+  request: InvocationRequest,
+  sender: InvocationMetadata,
+): InvocationRequest {
+  const id = request.flow?.group?.id;
+  const isOwn = id !== undefined && id === sender.flow?.group?.id && hasWaitRule(state);
+  const isSequel = isOwn && request.executionTimeMs === undefined;
+  return isSequel ? changeGroup(request, { isSequel }) : request;
 }
 
 /** Runs or cancels a call, as its group has decided. Each order may come more than once. */
@@ -181,11 +190,13 @@ export function takeResult(
   if (!waitsInGroup(status) || status.queue.sequence !== ticket) return;
   uncountGroupedCall(turn, status.metadata);
   // The group has forgotten it, and needs no report.
-  const left = { ...status, metadata: { ...withEnd(status.metadata, { runId }), seat: undefined } };
+  const left = {
+    ...status,
+    metadata: { ...changeGroup(status.metadata, { runId }), seat: undefined },
+  };
   const result = message.result as InvocationResult;
-  const isHeard = status.sinks.length > 0;
   if (completionId !== REFUSED) completeWithShared(turn, id, left, result);
-  else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, { result, isHeard });
+  else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, result);
   else completeUnstarted(turn, id, left, result);
 }
 

@@ -44,7 +44,10 @@ export function joinSingleton(
     else if (known.isReplaced !== true) tell(turn, homeId, runner, { order: "cancel" });
     for (const replaced of waiting) tell(turn, homeId, replaced, { order: "cancel" });
     group = { ...group, waiting: [member], isReplaced: true };
-  } else if (mode === "next" || member.isSequel === true) {
+  } else if (member.isSequel === true) {
+    if (waiting.length >= GROUP_CALLS_MAX) refuse(turn, member, GROUP_FULL);
+    else group = { ...group, waiting: [...waiting, member] };
+  } else if (mode === "next") {
     // The oldest gives way, since the next run must have the newest input.
     const isFull = waiting.length >= GROUP_CALLS_MAX;
     if (isFull) refuse(turn, waiting[0] as Member, GROUP_FULL);
@@ -59,11 +62,11 @@ export function joinSingleton(
 
 /** A runner that sends the next page must not have it answered, or refused, by its own run. */
 function withSequel(
-  { member, group: { mode } }: GroupMessage & { readonly kind: "join-group" },
+  { member, group }: GroupMessage & { readonly kind: "join-group" },
   runner: Member | undefined,
 ): Member {
-  if (member.sender === undefined) return member;
-  const isOwn = member.isSequel === true || member.sender === runner?.id;
-  const isSequel = isOwn && member.isAwaited !== true && (mode === "join" || mode === "refuse");
-  return { ...member, isSequel: isSequel || undefined };
+  if (group.mode !== "join" && group.mode !== "refuse") return member;
+  // A delayed call counts only while its sender runs, or two chains of them would never merge.
+  const isOfRunner = runner !== undefined && member.sender === runner.id && !group.isAwaited;
+  return group.isSequel === true || isOfRunner ? { ...member, isSequel: true } : member;
 }

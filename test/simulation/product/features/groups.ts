@@ -43,9 +43,12 @@ export const GROUP_FEATURES: readonly Feature[] = [
     handlers: (run) => ({
       async "Pages/crawl"(attempt, input) {
         const page = input as number;
-        if (page < PAGES) await attempt.send({ service: "Pages", handler: "crawl" }, page + 1);
-        await attempt.value(await attempt.sleep(100));
+        const send = (next: number) => attempt.send({ service: "Pages", handler: "crawl" }, next);
         await noting(run, "pages")(attempt, page);
+        // The first page goes on after its send, and the second one ends at once after several.
+        if (page === 1) await send(2);
+        if (page === 1) await attempt.value(await attempt.sleep(100));
+        if (page === 2) for (let next = 3; next <= PAGES; next++) await send(next);
       },
     }),
     async probe(run) {

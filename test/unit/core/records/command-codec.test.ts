@@ -155,7 +155,6 @@ const member = fc.record({
   call: optional(request),
   priority: optional(uint),
   sender: optional(text),
-  isAwaited: optional(fc.boolean()),
   isSequel: optional(fc.boolean()),
   isOfKey: optional(fc.boolean()),
 });
@@ -170,6 +169,8 @@ const group = fc.record({
   isOfKey: optional(fc.boolean()),
   runId: optional(invocationId),
   isRefused: optional(fc.boolean()),
+  isAwaited: optional(fc.boolean()),
+  isSequel: optional(fc.boolean()),
 });
 const message = union<OutboxMessage>({
   ...streamMessages,

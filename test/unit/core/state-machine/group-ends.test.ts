@@ -89,6 +89,8 @@ test.each([{ debounce: "quiet=1s" }, { batch: "quiet=1s" }])(
     await cluster.call("holder", {}, "0", { flow });
     const sent = groupedCall(idOf("sent"), texts, "[1]", { flow });
     await cluster.apply(cluster.plain.of(sent.id), invoke(sent.id, { ...sent, mode: "send" }));
+    // Whoever only watches a send has no input to try again with.
+    await cluster.submit(sent);
     await cluster.call("heard", texts, "[2]", { flow });
 
     await cluster.advance(1_000);

@@ -7,7 +7,7 @@ import { KEY_GROUPS_MAX } from "#core/state-machine/groups/grouped-calls";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { WAIT_RULE } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
-import { KEPT, objectTarget, target } from "#fixtures/partition-commands";
+import { command, END, KEPT, objectTarget, output, target } from "#fixtures/partition-commands";
 import { GroupCluster, idOf } from "./group-cluster.ts";
 
 const HANDLERS = {
@@ -26,8 +26,7 @@ function requestOf(word: string, index: number): InvocationRequest {
   const [handler = "", item, sender] = word.split(/[:@]/);
   const to = { ...objectTarget(), handler: handler.replace("-now", "") };
   const texts = HANDLERS[handler as keyof typeof HANDLERS] ?? {};
-  const from = handler === "crawl" ? to : target();
-  const invokedBy = sender && { kind: "service", invocationId: idOf(sender), target: from };
+  const invokedBy = sender && { kind: "service", invocationId: idOf(sender), target: target() };
   const change = { target: to, ...(invokedBy && { invokedBy }) } as Partial<InvocationRequest>;
   return groupedCall(idOf(`${index}`), texts, `[${item}]`, change);
 }
@@ -69,7 +68,6 @@ test.each([
   ["save:1@a save-now:2@b", "[1] [2]"],
   ["field:1 field:2 field:1 plain:3", "[1] [2] [3]"],
   ["crawl:1 crawl:2@0 crawl:3@0 crawl:9", "[1] [2] [3]"],
-  ["crawl:1 crawl:2@0 crawl:3@0 plain:4@0 crawl:5@0", "[1] [2] [3] [4] [5]"],
   ["sync:1 plain:2", "[1] [2]"],
   ["sync:1 sync:2 sync:3 plain:4 sync:5", "[1] [3] [4] [5]"],
   ["sync:1 sync:2@a plain:3 sync:4@b", "[1] [3] [4]"],
@@ -154,6 +152,27 @@ test("a chain of join goes on after a plain call, and each call gets the page it
 
   expect(await finish(cluster)).toBe("[2] [7] [3]");
   expect([cluster.answerOf("8"), cluster.answerOf("9")]).toEqual(["[1]", "[2]"]);
+});
+
+test.each([
+  [{ singleton: "join" }, target()],
+  [{ singleton: "refuse" }, target()],
+  [{ singleton: "join", group: "{key}" }, objectTarget()],
+  [{ singleton: "join" }, objectTarget()],
+])("with %j, each page runs that a run sends just before its end", async (texts, to) => {
+  const cluster = await GroupCluster.start(1);
+  const send = (name: string, how: FlowTexts, handler = to.handler) => {
+    const request = groupedCall(idOf(name), how, name, { target: { ...to, handler } });
+    const call = { ...request, calleeId: request.id };
+    const numbers = { invocationIdCompletionId: Number(name), invokeTimeMs: 0 };
+    return command({ kind: "one-way-call", call, ...numbers });
+  };
+  await cluster.call("1", texts, "1", { target: to });
+  const sends = [send("2", texts), send("3", texts), send("9", {}, "note"), send("4", texts)];
+
+  await cluster.attempt(idOf("1"), ...sends, output(), END);
+
+  expect((await finish(cluster)).replace(/9 | 9/, "")).toBe("2 3 4");
 });
 
 test.each([undefined, "{key}/a"])("a singleton named %s outlasts the upgrade", async (group) => {
