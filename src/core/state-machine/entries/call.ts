@@ -1,8 +1,8 @@
 import type { CallFlow, InvocationId, InvocationRequest, ResolvedCall } from "#core/model/index";
 import { isEventService, NOTIFICATION_TYPES } from "#core/model/index";
 import { eventIdOf } from "../event-rules.ts";
-import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
 import { markSequel } from "../groups/member.ts";
+import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
