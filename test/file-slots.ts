@@ -5,8 +5,8 @@ const SLOTS_MIN = 2;
 export const SLOTS_MAX = 6;
 const LOOK_MS = 1_000;
 /** In cores. A slot is added above the first bound, and removed below the second. */
-const SPARE_TO_GROW = 0.2;
-const SPARE_TO_SHRINK = 0.05;
+const SPARE_TO_GROW = 0.12;
+const SPARE_TO_SHRINK = 0.03;
 
 /**
  * Decides how many integration files run at once. Some files keep two cores busy and others wait

@@ -22,6 +22,7 @@ const LONG_FILES: readonly string[] = [
   "cluster/broken-link",
   "cluster/linearizability",
   "introspection/sql-index-random",
+  "manual/examples",
   "tls/first-cluster",
   "cli/dev",
   "snapshots/beside-original",
@@ -47,6 +48,13 @@ const LONG_FILES: readonly string[] = [
   "snapshots/restore",
   "encryption/scope-keys",
   "streams/protocol-one-node",
+  // These are shorter, but they need processes of their own, and would come after all others.
+  "outbox/ssl-modes",
+  "deployments/grpc-deployment",
+  "machine/other-systems",
+  "listener/http-server",
+  "admin/new-setting",
+  "ingress/http1-reading",
 ].map((name) => `test/integration/${name}.test.ts`);
 
 /** The files of `make test` and `make simulation` that take five seconds or more, longest first. */
