@@ -132,7 +132,7 @@ export function forRestart(metadata: InvocationMetadata): InvocationMetadata {
 }
 
 /** Changes what a call knows of its group, if it has one. */
-export function changeGroup<Call extends { readonly flow: CallFlow | undefined }>(
+export function changeGroup<Call extends { readonly flow?: CallFlow | undefined }>(
   call: Call,
   change: Partial<CallGroup>,
 ): Call {
