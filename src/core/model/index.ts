@@ -194,9 +194,9 @@ export {
 } from "./outgoing-event.ts";
 export {
   keyedPartitionKey,
+  keyInBucket,
   SERVICE_BUCKET_COUNT,
   scopePartitionKey,
-  keyInBucket,
   serviceBucketOf,
   servicePartitionKey,
   writeKeyPartition,

@@ -132,7 +132,9 @@ test.each([
 
   expect(ran).toHaveLength(inputs.length);
   expect(await notices()).toContain(why);
-  expect(await notices()).toContain(`service Jobs/${handler}, setting stet.group: Stet could not read`);
+  expect(await notices()).toContain(
+    `service Jobs/${handler}, setting stet.group: Stet could not read`,
+  );
 });
 
 test("calls that have the name still share a run, and an hour without others ends the notice", async () => {

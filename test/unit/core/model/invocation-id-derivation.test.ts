@@ -4,11 +4,11 @@ import {
   type InvocationTarget,
   invocationIdToBytes,
   keyedPartitionKey,
+  keyInBucket,
   mintInvocationId,
   partitionKeyOf,
   randomSeedOf,
   scopePartitionKey,
-  keyInBucket,
   serviceBucketOf,
   servicePartitionKey,
 } from "#core/model/index";

@@ -1,8 +1,8 @@
 // Groups whose runs ask a limit.
 
 import { expect, test } from "vitest";
-import { daily, tokens } from "#fixtures/limit-events";
 import { groupedCall } from "#fixtures/grouped-calls";
+import { daily, tokens } from "#fixtures/limit-events";
 import { limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
 import { invoke, KEPT, NOT_KEPT, requestId, workflowTarget } from "#fixtures/partition-commands";
 import { GroupCluster, idOf } from "./group-cluster.ts";
