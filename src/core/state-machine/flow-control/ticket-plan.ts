@@ -216,8 +216,9 @@ function* wantPermits(plan: Plan): Iterable<WantedTicket> {
     const needs = { path, slotLevels: levelsOfPermit(path, claims), charge: [] };
     yield { ticket: ticketOf(plan, needs, priority), purpose: "permit", permit: name };
   }
-  for (const [path, permits] of Map.groupBy(open, (permit) => permit.path)) {
+  for (const path of new Set(open.map((permit) => permit.path))) {
     if (holds(claims, "charge", path)) continue;
+    const permits = open.filter((permit) => permit.path === path);
     const charge = permits.reduce<Units>((sum, { cost }) => addUnits(sum, chargeOf(cost)), []);
     const ticket = ticketOf(plan, { path, slotLevels: 0, charge }, permits[0]?.priority);
     yield { ticket, purpose: "charge", permit: undefined };
