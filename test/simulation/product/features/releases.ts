@@ -30,9 +30,7 @@ export const RELEASE_FEATURES: readonly Feature[] = [
       if (state !== "running") {
         // Both sides have the same code, so only a call that holds up all others is a reason.
         const reason = `${history.at(-1)?.reason}`;
-        // The probe of `replace` makes such a call on purpose.
-        const isOfProbe = reason.startsWith("A call of Pages/render ");
-        if (reason.includes("holds up") && (isOfProbe || hasFailingBlocker(run))) return;
+        if (reason.includes("holds up") && hasFailingBlocker(run)) return;
         throw new Error(`A release of the same code is ${state}: ${reason}`);
       }
       checkChildren(run);
