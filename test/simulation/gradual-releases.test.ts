@@ -2,6 +2,8 @@
 import { expect, test } from "vitest";
 import type { BackupStatus } from "#core/api-types/backups";
 import type { ReleaseReply } from "#core/api-types/releases";
+import type { Feature } from "./product/feature.ts";
+import { GROUP_FEATURES } from "./product/features/groups.ts";
 import { ENDINGS, expectSidesKept, NEW_URI } from "./product/features/release-scenes.ts";
 import { RELEASE_FEATURES } from "./product/features/releases.ts";
 import { Plan } from "./product/plan.ts";
@@ -11,8 +13,8 @@ import { Run } from "./product/run.ts";
 const SEED = 100;
 const BACKUP = { intervalMs: undefined, archiveIntervalMs: undefined };
 
-async function startRelease(release: object = { percent: 50 }) {
-  const run = new Run(SEED, new Plan(SEED, RELEASE_FEATURES), "", {});
+async function startRelease(release: object = { percent: 50 }, more: readonly Feature[] = []) {
+  const run = new Run(SEED, new Plan(SEED, [...RELEASE_FEATURES, ...more]), "", {});
   await run.startCluster({ backup: BACKUP });
   const ask = <Reply>(line: string, json?: object) => run.settle(run.administer<Reply>(line, json));
   const { id } = await ask<{ id: string }>("POST /deployments", { uri: NEW_URI, release });
@@ -45,6 +47,18 @@ test.for([
   await ENDINGS[ending](run, id);
 
   expect((await describe()).state).toBe("rolled-back");
+});
+
+test("one bad input to a singleton that the next call replaces ends no release", async () => {
+  const replace = GROUP_FEATURES.filter(({ name }) => name === "replace");
+  const { run, describe } = await startRelease({ percent: 95 }, replace);
+  await run.settle(run.pause(1_000));
+
+  await run.settle(run.ask("ingress", "POST /restate/send/Pages/render", { json: null }));
+  await run.settle(run.pause(60_000));
+
+  const { state, figures } = await describe();
+  expect([state, figures?.[0]?.new.failed]).toEqual(["running", 1]);
 });
 
 test("a restored release takes no step until an operator sets its steps again", async () => {

@@ -123,7 +123,9 @@ function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
   return invokedBy?.kind === "service" ? invokedBy.side : undefined;
 }
 
+/** The run of a `replace` singleton holds up no call, since the next one ends it. */
 function blockedBy({ group, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
+  if (group?.mode === "replace") return undefined;
   if (SINGLETON_MODES.some((mode) => mode === group?.mode)) return "singleton";
   return isExclusive(target) ? "key" : undefined;
 }
