@@ -85,13 +85,11 @@ function readWait(state: PartitionState, awaited: Awaited) {
   };
 }
 
-/** What the handler has awaited before and in each suspension, in that order. */
+/** Lists what the handler has awaited before and in its latest suspensions, oldest first. */
 async function readSuspensions(node: AskedNode, partitionId: number, id: InvocationId) {
   await node.flush();
   const futures: Future[] = [];
-  let count = 0;
-  for await (const [, { event }] of node.tables(partitionId).events(id)) {
-    if (++count > EVENTS_MAX) return [];
+  for (const { event } of await node.tables(partitionId).latestEvents(id, EVENTS_MAX)) {
     if (event.kind !== "suspended") continue;
     if (event.earlierRaces !== undefined) futures.push(event.earlierRaces);
     futures.push(event.awaiting);
