@@ -4,6 +4,7 @@ import { ServerError } from "#core/errors/index";
 import type { ServiceRevision } from "./latest-services.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
+import { handlerFlowOf } from "./service-flow.ts";
 
 /** Of differences, and of notes: a message names no more. */
 const NAMED_MAX = 20;
@@ -48,10 +49,10 @@ export function checkSides(
 /** Says where a call does not stay on the side of its caller. The old side decides the groups. */
 function findCrossings(shared: readonly StoredService[]): readonly string[] {
   const keyed = shared.filter(({ type }) => type !== "service").map(({ name }) => name);
-  const grouped = shared.flatMap(({ name, type, metadata, handlers }) =>
-    handlers
-      .filter((each) => type === "service" && (hasGroup(metadata) || hasGroup(each.metadata)))
-      .map((each) => `${name}/${each.name}`),
+  const grouped = shared.flatMap((service) =>
+    service.handlers
+      .filter((each) => service.type === "service" && handlerFlowOf(service, each)?.group)
+      .map((each) => `${service.name}/${each.name}`),
   );
   const note = (names: readonly string[], text: string) =>
     names.length === 0 ? [] : [`${named(names).join(", ")}: ${text}`];
@@ -59,10 +60,6 @@ function findCrossings(shared: readonly StoredService[]): readonly string[] {
     ...note(keyed, "the key decides the side, so old and new code call each other"),
     ...note(grouped, "a group combines the calls of old and new code, and runs on either side"),
   ];
-}
-
-function hasGroup(metadata: StoredService["metadata"] = {}): boolean {
-  return ["stet.debounce", "stet.batch", "stet.singleton"].some((key) => key in metadata);
 }
 
 function named(texts: readonly string[]): readonly string[] {

@@ -182,6 +182,16 @@ test.for([
   expect(requireRelease(document, id).notes).toEqual(notes);
 });
 
+test("the registration names a group that an operator has set", () => {
+  const services = [cart({ type: "service" })];
+  const { document: before } = register(EMPTY_SCHEMA_DOCUMENT, "old", { services });
+
+  const patched = modifyService(before, "Cart", { debounce: "quiet=1s" });
+  const { document, id } = start({ services }, patched);
+
+  expect(requireRelease(document, id).notes).toContainEqual(expect.stringMatching(/a group comb/));
+});
+
 test("a release that drops the confinement of a service needs breaking", () => {
   const confined = cart({ metadata: { "stet.scope": "confined" } });
   const { document } = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: [confined] });
