@@ -7,6 +7,8 @@ import type { NodeParts } from "../feature.ts";
 
 const REACH_SERVICE = "registry.reach";
 
+export type NodeRegistrySync = ReturnType<typeof openRegistry>;
+
 /** Keeps the registries of all nodes in step, and tells what an upgrade does to their services. */
 export function openRegistry({ registry, cluster, world }: NodeParts) {
   const { calls, membership } = cluster;

@@ -5,6 +5,7 @@ import { type Counted, needsKeeper, ReleaseKeeper } from "#runtime/releases/rele
 import type { Cohort } from "#runtime/releases/tally";
 import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
 import { type AnnouncingParts, announceRelease } from "../announce-release.ts";
+import type { NodeRegistrySync } from "./registry.ts";
 import type { NodeParts } from "../feature.ts";
 
 const COUNTS_SERVICE = "releases.counts";
@@ -16,7 +17,7 @@ interface Question {
   readonly version: number;
 }
 
-export function openReleases(parts: AnnouncingParts) {
+export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegistrySync }) {
   const { registry, cluster, host, world, deployments } = parts;
   const keeper = new ReleaseKeeper({
     registry,
@@ -28,7 +29,7 @@ export function openReleases(parts: AnnouncingParts) {
     isInherited: async (release) => (await findInherited(parts, [release])).length > 0,
     announce: (release, index) => announceRelease(parts, release, index),
   });
-  deployments.refreshSchema = () => registry.latest();
+  deployments.refreshSchema = parts.registrySync.catchUp;
   cluster.calls.register(COUNTS_SERVICE, async (question) => {
     const { release, version } = decodeJson<Question>(question);
     if (registry.view().version < version) await registry.refresh();
