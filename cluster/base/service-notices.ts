@@ -20,6 +20,12 @@ export const SERVICE_NOTICES = {
     meaning: "Rules and handlers do not name the same limit or unit, so it limits nothing",
     action: 'Correct the rule with "stet rules set", or the metadata of the handler',
   },
+  TEMPLATE_UNMATCHED: {
+    component: "partition",
+    severity: "notice",
+    meaning: "A template of a service does not fit the messages of its contract",
+    action: 'Correct the metadata or the contract; "stet contracts show" lists all such templates',
+  },
   BUDGET_SPENT: {
     component: "partition",
     severity: "notice",

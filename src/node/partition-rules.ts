@@ -6,6 +6,7 @@ import { KEY_SOURCE } from "#core/model/object-settings";
 import { allows } from "#core/records/formats";
 import { type LimitRule, type PartitionRule, pauseOf } from "#core/state-machine/index";
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
+import { findContractMismatches } from "#runtime/schema/contract-templates";
 import {
   currentReports,
   findFlowProblems,
@@ -86,6 +87,18 @@ export function unmatchedLimits(
   if (schema.allowsFlow?.() === false) return [];
   const { unmatched } = currentReports(schema, book);
   return byService(unmatched.map(({ services: [service], text }) => ({ service, text })));
+}
+
+/** The services with templates that do not fit their contract. */
+export function unmatchedTemplates(schema: SchemaSnapshot): readonly ConditionFinding[] {
+  const { contracts } = schema;
+  if (contracts === undefined) return [];
+  return byService(
+    servingRevisions(schema).flatMap(({ service }) => {
+      const texts = findContractMismatches(service, contracts.get(service.name));
+      return texts.map((text) => ({ service: service.name, text }));
+    }),
+  );
 }
 
 /** One finding for each service, and one for what concerns none. It quotes the first text. */

@@ -12,9 +12,11 @@ import {
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { assert } from "#base/assert";
 import { printJson } from "#base/json-text";
+import type { HandlerMessages } from "#core/model/contract-path";
 import type { StoredContract } from "./contract-document.ts";
 import { registryOf } from "./contract-files.ts";
 import { DescribedFiles } from "./described-files.ts";
+import { findContractPath } from "./field-paths.ts";
 import { findFieldPath } from "./key-field.ts";
 import { MessageJson } from "./message-json.ts";
 import { requireModestSize } from "./message-size.ts";
@@ -87,6 +89,7 @@ export class ContractMethod {
   readonly outputType: string;
   /** The field that holds the key, as in the `.proto` file. */
   readonly key: string | undefined;
+  readonly messages: HandlerMessages;
   readonly #input: DescMessage;
   readonly #output: DescMessage;
   /** Names in JSON on the way to the key. */
@@ -101,6 +104,10 @@ export class ContractMethod {
     this.inputType = input.typeName;
     this.outputType = output.typeName;
     this.key = key;
+    this.messages = {
+      input: (path) => findContractPath(input, path),
+      result: (path) => findContractPath(output, path),
+    };
     this.#input = form.input;
     this.#output = form.output;
     this.#json = json;

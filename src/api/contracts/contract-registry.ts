@@ -1,5 +1,8 @@
+import { assertPresent } from "#base/assert";
 import type { Logger } from "#base/logger";
+import type { HandlerMessages } from "#core/model/contract-path";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
+import type { ServiceContract } from "#runtime/schema/contract-templates";
 import {
   CONTRACTS_DOCUMENT_BYTES_MAX,
   CONTRACTS_DOCUMENT_NAME,
@@ -9,28 +12,52 @@ import {
   type StoredContract,
   type StoredContracts,
 } from "./contract-document.ts";
-import type { ContractMethods } from "./contract-methods.ts";
+import type { ContractMethod, ContractMethods } from "./contract-methods.ts";
+import { findHandlerName, plainName } from "./handler-name.ts";
 
-export class Contract {
+/** The code that reads protobuf. A node loads it with its first contract. */
+let library: typeof import("./contract-methods.ts") | undefined;
+
+/** Templates read a contract without waiting, so the library is there before any contract is. */
+export async function loadLibrary(): Promise<void> {
+  library ??= await import("./contract-methods.ts");
+}
+
+function whenReadable<Value>({ contracts }: StoredContracts, value: Value): Value | Promise<Value> {
+  return library !== undefined || contracts.length === 0 ? value : loadLibrary().then(() => value);
+}
+
+export class Contract implements ServiceContract {
   readonly stored: StoredContract;
-  #methods: ContractMethods | Promise<ContractMethods> | undefined;
+  #methods: ContractMethods | undefined;
+  #byPlainName: ReadonlyMap<string, readonly ContractMethod[]> | undefined;
 
   constructor(stored: StoredContract) {
     this.stored = stored;
   }
 
-  /** Its methods. What reads messages is loaded with the first call that needs it. */
-  methods(): ContractMethods | Promise<ContractMethods> {
-    this.#methods ??= this.#open();
+  /** Reads the descriptors at the first call. */
+  methods(): ContractMethods {
+    const { ContractMethods } = assertPresent(library, "it is loaded before a contract is made");
+    this.#methods ??= new ContractMethods(this.stored);
     return this.#methods;
   }
 
-  async #open(): Promise<ContractMethods> {
-    const { ContractMethods } = await import("./contract-methods.ts");
-    const methods = new ContractMethods(this.stored);
-    this.#methods = methods;
-    return methods;
+  messagesOf(handler: string, handlers: readonly string[]): HandlerMessages | undefined {
+    this.#byPlainName ??= Map.groupBy(this.methods().all(), ({ name }) => plainName(name));
+    const calling = (this.#byPlainName.get(plainName(handler)) ?? []).filter(
+      ({ name, isStreaming }) => !isStreaming && findHandlerName(handlers, name) === handler,
+    );
+    return (calling.find(({ name }) => name === handler) ?? calling[0])?.messages;
   }
+}
+
+export interface ContractRegistryOptions {
+  /** `Metadata` of `#cluster`. */
+  readonly documents: DocumentStore;
+  readonly logger: Logger;
+  /** Gets the contracts by the names of their services, at the start and after each change. */
+  readonly onChange?: (contracts: ReadonlyMap<string, Contract>) => void;
 }
 
 /** The contracts of the cluster: one document, changed by compare-and-set. */
@@ -38,7 +65,7 @@ export class ContractRegistry {
   readonly #document: VersionedDocument<StoredContracts>;
   #contracts: ReadonlyMap<string, Contract> = new Map();
 
-  private constructor(documents: DocumentStore, logger: Logger) {
+  private constructor({ documents, logger, onChange }: ContractRegistryOptions) {
     this.#document = new VersionedDocument<StoredContracts>({
       store: documents,
       logger,
@@ -46,20 +73,22 @@ export class ContractRegistry {
         name: CONTRACTS_DOCUMENT_NAME,
         empty: { contracts: [] },
         bytesMax: CONTRACTS_DOCUMENT_BYTES_MAX,
-        encode: encodeContracts,
-        decode: decodeContracts,
+        encode: (stored) => whenReadable(stored, encodeContracts(stored)),
+        decode: (contents) => {
+          const stored = decodeContracts(contents);
+          return whenReadable(stored, stored);
+        },
       },
-      onChange: ({ contracts }) => this.#install(contracts),
+      onChange: ({ contracts }) => {
+        this.#install(contracts);
+        onChange?.(new Map(this.all().map((contract) => [contract.stored.service, contract])));
+      },
     });
   }
 
   /** Reads the contracts, and follows every change from then on. */
-  static async open(options: {
-    /** `Metadata` of `#cluster`. */
-    readonly documents: DocumentStore;
-    readonly logger: Logger;
-  }): Promise<ContractRegistry> {
-    const registry = new ContractRegistry(options.documents, options.logger);
+  static async open(options: ContractRegistryOptions): Promise<ContractRegistry> {
+    const registry = new ContractRegistry(options);
     await registry.#document.open();
     return registry;
   }

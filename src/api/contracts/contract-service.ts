@@ -6,9 +6,9 @@
 import type { Clock } from "#base/clock";
 import type { ContractReport, MethodReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
-import type { SchemaView } from "#runtime/schema/index";
+import { checkContract, type SchemaSnapshot } from "#runtime/schema/index";
 import type { ContractsDocument, StoredContract } from "./contract-document.ts";
-import { Contract, type ContractRegistry } from "./contract-registry.ts";
+import { Contract, type ContractRegistry, loadLibrary } from "./contract-registry.ts";
 import { findHandlerName } from "./handler-name.ts";
 import type { ContractRequest } from "./read-contract.ts";
 
@@ -17,12 +17,12 @@ const RESERVED = /^(stet\.|grpc\.(health|reflection)\.|dev\.restate\.)/;
 
 export class ContractService {
   readonly #contracts: ContractRegistry;
-  readonly #schema: () => SchemaView;
+  readonly #schema: () => SchemaSnapshot;
   readonly #clock: Clock;
 
   constructor(options: {
     readonly contracts: ContractRegistry;
-    readonly schema: () => SchemaView;
+    readonly schema: () => SchemaSnapshot;
     readonly clock: Clock;
   }) {
     this.#contracts = options.contracts;
@@ -37,6 +37,7 @@ export class ContractService {
    */
   async set(request: ContractRequest, isDryRun: boolean): Promise<ContractReport> {
     const { readContract } = await import("./read-contract.ts");
+    await loadLibrary();
     const nowMs = this.#clock.nowMs();
     const contract = await this.#contracts.change((contracts) => {
       const before = contracts.find(({ service }) => service === request.service);
@@ -57,8 +58,8 @@ export class ContractService {
     return this.#report(contract);
   }
 
-  list(): Promise<readonly ContractReport[]> {
-    return Promise.all(this.#contracts.all().map((contract) => this.#report(contract)));
+  async list(): Promise<readonly ContractReport[]> {
+    return this.#contracts.all().map((contract) => this.#report(contract));
   }
 
   /** Clients of its protobuf service find nothing from then on. @throws `CONTRACT_NOT_FOUND` */
@@ -77,19 +78,25 @@ export class ContractService {
     throw new ServerError("CONTRACT_INVALID", text);
   }
 
-  async #report(contract: Contract): Promise<ContractReport> {
+  #report(contract: Contract): ContractReport {
     const { service, protobufService, revision, updatedAtMs } = contract.stored;
     const handlers = this.#schema().handlerNames(service);
-    const methods = (await contract.methods()).all().map((method) => ({
-      name: method.name,
-      handler: findHandlerName(handlers, method.name),
-      input: method.inputType,
-      output: method.outputType,
-      key: method.key,
-      isStreaming: method.isStreaming,
-    }));
+    const methods = contract
+      .methods()
+      .all()
+      .map((method) => ({
+        name: method.name,
+        handler: findHandlerName(handlers, method.name),
+        input: method.inputType,
+        output: method.outputType,
+        key: method.key,
+        isStreaming: method.isStreaming,
+      }));
     const isKeyed = this.#schema().serviceType(service) !== "service";
-    const remarks = remarksOn({ service, isKeyed, handlers }, methods);
+    const remarks = [
+      ...remarksOn({ service, isKeyed, handlers }, methods),
+      ...checkContract(this.#schema(), service, contract),
+    ];
     return { service, protobufService, revision, updatedAtMs, methods, remarks };
   }
 }

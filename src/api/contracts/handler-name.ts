@@ -4,11 +4,12 @@
  */
 export function findHandlerName(handlers: readonly string[], method: string): string | undefined {
   if (handlers.includes(method)) return method;
-  const wanted = plain(method);
-  const found = handlers.filter((handler) => plain(handler) === wanted);
+  const wanted = plainName(method);
+  const found = handlers.filter((handler) => plainName(handler) === wanted);
   return found.length === 1 ? found[0] : undefined;
 }
 
-function plain(name: string): string {
+/** The same text for all spellings of a name. */
+export function plainName(name: string): string {
   return name.replaceAll(/[_-]/g, "").toLowerCase();
 }

@@ -1,5 +1,6 @@
 /** Texts with values of a call in them, such as `openai/{$.tenant}` or `{header.x-user}`. */
 import { type AboutPath, parseValuePath } from "./about-fields.ts";
+import { type ContractPath, canonicalValue } from "./contract-path.ts";
 import type { Header } from "./journal-entry.ts";
 import { findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
 import { findValueProblem } from "./scope-name.ts";
@@ -9,7 +10,7 @@ import { sha256 } from "./sha256.ts";
 export type TemplateField = { readonly text: string } & (
   | { readonly kind: "key" | "scope" }
   | { readonly kind: "header"; readonly name: string }
-  | { readonly kind: "path"; readonly path: AboutPath["path"] }
+  | { readonly kind: "path"; readonly path: AboutPath["path"]; readonly contract?: ContractPath }
 );
 
 export type Template = readonly (string | TemplateField)[];
@@ -88,14 +89,22 @@ function readValue(field: TemplateField, call: CallFacts): string | UnreadableFi
     );
   }
   if (field.kind !== "path") return call.key ?? unreadable("is missing");
-  const text = findJsonValue(call.payload, field.path);
+  const text = findJsonValue(call.payload, field.contract?.steps ?? field.path);
   if (text === undefined) return unreadable("is missing");
   const value = text === NOT_JSON ? text : parseScalar(text);
   if (text === NOT_JSON || value === NOT_JSON)
     return unreadable("is in a payload that is not JSON");
   // Parsing rounds long numbers, which would make two ids one.
   const isExact = typeof value === "number" ? Number.isSafeInteger(value) : value !== undefined;
-  return isExact ? String(value) : text;
+  const written = isExact ? String(value) : text;
+  const declared = field.contract?.field;
+  if (declared === undefined || written === "") return written;
+  return canonicalValue(declared, written) ?? unreadable(describeUnset(declared.defaultValue));
+}
+
+function describeUnset(defaultValue: string): string {
+  if (defaultValue === "") return "is empty";
+  return `is not set (${defaultValue} counts only if the contract makes the field optional)`;
 }
 
 /** Handlers and brokers write names of headers as they like; `name` is in lower case. */

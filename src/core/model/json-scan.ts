@@ -5,12 +5,12 @@
  * must not see another value than Stet does. It also takes a byte order mark, and the `NaN` and
  * `Infinity` that Python writes. Of the values that it skips, it checks only where they end.
  */
-import type { AboutPath } from "./about-fields.ts";
 
 /** The result of a search in bytes that are not JSON. */
 export const NOT_JSON = Symbol("not JSON");
 
-type Path = AboutPath["path"];
+/** Names of members and indexes of lists. Of several names, the first that an object has counts. */
+export type JsonPath = readonly (string | number | readonly string[])[];
 
 /** Gets a value that begins at `start`, and returns its end. Only members have a `nameStart`. */
 type Visit = (start: number, index: number, nameStart: number) => number;
@@ -28,7 +28,10 @@ const decoder = new TextDecoder();
  * The value at a path, as it is written. It is undefined if the bytes are empty or lack the value,
  * and for `null`, `NaN` and `Infinity`.
  */
-export function findJsonValue(bytes: Uint8Array, path: Path): string | undefined | typeof NOT_JSON {
+export function findJsonValue(
+  bytes: Uint8Array,
+  path: JsonPath,
+): string | undefined | typeof NOT_JSON {
   const hasMark = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
   const start = skipSpace(bytes, hasMark ? 3 : 0);
   if (start === bytes.length) return undefined;
@@ -46,9 +49,20 @@ export function findJsonValue(bytes: Uint8Array, path: Path): string | undefined
     if (bytes[at] !== (typeof step === "number" ? OPEN_LIST : OPEN_OBJECT)) {
       return skipValue(bytes, at);
     }
+    if (typeof step === "object") return descendFirst(at, depth, step);
     return walk(bytes, at, (valueAt, index, nameStart) => {
       const isStep = typeof step === "number" ? index === step : isName(bytes, nameStart, step);
       return isStep ? descend(valueAt, depth + 1) : skipValue(bytes, valueAt);
+    });
+  }
+
+  function descendFirst(at: number, depth: number, names: readonly string[]): number {
+    let best = names.length;
+    return walk(bytes, at, (valueAt, _index, nameStart) => {
+      const rank = names.findIndex((name) => isName(bytes, nameStart, name));
+      if (rank < 0 || rank > best) return skipValue(bytes, valueAt);
+      best = rank;
+      return descend(valueAt, depth + 1);
     });
   }
 

@@ -2,12 +2,20 @@ import { registerCommands } from "#api/contracts/commands";
 import { ContractFolder } from "#api/contracts/contract-folder";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
 import type { NodeParts } from "../feature.ts";
+import { unmatchedTemplates } from "../partition-rules.ts";
 
 /** Follows the contracts of the cluster, and lets routes, commands and a folder change them. */
 export async function openContracts(parts: NodeParts) {
   const { clock, scheduler } = parts.world;
   const logger = parts.logger.child({ component: "schema" });
-  const registry = await ContractRegistry.open({ documents: parts.documents, logger });
+  const unwatch = parts.registry.onChange((snapshot) => {
+    parts.conditions.replace("TEMPLATE_UNMATCHED", unmatchedTemplates(snapshot));
+  });
+  const registry = await ContractRegistry.open({
+    documents: parts.documents,
+    logger,
+    onChange: (contracts) => parts.registry.setContracts(contracts),
+  });
   const schema = () => parts.registry.view();
   const contracts = new ContractService({ contracts: registry, schema, clock });
   registerCommands(parts.cluster.calls, contracts);
@@ -18,6 +26,7 @@ export async function openContracts(parts: NodeParts) {
     registry,
     routeServices: { contracts },
     close() {
+      unwatch();
       folder?.close();
       registry.close();
     },

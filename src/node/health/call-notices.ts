@@ -11,6 +11,8 @@ interface Reported {
   readonly service: string;
   /** The metadata that the service had then. */
   readonly metadata: string;
+  /** The contract that it had then. Each change makes another object. */
+  readonly contract: object | undefined;
 }
 
 /**
@@ -35,7 +37,9 @@ export class CallNotices {
     const key = `${code} ${finding.service} ${finding.setting}`;
     if (this.#reported.has(key)) return;
     const [service = ""] = finding.service.split("/");
-    this.#reported.set(key, { code, finding, service, metadata: this.#metadataOf(service) });
+    const metadata = this.#metadataOf(service);
+    const contract = this.#schema().contracts?.get(service);
+    this.#reported.set(key, { code, finding, service, metadata, contract });
     // `stet dev` and the test server hide the lines about health, and show this one.
     const { meaning, action } = CONDITION_KINDS[code];
     this.#logger.debug(
@@ -45,8 +49,9 @@ export class CallNotices {
 
   /** The node calls this after each change of the registry. */
   review(): void {
-    for (const [key, { code, finding, service, metadata }] of this.#reported) {
-      if (this.#metadataOf(service) === metadata) continue;
+    for (const [key, { code, finding, service, metadata, contract }] of this.#reported) {
+      const hasSameContract = this.#schema().contracts?.get(service) === contract;
+      if (hasSameContract && this.#metadataOf(service) === metadata) continue;
       this.#conditions.clear(code, finding);
       this.#reported.delete(key);
     }

@@ -29,7 +29,12 @@ export type { StoredDeployment, StoredHandler, StoredService } from "./schema-do
 export { SchemaRegistry } from "./schema-registry.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
 export { findFlowProblems, fixedLimits, impliedRules } from "./service-flow.ts";
-export { currentReports, ServiceReports, servingRevisions } from "./service-reports.ts";
+export {
+  checkContract,
+  currentReports,
+  ServiceReports,
+  servingRevisions,
+} from "./service-reports.ts";
 export type {
   HandlerOptions,
   InputRule,

@@ -33,7 +33,7 @@ import {
   type SchemaDocument,
   type StoredDeployment,
 } from "./schema-document.ts";
-import { SchemaSnapshot } from "./schema-snapshot.ts";
+import { SchemaSnapshot, type ServiceContracts } from "./schema-snapshot.ts";
 import { refuseEarlyConfinement } from "./scope-rule.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
 import { refuseEarlyFlow, tooEarly } from "./service-flow.ts";
@@ -73,6 +73,7 @@ export class SchemaRegistry {
   readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
   #snapshot: SchemaSnapshot;
   #builtIn: readonly StoredDeployment[] = [];
+  #contracts: ServiceContracts;
   readonly #allowsFlow = () => this.#allows("flow-control");
   readonly #allowsConfined = () => this.#allows("confined-scopes");
   readonly #allowsWaits = () => this.#allows("waits");
@@ -118,6 +119,13 @@ export class SchemaRegistry {
   /** Replaces the deployments that this node serves itself. */
   setBuiltIn(deployments: readonly StoredDeployment[]): void {
     this.#builtIn = deployments;
+    this.#install(this.#snapshot.document, this.#snapshot.version);
+  }
+
+  /** Replaces the contracts by which templates read the calls of their services. */
+  setContracts(contracts: NonNullable<ServiceContracts>): void {
+    if (contracts.size === 0 && this.#contracts === undefined) return;
+    this.#contracts = contracts.size > 0 ? contracts : undefined;
     this.#install(this.#snapshot.document, this.#snapshot.version);
   }
 
@@ -316,6 +324,7 @@ export class SchemaRegistry {
     const allowed = { allowsFlow: this.#allowsFlow, allowsConfined: this.#allowsConfined };
     const facts = {
       builtIn: this.#builtIn,
+      contracts: this.#contracts,
       ...allowed,
       allowsWaits: this.#allowsWaits,
       onUnreadable,

@@ -1,5 +1,7 @@
+import type { HandlerMessages } from "#core/model/contract-path";
 import type { DeploymentId } from "#core/model/index";
 import { AcceptedCalls } from "./accepted-calls.ts";
+import { type ServiceContract, withContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";
 import { latestOf, type ServiceRevision } from "./latest-services.ts";
 import { isRunning, type Release } from "./release.ts";
@@ -59,7 +61,11 @@ interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "onU
   readonly builtIn?: readonly StoredDeployment[];
   /** Whether all nodes know `stet.scope = "confined"`; absent where they always do. */
   readonly allowsConfined?: () => boolean;
+  readonly contracts?: ServiceContracts;
 }
+
+/** The contracts of the cluster, by the names of their services. */
+export type ServiceContracts = ReadonlyMap<string, ServiceContract> | undefined;
 
 /** The registry at one version: everything is resolved once, and never changes. */
 export class SchemaSnapshot implements SchemaView {
@@ -70,6 +76,10 @@ export class SchemaSnapshot implements SchemaView {
   readonly allowsWaits: (() => boolean) | undefined;
   readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
+  /** Undefined if there are none. */
+  readonly contracts: ServiceContracts;
+  /** Handlers of services with a contract, and the same with that contract in their templates. */
+  readonly #bound = new WeakMap<ResolvedHandler, ResolvedHandler>();
   readonly #deployments = new Map<string, DeploymentEntry>();
   readonly #latest = new Map<string, ResolvedService>();
   /** The latest revisions, and what is built in. */
@@ -92,6 +102,7 @@ export class SchemaSnapshot implements SchemaView {
     this.allowsFlow = facts.allowsFlow;
     this.allowsWaits = facts.allowsWaits;
     this.onUnreadable = facts.onUnreadable;
+    this.contracts = facts.contracts;
     this.#allowsConfined = allowsConfined;
     this.version = version;
     this.document = document;
@@ -149,7 +160,8 @@ export class SchemaSnapshot implements SchemaView {
    * An earlier build may have stored "confined", which has no effect until the upgrade is finished.
    * That moment makes no new snapshot, and callers cache the handler, so its rule is a getter.
    */
-  #inForce(handler: ResolvedHandler | undefined): ResolvedHandler | undefined {
+  #inForce(stored: ResolvedHandler | undefined): ResolvedHandler | undefined {
+    const handler = this.contracts === undefined ? stored : this.#withContract(stored);
     const isAllowed = this.#allowsConfined;
     if (!handler?.scopeRule?.isConfined || isAllowed()) return handler;
     return {
@@ -158,6 +170,23 @@ export class SchemaSnapshot implements SchemaView {
         return isAllowed() ? handler.scopeRule : undefined;
       },
     };
+  }
+
+  #withContract(stored: ResolvedHandler | undefined): ResolvedHandler | undefined {
+    if (stored?.flow === undefined || !this.contracts?.has(stored.service)) return stored;
+    const known = this.#bound.get(stored);
+    if (known !== undefined) return known;
+    const bound = { ...stored, flow: withContract(stored.flow, () => this.messagesOf(stored)) };
+    this.#bound.set(stored, bound);
+    return bound;
+  }
+
+  /** The messages of a handler; undefined if no method of a contract calls it. */
+  messagesOf(target: Pick<ResolvedHandler, "service" | "handler">): HandlerMessages | undefined {
+    const { service, handler } = target;
+    // A call that was accepted earlier may have a handler that the latest revision lacks.
+    const handlers = () => [...new Set([...this.handlerNames(service), handler])];
+    return this.contracts?.get(service)?.messagesOf(handler, handlers());
   }
 
   /** A handler that a running release adds must not be a way around the rules of its service. */
@@ -212,7 +241,8 @@ export class SchemaSnapshot implements SchemaView {
     const { deployments, removed } = this.document;
     if (removed.length === 0) return this;
     const all = { ...this.document, deployments: [...removed, ...deployments], removed: [] };
-    const facts = { builtIn: this.#builtIn, allowsConfined: this.#allowsConfined };
+    const { contracts } = this;
+    const facts = { builtIn: this.#builtIn, allowsConfined: this.#allowsConfined, contracts };
     return new SchemaSnapshot(all, this.version, this.defaults, facts);
   }
 

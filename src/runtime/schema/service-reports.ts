@@ -1,5 +1,6 @@
 /** What registrations, `stet services describe`, the console and notices say about metadata. */
 import type { ServiceReport } from "#core/api-types/registry";
+import { findContractMismatches, type ServiceContract } from "./contract-templates.ts";
 import { describeInForce } from "./in-force.ts";
 import { candidatesOf, newestOf, type ServiceRevision } from "./latest-services.ts";
 import { LimitRules } from "./limit-rules.ts";
@@ -42,6 +43,7 @@ export class ServiceReports {
     const inForce = isInForce ? describeInForce(service, this.#rules) : [];
     const warnings = [
       ...findFlowProblems(service),
+      ...findContractMismatches(service, this.#snapshot.contracts?.get(service.name)),
       ...findIdleMetadata(revision),
       ...textsOf(this.unmatched.filter(({ services }) => services.includes(service.name))),
       ...findUnclearFields(service),
@@ -80,6 +82,17 @@ export function currentReports(snapshot: SchemaSnapshot, book: RuleBook): Servic
 /** The revisions that take new calls: the latest, and those of running releases. */
 export function servingRevisions(snapshot: SchemaSnapshot): readonly ServiceRevision[] {
   return [...snapshot.latestRevisions(), ...newestOf(candidatesOf(snapshot.document)).values()];
+}
+
+/** The templates of a service that do not fit this contract, in the revisions that take calls. */
+export function checkContract(
+  snapshot: SchemaSnapshot,
+  name: string,
+  contract: ServiceContract,
+): readonly string[] {
+  const revisions = servingRevisions(snapshot).filter(({ service }) => service.name === name);
+  const found = revisions.flatMap(({ service }) => findContractMismatches(service, contract));
+  return bounded([...new Set(found)]) ?? [];
 }
 
 function textsOf(found: readonly UnmatchedLimit[]): readonly string[] {

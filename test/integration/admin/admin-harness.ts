@@ -226,7 +226,11 @@ export async function startAdmin(
   const format = () => options.rules?.format ?? 3;
   const rules = await RuleRegistry.open({ documents, clock, logger, format });
   const contracts = new ContractService({
-    contracts: await ContractRegistry.open({ documents, logger }),
+    contracts: await ContractRegistry.open({
+      documents,
+      logger,
+      onChange: (all) => registry.setContracts(all),
+    }),
     schema: () => registry.view(),
     clock,
   });

@@ -137,3 +137,31 @@ test("a folder of a node has contracts for all", async () => {
 
   await expect.poll(quote).toBe(4.5);
 });
+
+test("templates read the calls by the contract, and a wrong one is named", async () => {
+  const [first] = nodes;
+  const patch = async (...words: string[]) => {
+    const all = [
+      "services",
+      "config",
+      "patch",
+      "Orders",
+      ...words,
+      "--yes",
+      "--admin",
+      first?.admin ?? "",
+    ];
+    const { stdout, stderr } = await promisify(execFile)(STET, all);
+    return stdout + stderr;
+  };
+  const place = (lines: JsonValue) =>
+    codeOf(call(first, "acme.shop.v1.Orders/PlaceOrder", { orderId: "o1", lines }));
+  const health = async () => (await fetch(`${first?.admin}/stet/cluster`)).text();
+
+  const said = await patch("--cost", "items={$.lines[0].count}", "--limit", "shop/{$.order_idd}");
+
+  expect(said).toContain('has no field "order_idd". Did you mean order_id?');
+  await expect.poll(health).toContain("does not fit the contract");
+  expect(await place([{ product: "tea" }])).toBe(3);
+  expect(await place([{ product: "tea", count: 2 }])).toMatchObject({ orderId: "o1" });
+});

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { isJson, splitList, splitObject } from "#base/json-text";
 import type { About, AboutField } from "#core/api-types/lists";
 import { findText, type Pattern } from "#core/filter-words/index";
+import { type ContractPath, canonicalValue } from "#core/model/contract-path";
 import {
   ABOUT_METADATA,
   type AboutPath,
@@ -28,6 +29,8 @@ export interface AboutLines {
   /** Size of the payloads that were read for them. */
   readonly readBytes: number;
 }
+
+type AboutSource = AboutPath & { readonly contract?: ContractPath };
 
 /** Fields are looked for in inputs up to this size. */
 const PARSED_BYTES_MAX = 256 * 1024;
@@ -69,18 +72,21 @@ export async function readAboutLines(
 export function aboutPathsOf(
   schema: SchemaSnapshot,
   target: { readonly service: string; readonly handler: string },
-): readonly AboutPath[] {
+): readonly AboutSource[] {
   const service = schema.latestRevision(target.service)?.service;
   const handler = service?.handlers.find(({ name }) => name === target.handler);
   const declared = [handler, service].map(
     (each) => each?.options.about ?? each?.metadata?.[ABOUT_METADATA] ?? "",
   );
-  return parseAboutFields(declared.join(",")).fields;
+  const { fields } = parseAboutFields(declared.join(","));
+  const messages = schema.contracts && fields.length > 0 ? schema.messagesOf(target) : undefined;
+  if (messages === undefined) return fields;
+  return fields.map((field) => ({ ...field, contract: messages.input(field.path) }));
 }
 
 export function aboutOf(
   payloads: Readonly<Record<"input" | "result", Uint8Array>>,
-  paths: readonly AboutPath[],
+  paths: readonly AboutSource[],
   searched: AboutQuestion["searched"],
 ): About {
   const texts = {
@@ -105,21 +111,24 @@ export function aboutOf(
 }
 
 /** Numbers stay as they were written; a field that the input lacks is left out. */
-function fieldsOf(input: Uint8Array, paths: readonly AboutPath[]): readonly AboutField[] {
+function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly AboutField[] {
   if (paths.length === 0 || input.length > PARSED_BYTES_MAX) return [];
   const json = Buffer.from(input.buffer, input.byteOffset, input.length).toString();
   if (!isJson(json)) return [];
   const fields = new Map<string, string>();
   const split = new Map<string, Parts>();
-  const stepInto = (outer: string, step: string | number): string => {
+  const stepInto = (outer: string, step: ContractPath["steps"][number]): string => {
     const parts = split.get(outer) ?? partsOf(outer);
     split.set(outer, parts);
-    return parts.get(step) ?? "";
+    const name = typeof step === "object" ? step.find((each) => parts.has(each)) : step;
+    return name === undefined ? "" : (parts.get(name) ?? "");
   };
-  for (const { name, path } of paths) {
-    const value = path.reduce(stepInto, json.trim());
+  for (const { name, path, contract } of paths) {
+    const value = (contract?.steps ?? path).reduce<string>(stepInto, json.trim());
     if (value === "" || value === "null" || fields.has(name)) continue;
-    fields.set(name, cut(value.startsWith('"') ? JSON.parse(value) : value, VALUE_CHARACTERS));
+    const text: string = value.startsWith('"') ? JSON.parse(value) : value;
+    const shown = contract?.field ? canonicalValue(contract.field, text) : text;
+    if (shown !== undefined) fields.set(name, cut(shown, VALUE_CHARACTERS));
   }
   return [...fields].map(([name, value]) => ({ name, value }));
 }

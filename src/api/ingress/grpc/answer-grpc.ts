@@ -94,8 +94,8 @@ function findUnary(
   return (received) => callMethod(entry, { ...call, received });
 }
 
-async function findOfContract(call: GrpcCall, contract: Contract): Promise<UnaryMethod> {
-  const target = await findContractCall(contract, call.request, call.environment);
+function findOfContract(call: GrpcCall, contract: Contract): UnaryMethod {
+  const target = findContractCall(contract, call.request, call.environment);
   return (received) => callContract(target, { ...call, received });
 }
 

@@ -117,5 +117,5 @@ async function* reflect(
   const { Reflection } = await import("./reflection.ts");
   const answering = reflections.get(environment) ?? new Reflection(environment, builtIn);
   reflections.set(environment, answering);
-  for await (const received of read()) yield await answering.answer(received);
+  for await (const received of read()) yield answering.answer(received);
 }

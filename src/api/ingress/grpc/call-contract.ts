@@ -29,15 +29,15 @@ export interface ContractCall {
   readonly entry: HandlerEntry;
 }
 
-/** Finds what a path names, before its message is read. @throws IngressError also as a rejection */
-export async function findContractCall(
+/** Finds what a path names, before its message is read. @throws IngressError */
+export function findContractCall(
   contract: Contract,
   { path, segments }: IngressRequest,
   { handlers }: RouteEnvironment,
-): Promise<ContractCall> {
+): ContractCall {
   const { service: name, protobufService } = contract.stored;
   const [, methodName = ""] = segments;
-  const method = (await contract.methods()).find(methodName);
+  const method = contract.methods().find(methodName);
   if (method === undefined) {
     const text = `the contract ${protobufService} has no method '${methodName}'`;
     throw new IngressError("NOT_SUPPORTED", text);

@@ -90,24 +90,24 @@ export class Reflection {
     this.#builtInServices = builtInServices;
   }
 
-  async answer(received: Uint8Array): Promise<Uint8Array> {
+  answer(received: Uint8Array): Uint8Array {
     const request = requestMessage.decode(received);
     return responseMessage.encode({
       valid_host: request.host,
       original_request: request,
-      ...((await this.#answerFromContracts(request)) ?? this.#answer(request)),
+      ...(this.#answerFromContracts(request) ?? this.#answer(request)),
     });
   }
 
   /** Files of contracts, unless the server has one of that name itself. */
-  async #answerFromContracts({
+  #answerFromContracts({
     file_by_filename: fileByName = "",
     file_containing_symbol: fileBySymbol = "",
-  }: Partial<ReflectionRequest>): Promise<ReflectionResponse | undefined> {
+  }: Partial<ReflectionRequest>): ReflectionResponse | undefined {
     this.#builtIn ??= builtInFiles();
     if (this.#builtIn.some(({ name }) => name === fileByName)) return undefined;
     for (const contract of this.#knownContracts()) {
-      const { files } = await contract.methods();
+      const { files } = contract.methods();
       const named = files.byName(fileByName);
       const found = named === undefined ? files.bySymbol(fileBySymbol) : [named];
       if (found !== undefined) return filesResponse(found);

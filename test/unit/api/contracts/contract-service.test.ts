@@ -4,12 +4,13 @@ import { ContractRegistry, type ContractRequest, ContractService } from "#api/co
 import { readRawFiles } from "#api/contracts/raw-files";
 import { hasCode } from "#core/errors/index";
 import { changedSet, DESCRIPTOR_SET } from "#fixtures/contracts/descriptor-set";
+import type { StoredDeployment } from "#runtime/schema/index";
 import {
   FakeClock,
   MemoryDocuments,
   SILENT_LOGGER,
 } from "../../../integration/admin/admin-harness.ts";
-import { FakeSchema, handlerOf } from "../ingress/support.ts";
+import { snapshotOf } from "../../../integration/introspection/schema-fixture.ts";
 
 const ORDERS: ContractRequest = {
   service: "Orders",
@@ -18,7 +19,11 @@ const ORDERS: ContractRequest = {
   descriptorSet: DESCRIPTOR_SET,
   isForced: false,
 };
-const OBJECT = { serviceType: "virtual-object", handlerType: "exclusive" } as const;
+
+function serviceOf(name: string, type: string, names: readonly string[]) {
+  const handlers = names.map((each) => ({ name: each, options: {} }));
+  return { name, type, revision: 1, options: {}, handlers };
+}
 
 let contracts: ContractRegistry;
 let service: ContractService;
@@ -26,12 +31,11 @@ let service: ContractService;
 beforeEach(async () => {
   const documents = new MemoryDocuments();
   contracts = await ContractRegistry.open({ documents, logger: SILENT_LOGGER });
-  const schema = new FakeSchema([
-    handlerOf("Orders", "place_order", OBJECT),
-    handlerOf("Orders", "count", OBJECT),
-    handlerOf("Orders", "audit", OBJECT),
-    handlerOf("Prices", "quote"),
-  ]);
+  const services = [
+    serviceOf("Orders", "virtual-object", ["place_order", "count", "audit"]),
+    serviceOf("Prices", "service", ["quote"]),
+  ];
+  const schema = snapshotOf([{ id: "dp_1", services } as unknown as StoredDeployment]);
   service = new ContractService({ contracts, schema: () => schema, clock: new FakeClock() });
 });
 

@@ -1,0 +1,55 @@
+/** What the contract of a service says about the paths in its templates. */
+import type { AboutPath } from "./about-fields.ts";
+import type { JsonPath } from "./json-scan.ts";
+
+/** The field at the end of a path. */
+export interface ContractField {
+  /** The kind of its JSON value. 64-bit integers are numbers, although JSON has them as strings. */
+  readonly type: "number" | "bool" | "enum" | "text" | "list" | "map" | "message";
+  /** Without presence, protobuf cannot tell the default value from a field that is not set. */
+  readonly hasPresence: boolean;
+  /** The default value, as `canonicalValue` writes it. */
+  readonly defaultValue: string;
+  /** The names of the values of an enum, by their numbers and their aliases. */
+  readonly names?: ReadonlyMap<string, string>;
+}
+
+/** A path of a template, looked up in a message. */
+export interface ContractPath {
+  /** Each step that names a field has all spellings of that field. */
+  readonly steps: JsonPath;
+  /** Undefined if the message lacks the path, or allows any value there. */
+  readonly field?: ContractField | undefined;
+  /** Says which step the message lacks, and what to write instead. */
+  readonly problem?: string;
+}
+
+export type FindContractPath = (path: AboutPath["path"]) => ContractPath;
+
+/** The messages of the method that calls a handler. */
+export interface HandlerMessages {
+  readonly input: FindContractPath;
+  readonly result: FindContractPath;
+}
+
+const NUMBER = /^-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
+const EMPTY = /^(?:\[\s*\]|\{\s*\})$/;
+
+/**
+ * Protobuf's JSON has several forms of one value, such as `2` and `"SPEED_FAST"`. This returns the
+ * same text for all of them, and undefined for a field that may not have been set.
+ *
+ * @param value a string without its quotes, or any other value as JSON
+ */
+export function canonicalValue(field: ContractField, value: string): string | undefined {
+  const text = canonicalText(field, value);
+  return field.hasPresence || text !== field.defaultValue ? text : undefined;
+}
+
+function canonicalText({ type, names }: ContractField, value: string): string {
+  if (type === "enum") return names?.get(value) ?? value;
+  if (type === "list" || type === "map") return EMPTY.test(value) ? "" : value;
+  if (type !== "number" || !NUMBER.test(value)) return value;
+  // Parsing rounds long numbers, which would make two ids one.
+  return Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? String(Number(value)) : value;
+}

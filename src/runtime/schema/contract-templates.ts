@@ -1,0 +1,141 @@
+/** Applies the contract of a service to its templates, and checks them against it. */
+import type { Template, TemplateField } from "#core/model/call-template";
+import type { ContractField, FindContractPath, HandlerMessages } from "#core/model/contract-path";
+import type { HandlerFlow, UnitsTemplate } from "#core/model/flow-metadata";
+import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
+import type { StoredHandler, StoredService } from "./schema-document.ts";
+import { handlerFlowOf } from "./service-flow.ts";
+
+/** A contract, as templates use it. `api/contracts` implements it. */
+export interface ServiceContract {
+  /**
+   * Undefined if no method calls the handler.
+   *
+   * @param handlers all handlers of the service, since a method calls at most one of them
+   */
+  messagesOf(handler: string, handlers: readonly string[]): HandlerMessages | undefined;
+}
+
+type PathField = Extract<TemplateField, { readonly kind: "path" }>;
+
+/** By convention, a first value with such a name stands for a field that is not set. */
+const UNSET_NAME = /UNSPECIFIED|UNKNOWN|UNDEFINED|UNSET|INVALID/i;
+const TYPE_WORDS: Readonly<Record<ContractField["type"], string>> = {
+  number: "a number",
+  bool: "a bool",
+  enum: "an enum",
+  text: "text",
+  list: "a list",
+  map: "a map",
+  message: "a message",
+};
+
+/**
+ * The flow control with each path looked up in the messages of the handler.
+ *
+ * @param messages reading a large contract takes long, so only a template with a path asks for it
+ */
+export function withContract(
+  flow: HandlerFlow,
+  messages: () => HandlerMessages | undefined,
+): HandlerFlow {
+  const found = Object.values(pathsOf(flow)).flat().length > 0 ? messages() : undefined;
+  if (found === undefined) return flow;
+  const { limit, cost, used, group } = flow;
+  const bindAll = (template: Template) => template.map((part) => bind(part, found.input));
+  const bindUnits = (units: UnitsTemplate, find: FindContractPath): UnitsTemplate =>
+    units.map(([unit, amount]) => [unit, bind(amount, find)]);
+  return {
+    ...flow,
+    limit: limit?.map(bindAll),
+    cost: bindUnits(cost, (path) => {
+      const { steps, field } = found.input(path);
+      return field?.type === "number" ? { steps, field } : { steps };
+    }),
+    // The handler writes its result itself, so a 0 in it is no default that Stet has filled in.
+    used: used && bindUnits(used, (path) => ({ steps: found.result(path).steps })),
+    group: group && { ...group, name: group.name && bindAll(group.name) },
+  };
+}
+
+function bind<Fixed extends string | number>(part: Fixed | TemplateField, find: FindContractPath) {
+  return isPath(part) ? { ...part, contract: find(part.path) } : part;
+}
+
+function isPath(part: string | number | TemplateField): part is PathField {
+  return typeof part === "object" && part.kind === "path";
+}
+
+function pathsOf({ limit = [], cost, used = [], group }: HandlerFlow) {
+  return {
+    limit: limit.flat().filter(isPath),
+    cost: cost.map(([, amount]) => amount).filter(isPath),
+    used: used.map(([, amount]) => amount).filter(isPath),
+    group: (group?.name ?? []).filter(isPath),
+  };
+}
+
+/** One sentence for each path in the metadata of a service that does not fit its contract. */
+export function findContractMismatches(
+  service: StoredService,
+  contract: ServiceContract | undefined,
+): readonly string[] {
+  if (contract === undefined) return [];
+  const names = service.handlers.map(({ name }) => name);
+  const found = service.handlers.flatMap((handler) => {
+    const where = `handler ${service.name}/${handler.name}`;
+    const messages = () => contract.messagesOf(handler.name, names);
+    const flow = handlerFlowOf(service, handler);
+    return [
+      ...(flow ? checkFlow(flow, messages, where) : []),
+      ...checkAbout(handler, () => [messages()], where),
+    ];
+  });
+  const all = () => names.map((name) => contract.messagesOf(name, names));
+  return [...new Set(found), ...checkAbout(service, all, `service ${service.name}`)];
+}
+
+function checkFlow(
+  flow: HandlerFlow,
+  messages: () => HandlerMessages | undefined,
+  where: string,
+): readonly string[] {
+  return Object.entries(pathsOf(flow)).flatMap(([metadata, fields]) =>
+    fields.flatMap(({ path, text }) => {
+      const found = messages()?.[metadata === "used" ? "result" : "input"](path);
+      const check = metadata === "cost" || metadata === "used" ? checkAmount : checkName;
+      const problem = found?.problem ?? (found?.field && check(found.field));
+      return problem === undefined ? [] : mismatch(`{${text}} in stet.${metadata}`, where, problem);
+    }),
+  );
+}
+
+function checkAmount({ type }: ContractField): string | undefined {
+  return type === "number" ? undefined : `it is ${TYPE_WORDS[type]}. Name a field with a number`;
+}
+
+/** Finds the fields whose default is probably a value that callers mean. */
+function checkName({ type, hasPresence, defaultValue }: ContractField): string | undefined {
+  const isMeant = type === "bool" || (type === "enum" && !UNSET_NAME.test(defaultValue));
+  if (hasPresence || !isMeant) return undefined;
+  return `${defaultValue} counts as missing, like a field that is not set. Make the field optional`;
+}
+
+/** A field of a service is for those handlers whose input has it, so one of them is enough. */
+function checkAbout(
+  { options, metadata }: StoredService | StoredHandler,
+  messages: () => readonly (HandlerMessages | undefined)[],
+  where: string,
+): readonly string[] {
+  const { fields } = parseAboutFields(options.about ?? metadata?.[ABOUT_METADATA] ?? "");
+  const all = fields.length > 0 ? messages() : [];
+  return fields.flatMap(({ name, path }) => {
+    const [first, ...others] = all.map((each) => each?.input(path).problem);
+    if (first === undefined || others.includes(undefined)) return [];
+    return mismatch(`"${name}" in ${ABOUT_METADATA}`, where, first);
+  });
+}
+
+function mismatch(field: string, where: string, problem: string): string {
+  return `${field} of the ${where} does not fit the contract: ${problem}`;
+}
