@@ -62,6 +62,13 @@ export const CALL_ERRORS = defineErrors({
     meaning: "The invocation has ended",
     advice: "No action is needed; to run the handler again, restart the invocation as new",
   },
+  LIMIT_EXCEEDED: {
+    status: 429,
+    meaning: "A limit has refused the call: its budget is spent, or too many calls wait for it",
+    advice:
+      "Try again after the time in retry-after; the handler has not run. " +
+      "The message names the rule, and stet rules usage shows what is in use",
+  },
   INVOCATION_CONFLICT: {
     status: 409,
     retryable: true,

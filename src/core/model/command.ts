@@ -185,3 +185,15 @@ export type PermitRequest =
 export function canWriteState(handlerType: HandlerType): boolean {
   return handlerType !== "shared";
 }
+
+/** Whether a call stands for a numbered record, whose sender cannot be told of a late refusal. */
+export function isRecord({
+  invokedBy,
+  flow,
+}: {
+  invokedBy: InvokedBy;
+  flow?: CallFlow | undefined;
+}) {
+  const { kind } = invokedBy;
+  return kind === "subscription" || (kind === "ingress" && flow?.refusable !== undefined);
+}

@@ -71,6 +71,8 @@ export interface CallFlow {
   readonly group?: CallGroup | undefined;
   /** Only format 5 reads this. Without it, a call asks its scope and limit by their names. */
   readonly isScopeFirst?: boolean | undefined;
+  /** Only a numbered record has this: until when a limit may refuse it. See `calls/ways-in.ts`. */
+  readonly refusable?: "on-arrival" | "never" | undefined;
 }
 
 /**

@@ -14,6 +14,23 @@ export const GROUP_CALLS_MAX = 1_000;
 /** Bytes of the lists in one batch. A larger list runs alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
 
+export const RECORD_ORDER = {
+  /** A group waits this long for the previous record of a source. */
+  waitMs: 60_000,
+  /** A subscription hands over at most so many records of groups at once, or so many bytes. */
+  callsMax: 1_024,
+  bytesMax: 4 * BATCH_BYTES_MAX,
+} as const;
+
+/** Where a record stands among those of its source that go to the same group. */
+export interface RecordPosition {
+  /** The hash of the name of a stream or producer. */
+  readonly source: string;
+  readonly offset: number;
+  /** The offset of the record that has to join first; undefined if none may still be under way. */
+  readonly previous?: number | undefined;
+}
+
 /** Why a call cannot be a part of a batch. */
 export const NO_LIST_PROBLEM =
   "this handler takes batches (stet.batch), so its input must be a JSON list";
@@ -50,6 +67,8 @@ export interface CallGroup extends GroupPolicy {
   readonly isAwaited?: boolean | undefined;
   /** A run of the same singleton has sent it without a delay. */
   readonly isSequel?: boolean | undefined;
+  /** Only a record has this, until it has joined. */
+  readonly position?: RecordPosition | undefined;
   /** Only of an ended call: the invocation that has run for it, or that was to. */
   readonly runId?: InvocationId | undefined;
   /** Only of a call that has ended without a start: whether a repeat of it is a new try. */

@@ -23,6 +23,7 @@ export type {
   Retention,
   SignalId,
 } from "./command.ts";
+export { isRecord } from "./command.ts";
 export { canWriteState } from "./command.ts";
 export { ContentCaches, type IsDestroyed } from "./content-caches.ts";
 export { DIAL_IN_NAME_RULE, isDialInName } from "./dial-in-name.ts";
@@ -100,6 +101,8 @@ export {
   groupIdOf,
   NO_LIST_PROBLEM,
   NO_OPTIONS,
+  RECORD_ORDER,
+  type RecordPosition,
   SINGLETON_MODES,
 } from "./group.ts";
 export type { IfContents } from "./has-contents.ts";

@@ -19,6 +19,7 @@ import type {
   FlowLimits,
   InvocationId,
   Rate,
+  RecordPosition,
   ZoneOffset,
 } from "#core/model/index";
 
@@ -65,6 +66,12 @@ export const flowLimitsCodec = message<FlowLimits>({
   backOffOn: repeated(9, string),
 });
 
+const positionCodec = message<RecordPosition>({
+  source: field(1, string),
+  offset: field(2, uint),
+  previous: optional(3, uint),
+});
+
 export const callGroupCodec = message<CallGroup>({
   id: field(1, text<InvocationId>()),
   mode: field(2, word("debounce", "batch", "join", "refuse", "replace", "next")),
@@ -78,6 +85,7 @@ export const callGroupCodec = message<CallGroup>({
   isRefused: optional(10, bool),
   isAwaited: optional(11, bool),
   isSequel: optional(12, bool),
+  position: optional(13, positionCodec),
 });
 
 export const callFlowCodec = message<CallFlow>({
@@ -86,4 +94,5 @@ export const callFlowCodec = message<CallFlow>({
   priority: optional(3, uint),
   group: optional(4, callGroupCodec),
   isScopeFirst: optional(9, bool),
+  refusable: optional(10, word("on-arrival", "never")),
 });

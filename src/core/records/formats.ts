@@ -104,7 +104,8 @@ const FIRST_FORMATS = {
   "written-patterns": 6,
   /**
    * Waiting calls lease slots, budgets defer large calls, and cancellations reach all waits. The
-   * calls of a group know their run, keep their order, and always leave a result.
+   * calls of a group know their run, keep their order, and always leave a result. Nothing refuses a
+   * confirmed record, and the records of a source join a group in their order.
    */
   waits: 6,
   /** A call from one side of a gradual release stays on that side. */

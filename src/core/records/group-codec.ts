@@ -11,10 +11,20 @@ import {
   word,
 } from "#base/wire-codec";
 import type { GroupSeat } from "#core/model/index";
-import type { GroupedCalls, OpenGroup } from "#core/state-machine/groups/group-row";
+import type {
+  GroupedCalls,
+  Joining,
+  OpenGroup,
+  SourceOrder,
+} from "#core/state-machine/groups/group-row";
 import type { Group, Member, OutboxMessage, Window } from "#core/state-machine/index";
 import { callGroupCodec } from "./flow-codec.ts";
-import { invocationIdCodec, invocationRequestCodec, invocationResultCodec } from "./model-codec.ts";
+import {
+  invocationIdCodec,
+  invocationRequestCodec,
+  invocationResultCodec,
+  optionalList,
+} from "./model-codec.ts";
 
 export const seatCodec = message<GroupSeat>({
   homeId: field(1, invocationIdCodec),
@@ -40,6 +50,24 @@ const windowCodec = message<Window>({
   wakeMs: field(3, uint),
 });
 
+const targetId = field(1, invocationIdCodec);
+
+const joiningFields = {
+  targetId,
+  service: field(2, string),
+  group: field(3, callGroupCodec),
+  member: field(4, memberCodec),
+  handler: optional(5, string),
+  isRepeat: optional(6, bool),
+};
+
+const sourceOrderCodec = message<SourceOrder>({
+  name: field(1, string),
+  offset: optional(2, uint),
+  sinceMs: field(3, uint),
+  held: repeated(4, message<Joining>(joiningFields)),
+});
+
 export const groupCodec = message<Group>({
   service: field(1, string),
   runner: optional(2, memberCodec),
@@ -50,6 +78,7 @@ export const groupCodec = message<Group>({
   toldAtMs: optional(7, uint),
   isReplaced: optional(8, bool),
   handler: optional(9, string),
+  sources: optionalList(10, sourceOrderCodec),
 });
 
 const openGroupCodec = message<OpenGroup>({
@@ -64,17 +93,9 @@ export const groupedCallsCodec = message<GroupedCalls>({
 
 type MessageOf<Kind> = Extract<OutboxMessage, { readonly kind: Kind }>;
 
-const targetId = field(1, invocationIdCodec);
-
 /** Cases of `outboxMessageCodec`. */
 export const GROUP_MESSAGES = {
-  "join-group": variant<MessageOf<"join-group">>(20, {
-    targetId,
-    service: field(2, string),
-    group: field(3, callGroupCodec),
-    member: field(4, memberCodec),
-    handler: optional(5, string),
-  }),
+  "join-group": variant<MessageOf<"join-group">>(20, joiningFields),
   "leave-group": variant<MessageOf<"leave-group">>(21, {
     targetId,
     member: field(2, memberCodec),

@@ -1,6 +1,7 @@
 /** Stored form of answers. Field and case numbers are never reused; see the README. */
 
 import {
+  bool,
   type Codec,
   field,
   message,
@@ -62,6 +63,7 @@ export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>(
     target: optional(2, targetCodec),
     result: field(3, invocationResultCodec),
     expiresAtMs: optional(4, uint),
+    isRefused: optional(5, bool),
   }),
   submitted: variant(2, {
     invocationId: field(1, invocationIdCodec),

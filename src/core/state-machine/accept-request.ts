@@ -12,6 +12,7 @@ import {
 import { purgeResult, wasRefused } from "./completion.ts";
 import { senderScopeOf } from "./event-rules.ts";
 import { enter } from "./groups/member.ts";
+import { passOver } from "./groups/record-order.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { answer, reply } from "./messages.ts";
 import { noteJoin } from "./repeated-request.ts";
@@ -43,11 +44,14 @@ export function acceptRequest(
 ): Acceptance {
   const existing = turn.state.invocations.get(request.id);
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
-  if (existing?.kind === "completed" && wasRefused(existing) && !isOwn) {
+  // The sender of a record would take a repeat's answer for a confirmation, so it gets a new try.
+  const isNewTry = !isOwn || request.flow?.refusable !== undefined;
+  if (existing?.kind === "completed" && wasRefused(existing) && isNewTry) {
     // A refusal does not use up the idempotency key, or the key of a workflow.
     purgeResult(turn, request.id, existing);
   } else if (existing !== undefined) {
     if (!isOwn) noteJoin(turn, request.id, submission);
+    passOver(turn, request);
     if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });
     const { executionTimeMs } = existing.metadata;
     return { status: isOwn ? "accepted" : "previously-accepted", executionTimeMs };
@@ -151,5 +155,6 @@ export function attach(
   }
   const expiresAtMs = resultExpiresAtMs(status);
   const { target } = metadata;
-  reply(turn, sink, { kind: "result", invocationId: id, target, result, expiresAtMs });
+  const refusal = wasRefused(status) && { isRefused: true };
+  reply(turn, sink, { kind: "result", invocationId: id, target, result, expiresAtMs, ...refusal });
 }

@@ -49,6 +49,8 @@ export interface Ending {
   readonly result: InvocationResult;
   /** As it is stored. */
   readonly wasCancelled?: boolean | undefined;
+  /** Waiting clients hear that a limit or group has refused the call. */
+  readonly isRefused?: boolean | undefined;
 }
 
 /**
@@ -99,7 +101,7 @@ function endingWithoutRun(
   const metadata = changeGroup(waiting.metadata, hasWaitRule(turn.state) ? { isRefused } : {});
   const facts = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
   const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...facts };
-  return { id, status: { kind: "paused", ...status }, result, ...facts };
+  return { id, status: { kind: "paused", ...status }, result, isRefused, ...facts };
 }
 
 const NOT_INBOXED = { inboxedAtMs: undefined, resumed: undefined };
@@ -146,13 +148,13 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
 }
 
 function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
-  const { id, status, result } = ending;
+  const { id, status, result, isRefused } = ending;
   const { metadata, sinks } = status;
   // Before its callers hear of the end, since they may open the next writer.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, announced);
-  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
+  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
 
   if (metadata.retention.completionMs > 0) retain(turn, ending);
   else forget(turn, ending);
@@ -203,6 +205,7 @@ export function completeUnstarted(
   id: InvocationId,
   status: ScheduledStatus | InboxedStatus,
   result: InvocationResult,
+  isRefused = false,
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
@@ -226,7 +229,7 @@ export function completeUnstarted(
   turn.state.journals.delete(id, resumed?.journal.length ?? 1);
   turn.state.invocations.delete(id, result);
   noteEnd(turn, id, { submission: metadata.submission, result });
-  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result });
+  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
   reportEnd(turn, id, metadata, { result, hasRun: false });
 }
 

@@ -62,6 +62,10 @@ export { isTargetLimited, limitPaths, matchingRule } from "./flow-control/limits
 export { pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
 export { type Holding, queueOf, type Wait, waitOf } from "./flow-control/wait-reason.ts";
 export { headersForNewInput } from "./given-results.ts";
+export { wasRefused } from "./completion.ts";
+export { findExcessiveCost } from "./flow-control/home/refusals.ts";
+export { changeGroup } from "./groups/member.ts";
+export { describeBusySingleton } from "./groups/singleton.ts";
 export type { Group, GroupTable, Member, Window } from "./groups/group-row.ts";
 export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
 export { nextRow, segmentsWith } from "./note-change.ts";

@@ -33,6 +33,7 @@ export interface Answered {
   /** Undefined if there is no such invocation. */
   readonly target: InvocationTarget | undefined;
   readonly result: InvocationResult;
+  readonly isRefused?: boolean | undefined;
 }
 
 /** Answers one waiting caller with the result of an invocation. */
@@ -60,6 +61,7 @@ export function answer(turn: Turn, sink: ResponseSink, from: Answered): void {
     target: from.target,
     result: from.result,
     expiresAtMs: undefined,
+    ...(from.isRefused === true && { isRefused: true }),
   });
 }
 

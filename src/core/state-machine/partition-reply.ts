@@ -16,6 +16,8 @@ export type PartitionReply =
       readonly result: InvocationResult;
       /** When a stored completion expires; undefined when the answer was waited for. */
       readonly expiresAtMs: number | undefined;
+      /** A limit or group has refused the call, so the failure is not that of its handler. */
+      readonly isRefused?: boolean | undefined;
     }
   | {
       /** To `send`. */

@@ -92,3 +92,14 @@ export async function groupsOfKeys(partition: TestPartition): Promise<void> {
   const sent = changeGroup({ target: to, flow, invokedBy }, { isSequel: true });
   await partition.apply(invoke(local("sequel"), { ...sent, mode: "send" }));
 }
+
+/** Records reach their group out of order, one of them twice, and one never comes. */
+export async function recordsInOrder(partition: TestPartition): Promise<void> {
+  for (const offset of [2, 1, 4, 4]) {
+    const { flow } = groupedCall(local("record"), { debounce: "quiet=1d" }, "1");
+    const position = { source: "source", offset, previous: offset > 1 ? offset - 1 : undefined };
+    const call = { flow: { cost: [], ...flow, refusable: "on-arrival" } } as const;
+    const placed = changeGroup(call, { id: local("of-records"), position });
+    await partition.apply(invoke(local(`record-${offset}`), { ...placed, mode: "send" }));
+  }
+}

@@ -2,7 +2,13 @@
  * The fields of flow control that a recording must show. Most of them are optional, so the kinds of
  * `coverage.ts` would miss them. Another field in one of these types does not compile here.
  */
-import type { CallGroup, GroupPolicy, GroupSeat, PermitRequest } from "#core/model/index";
+import type {
+  CallGroup,
+  GroupPolicy,
+  GroupSeat,
+  PermitRequest,
+  RecordPosition,
+} from "#core/model/index";
 import type { Block } from "#core/state-machine/flow-control/limit-tables";
 import type {
   Claims,
@@ -12,6 +18,7 @@ import type {
   TicketMessageOf,
 } from "#core/state-machine/flow-control/tickets";
 import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
+import type { Joining, SourceOrder } from "#core/state-machine/groups/group-row";
 import type { Command, CommandOf, Member } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
 import { GROUPS } from "#runtime/partition-store/group-rows";
@@ -85,7 +92,11 @@ const NAMES = {
     isSequel: true,
     runId: true,
     isRefused: true,
-  } satisfies Every<Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts">>,
+  } satisfies Every<Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts" | "position">>,
+  source: { offset: true, held: true } satisfies Every<Sparse<SourceOrder>>,
+  position: { previous: true } satisfies Every<Sparse<RecordPosition>>,
+  joining: { handler: true, isRepeat: true } satisfies Every<Sparse<Joining>>,
+  flow: { refusable: true },
   seat: { isCounted: true, replacedAtMs: true } satisfies Every<Sparse<GroupSeat>>,
   member: {
     call: true,
@@ -108,11 +119,16 @@ export async function findLimitFields(partition: TestPartition): Promise<readonl
   const found = partition.records.flatMap(({ record }) => fieldsOfCommand(record.command));
   const tables = await partition.tables();
   for await (const [, block] of tables.scan(BLOCKS)) found.push(...fieldsOf("block", block));
-  for await (const [, { waiting }] of tables.scan(GROUPS)) {
+  for await (const [, { waiting, sources = [] }] of tables.scan(GROUPS)) {
+    found.push(...sources.flatMap((source) => fieldsOf("source", source)));
+    for (const held of sources.flatMap((source) => source.held)) {
+      found.push(...fieldsOf("joining", held), ...fieldsOf("position", held.group.position ?? {}));
+    }
     found.push(...waiting.flatMap((member) => fieldsOf("member", member)));
   }
   for await (const [, { metadata }] of tables.invocations()) {
     found.push(...fieldsOf("group", metadata.flow?.group ?? {}));
+    found.push(...fieldsOf("flow", metadata.flow ?? {}));
     found.push(...fieldsOf("seat", metadata.seat ?? {}));
   }
   for await (const [, claims] of tables.scan(CLAIMS)) {

@@ -21,7 +21,7 @@ import {
   target,
 } from "#fixtures/partition-commands";
 import { CLAIMS } from "#runtime/partition-store/limit-rows";
-import { groupsOfKeys } from "./group-story.ts";
+import { groupsOfKeys, recordsInOrder } from "./group-story.ts";
 import { LoopedPartition } from "./looped-partition.ts";
 import { stuckCalls } from "./stuck-story.ts";
 
@@ -52,6 +52,7 @@ export async function waits(partition: TestPartition): Promise<void> {
   await resumedCall(calls);
   await receipts(partition);
   await groupsOfKeys(partition);
+  await recordsInOrder(partition);
 }
 
 /** Sets the rule beside all others, and reviews the claims as a leader would. */

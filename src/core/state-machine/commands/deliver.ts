@@ -14,7 +14,8 @@ import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import { applyTicketMessage } from "../flow-control/answers.ts";
 import { expectTicketRows } from "../flow-control/home/read-ahead.ts";
-import { joinGroup, leaveGroup } from "../groups/home.ts";
+import { leaveGroup } from "../groups/home.ts";
+import { joinInOrder } from "../groups/record-order.ts";
 import { obey, takeResult } from "../groups/member.ts";
 import { answer, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
@@ -51,7 +52,7 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       applyComplete(turn, message);
       return;
     case "join-group":
-      joinGroup(turn, message);
+      joinInOrder(turn, message);
       return;
     case "leave-group":
       leaveGroup(turn, message);

@@ -1,5 +1,6 @@
 import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
+import { passOver } from "../groups/record-order.ts";
 import { keepsLineages, withRecordLineage } from "../lineage.ts";
 import { reply } from "../messages.ts";
 import {
@@ -25,6 +26,8 @@ export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
   }
   const { unseen, row } = standing;
   const hasLineages = keepsLineages(turn.state);
+  const seen = unseen.length < command.calls.length ? command.calls : [];
+  for (const call of seen) if (!unseen.includes(call)) passOver(turn, call.request);
   for (const call of unseen) {
     acceptRequest(turn, hasLineages ? withRecordLineage(command, call) : call.request, NO_CALLER);
   }

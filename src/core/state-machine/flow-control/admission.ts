@@ -114,7 +114,9 @@ function waitForTickets(turn: Turn, before: Candidate): void {
   const isFirst = isFirstStart(before);
   const metadata = withClaims(turn, before, { owesStart: isFirst });
   const candidate = { ...before, metadata };
-  if (claim(turn, { id: before.id, metadata, isFirst })) startWithTickets(turn, candidate);
+  const isArriving = before.inboxedAtMs === undefined;
+  if (claim(turn, { id: before.id, metadata, isFirst }, isArriving))
+    startWithTickets(turn, candidate);
   else putWaiting(turn, candidate, WITH_TICKETS);
 }
 

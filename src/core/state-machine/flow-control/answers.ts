@@ -159,14 +159,9 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   }
   assert(status.kind === "inboxed", "only what has never run is refused");
   const { target } = status.metadata;
+  const answered = { invocationId: id, target, result, isRefused: true };
   for (const sender of claims.senders ?? []) {
-    reply(turn, sender, {
-      kind: "result",
-      invocationId: id,
-      target,
-      result,
-      expiresAtMs: undefined,
-    });
+    reply(turn, sender, { kind: "result", ...answered, expiresAtMs: undefined });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
   // A send that was accepted must not vanish, though format 5 keeps nothing of a workflow.
@@ -178,7 +173,7 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   }
   // Nothing remembers its request, so a repeat of that is a new try.
   const metadata = { ...status.metadata, submission: undefined };
-  completeUnstarted(turn, id, { ...status, metadata }, result);
+  completeUnstarted(turn, id, { ...status, metadata }, result, true);
 }
 
 function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {

@@ -27,16 +27,21 @@ import {
 } from "./tickets.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
-/** Begins to ask for what the next attempt needs. Returns true if that is nothing. */
-export function claim(turn: Turn, collector: Collector): boolean {
+/**
+ * Begins to ask for what the next attempt needs. Returns true if that is nothing.
+ *
+ * @param isArriving the call has waited for nothing yet, so its sender has not had its answer
+ */
+export function claim(turn: Turn, collector: Collector, isArriving = false): boolean {
   const { state } = turn;
   const { id, metadata, isFirst } = collector;
   const isCapped = (path: string) => ruledLevels(state.rules(), path).some(mayRefuse);
   const wanted = planAnew(turn, collector);
+  const isHeard = isArriving && metadata.flow?.refusable === "on-arrival";
   const isUndecided =
     isFirst &&
     metadata.invokedBy.kind === "ingress" &&
-    wanted.some(({ ticket }) => ticket.kind === "new") &&
+    wanted.some(({ ticket }) => ticket.kind === "new" || isHeard) &&
     ownPaths(state.rules(), metadata).some(isCapped);
   changeClaims(turn, id, { senders: isUndecided ? [] : undefined });
   if (!hasWaitRule(state)) askForOpenRequests(turn, id);

@@ -5,6 +5,7 @@ import {
   type InvocationId,
   type InvocationMetadata,
   isEventService,
+  isRecord,
   PRIORITIES,
   type Units,
 } from "#core/model/index";
@@ -134,10 +135,10 @@ function ticketOf(
   return { invocationId: plan.id, number: 0, priority, kind: kindOf(plan), ...needs };
 }
 
-/** Records of subscriptions and outgoing events have no caller that could try again. */
-function kindOf({ isFirst, metadata: { invokedBy, target } }: Plan): Ticket["kind"] {
+/** Records and outgoing events have no caller that could try again. */
+function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
   if (!isFirst) return "again";
-  return invokedBy.kind === "subscription" || isEventService(target.service) ? "patient" : "new";
+  return isRecord(metadata) || isEventService(metadata.target.service) ? "patient" : "new";
 }
 
 /** The levels of a path whose rules hold a slot until the end of the invocation. */

@@ -20,8 +20,8 @@ export interface Ticket {
   /** What it reserves of rates and budgets, calls included; empty if it is no start. */
   readonly charge: Units;
   /**
-   * Only a `new` one can be refused. No caller could be told of a `patient` one, and `again` is for
-   * an invocation that has run before.
+   * A `new` one can be refused until its grant, and a `patient` one only on arrival, if its sender
+   * waits for a receipt. `again` is for an invocation that has run before.
    */
   readonly kind: "new" | "patient" | "again";
   /** In a ticket of a scope: the limit that the call asks next. See `leases.ts`. */

@@ -90,10 +90,10 @@ export function runBatch(
   const isEncrypted = lists.some((list) => encryptedKindOf(list) !== undefined);
   const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
   const group = { ...NO_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
-  const flow = { ...flowOfAll(flows), group };
   const first = calls[0] as InvocationRequest;
-  // No limit refuses what comes from a subscription.
-  const { invokedBy } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
+  // No limit refuses a batch that has a record.
+  const { invokedBy, flow: own } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
+  const flow = { ...flowOfAll(flows), group, refusable: own?.refusable && ("never" as const) };
   const request = { ...first, id, payload, flow, invokedBy };
   turn.state.invocations.markFresh(id);
   // A batch of one key queues for it at once, so that no later call of this record overtakes it.

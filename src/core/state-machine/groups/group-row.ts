@@ -14,7 +14,7 @@ export interface Member {
   readonly ticket: number;
   /** While it waits for a batch: the call, with its list. */
   readonly call?: InvocationRequest | undefined;
-  /** A record of a subscription, which must not share a limit's refusal of another call. */
+  /** The call is a numbered record, so neither its group nor a limit may refuse it any more. */
   readonly isRecord?: boolean | undefined;
   /** Format 5 stores none of the following. */
   readonly priority?: number | undefined;
@@ -45,6 +45,8 @@ export interface Group {
   readonly isReplaced?: boolean | undefined;
   /** Of a debounce or batch that has waiting calls. Format 5 does not store it. */
   readonly handler?: string | undefined;
+  /** Only the row that keeps the order of a group's records has these, and it has no calls. */
+  readonly sources?: readonly SourceOrder[] | undefined;
 }
 
 /** The calls of one object that wait in groups. */
@@ -76,17 +78,32 @@ export interface GroupTable {
   delete(id: InvocationId): void;
 }
 
+/** A call on its way into its group. */
+export interface Joining {
+  readonly targetId: InvocationId;
+  readonly service: string;
+  readonly group: CallGroup;
+  readonly member: Member;
+  readonly handler?: string | undefined;
+  /** No call joins: the message only fills the position of its record. */
+  readonly isRepeat?: boolean | undefined;
+}
+
+/** How far the records of one source have come into a group. See `record-order.ts`. */
+export interface SourceOrder {
+  readonly name: string;
+  /** The highest offset that has joined. */
+  readonly offset: number | undefined;
+  /** When a record last joined, or the first of the held ones came. */
+  readonly sinceMs: number;
+  /** These wait for a previous record. They are sorted by offset. */
+  readonly held: readonly Joining[];
+}
+
 /** Results travel as `complete` messages; see `sinkOf`. */
 export type GroupMessage =
   /** To the home: a new call. */
-  | {
-      readonly kind: "join-group";
-      readonly targetId: InvocationId;
-      readonly service: string;
-      readonly group: CallGroup;
-      readonly member: Member;
-      readonly handler?: string | undefined;
-    }
+  | (Joining & { readonly kind: "join-group" })
   /** To the home: a call has ended. */
   | {
       readonly kind: "leave-group";

@@ -1,15 +1,13 @@
 /** What the home of a group does when a call comes or goes. */
 import type { Turn } from "../turn.ts";
 import { shareParts } from "./batch.ts";
-import type { GroupMessage, Member } from "./group-row.ts";
+import type { GroupMessage, Joining, Member } from "./group-row.ts";
+import { dropHeld } from "./record-order.ts";
 import { earlierRunId, emptyGroup, runNewest, runNext, share } from "./runs.ts";
 import { joinSingleton } from "./singleton.ts";
 import { joinWindow, removeTimer } from "./window.ts";
 
-export function joinGroup(
-  turn: Turn,
-  message: GroupMessage & { readonly kind: "join-group" },
-): void {
+export function joinGroup(turn: Turn, message: Joining): void {
   const group = turn.state.groups.get(message.targetId) ?? emptyGroup(message.service);
   const { mode } = message.group;
   if (mode === "debounce" || mode === "batch") joinWindow(turn, group, message);
@@ -27,6 +25,7 @@ export function leaveGroup(
   const earlierId = (present === undefined || isOther(present)) && earlierRunId(targetId, member);
   const homeId = earlierId && groups.get(earlierId) !== undefined ? earlierId : targetId;
   const group = groups.get(homeId);
+  if (member.isRecord === true) dropHeld(turn, targetId, member);
   if (group === undefined) return;
   const { runner, followers, waiting, parts } = group;
   if (runner === undefined || isOther(runner)) {
@@ -49,7 +48,7 @@ export function leaveGroup(
   }
   const isRefused = result !== undefined && !hasRun && parts.length === 0;
   if (isRefused && followers.some(({ isRecord }) => isRecord)) {
-    // Records of subscriptions wait for the limit, since no caller would try them again.
+    // Records wait for the limit, since no caller would try them again.
     const records = followers.filter(({ isRecord }) => isRecord);
     const others = followers.filter(({ isRecord }) => !isRecord);
     share(turn, homeId, { runner, followers: others }, { result, hasRun });

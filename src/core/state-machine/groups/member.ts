@@ -12,6 +12,7 @@ import {
   type InvocationResult,
   type InvocationStatus,
   isExclusive,
+  isRecord,
   KILLED,
 } from "#core/model/index";
 import { cancel } from "../commands/cancel-invocation.ts";
@@ -62,7 +63,7 @@ function join(turn: Turn, candidate: Candidate, given: CallGroup): void {
   const ticket = turn.state.nextSequence();
   const seat = { homeId: group.id, ticket, isCounted };
   const { id, sinks, resumed } = candidate;
-  const metadata = { ...changeGroup(candidate.metadata, group), seat };
+  const metadata = { ...changeGroup(candidate.metadata, { ...group, position: undefined }), seat };
   turn.state.invocations.put(id, {
     kind: "inboxed",
     metadata,
@@ -77,7 +78,7 @@ function join(turn: Turn, candidate: Candidate, given: CallGroup): void {
     id,
     ticket,
     call: group.items === undefined ? undefined : callOf(turn, id, metadata),
-    isRecord: metadata.invokedBy.kind === "subscription" || undefined,
+    isRecord: isRecord(metadata) || undefined,
     ...(isFormat6 && {
       priority: metadata.flow?.priority,
       sender: senderOf(metadata),
@@ -112,8 +113,7 @@ function callOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): Inv
     limitKey,
     executionTimeMs: undefined,
     retention,
-    invokedBy:
-      invokedBy.kind === "subscription" ? invokedBy : { kind: "service", invocationId: id, target },
+    invokedBy: isRecord(metadata) ? invokedBy : { kind: "service", invocationId: id, target },
     traceParent,
     flow,
   };
@@ -204,9 +204,10 @@ export function takeResult(
 export function reportEnd(
   turn: Turn,
   id: InvocationId,
-  { seat, flow }: InvocationMetadata,
+  metadata: InvocationMetadata,
   { result, hasRun }: { readonly result: InvocationResult; readonly hasRun: boolean },
 ): void {
+  const { seat, flow } = metadata;
   if (seat === undefined) return;
   const isStopped =
     result.kind === "failure" && (result.failure === CANCELED || result.failure === KILLED);
@@ -214,10 +215,11 @@ export function reportEnd(
   const isShared = hasRun || !isStopped || (flow?.group?.parts.length ?? 0) > 0;
   // The calls of a batch that was stopped are not refused, so their repeats must not run them.
   const isFinal = isStopped && isShared && hasWaitRule(turn.state);
+  const mayBeHeld = !isShared && flow?.refusable !== undefined;
   send(turn, {
     kind: "leave-group",
     targetId: seat.homeId,
-    member: { id, ticket: seat.ticket },
+    member: { id, ticket: seat.ticket, ...(mayBeHeld && { isRecord: true }) },
     result: isShared ? result : undefined,
     hasRun: hasRun || isFinal,
   });

@@ -27,6 +27,11 @@ export function earlierRunId(homeId: InvocationId, { id, ticket }: Member): Invo
   return withUuid(homeId, sha256(encoder.encode(`earlier,${homeId},${id},${ticket}`)));
 }
 
+/** The id of the row that keeps the order of a group's records. */
+export function orderRowId(homeId: InvocationId): InvocationId {
+  return withUuid(homeId, sha256(encoder.encode(`order,${homeId}`)));
+}
+
 /** A group before its first call. */
 export function emptyGroup(service: string): Group {
   return { service, runner: undefined, followers: [], waiting: [], parts: [] };

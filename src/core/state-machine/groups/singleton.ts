@@ -1,8 +1,8 @@
 /** Groups of which at most one call is unfinished. */
-import { failureOf, GROUP_CALLS_MAX } from "#core/model/index";
+import { failureOf, GROUP_CALLS_MAX, type InvocationId } from "#core/model/index";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import type { Turn } from "../turn.ts";
-import type { Group, GroupMessage, Member } from "./group-row.ts";
+import type { Group, Joining, Member } from "./group-row.ts";
 import { refuse, runNewest, tell } from "./runs.ts";
 
 const GROUP_FULL = failureOf(
@@ -17,15 +17,18 @@ const GROUP_FULL = failureOf(
  */
 const REPEAT_AFTER_MS = 60_000;
 
-export function joinSingleton(
-  turn: Turn,
-  known: Group,
-  message: GroupMessage & { readonly kind: "join-group" },
-): void {
+export function describeBusySingleton(runnerId: InvocationId): string {
+  return `another call of this group is unfinished (stet.singleton): ${runnerId}`;
+}
+
+export function joinSingleton(turn: Turn, known: Group, message: Joining): void {
   const { targetId: homeId } = message;
   const { mode } = message.group;
   const { runner, followers, waiting, toldAtMs = 0 } = known;
-  const member = withSequel(message, runner);
+  // The sender of a record has found the group free, and can no longer hear a refusal.
+  const isConfirmed =
+    mode === "refuse" && message.member.isRecord === true && hasWaitRule(turn.state);
+  const member = isConfirmed ? { ...message.member, isSequel: true } : withSequel(message, runner);
   if (runner === undefined) {
     runNewest(turn, homeId, known, [member]);
     return;
@@ -36,8 +39,7 @@ export function joinSingleton(
     group = { ...group, toldAtMs: turn.nowMs };
   }
   if (mode === "refuse" && member.isSequel !== true) {
-    const text = `another call of this group is unfinished (stet.singleton): ${runner.id}`;
-    refuse(turn, member, failureOf(409, text));
+    refuse(turn, member, failureOf(409, describeBusySingleton(runner.id)));
   } else if (mode === "replace") {
     if (hasWaitRule(turn.state)) tell(turn, homeId, runner, { order: "replace" });
     // A second signal would interrupt the compensations of the runner.
@@ -61,10 +63,7 @@ export function joinSingleton(
 }
 
 /** A runner that sends the next page must not have it answered, or refused, by its own run. */
-function withSequel(
-  { member, group }: GroupMessage & { readonly kind: "join-group" },
-  runner: Member | undefined,
-): Member {
+function withSequel({ member, group }: Joining, runner: Member | undefined): Member {
   if (group.mode !== "join" && group.mode !== "refuse") return member;
   // A delayed call counts only while its sender runs, or two chains of them would never merge.
   const isOfRunner = runner !== undefined && member.sender === runner.id && !group.isAwaited;

@@ -3,14 +3,11 @@ import { GROUP_CALLS_MAX, type InvocationId, TIME_MS_MAX } from "#core/model/ind
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { cutToFit, fillOf, NO_LIST, runBatch } from "./batch.ts";
-import type { Group, GroupMessage, Member } from "./group-row.ts";
+import type { Group, Joining, Member } from "./group-row.ts";
+import { wakeOrder } from "./record-order.ts";
 import { emptyGroup, newRunId, refuse, runNewest } from "./runs.ts";
 
-export function joinWindow(
-  turn: Turn,
-  known: Group,
-  message: GroupMessage & { readonly kind: "join-group" },
-): void {
+export function joinWindow(turn: Turn, known: Group, message: Joining): void {
   const { targetId: homeId, member, group: policy, handler } = message;
   const { mode, quietMs = Infinity, maxWaitMs = Infinity, itemsMax } = policy;
   if (mode === "batch" && member.call === undefined) {
@@ -51,6 +48,7 @@ export function wakeGroup(
   { groupId, timeMs }: Timer & { readonly kind: "group" },
 ): void {
   const group = turn.state.groups.get(groupId);
+  if (group?.sources !== undefined) wakeOrder(turn, groupId, group);
   if (group?.window?.wakeMs !== timeMs) return;
   const { window } = group;
   if (window.dueMs <= Math.max(timeMs, turn.nowMs)) {
@@ -75,7 +73,7 @@ export function closeWindow(turn: Turn, homeId: InvocationId, group: Group): voi
   }
 }
 
-function setTimer(turn: Turn, groupId: InvocationId, timeMs: number): number {
+export function setTimer(turn: Turn, groupId: InvocationId, timeMs: number): number {
   const timer = { kind: "group", timeMs, groupId } as const;
   turn.state.timers.add(timer);
   turn.effects.push({ kind: "set-timer", timer });

@@ -144,7 +144,8 @@ export class StallSearch {
     const first = this.#after.group;
     let count = 0;
     for await (const [name, group] of (await this.#home.tables()).scan(GROUPS)) {
-      const { service, runner, followers } = group;
+      const { service, runner, followers, sources } = group;
+      if (sources !== undefined) continue;
       const waiting = followers.length + group.waiting.length;
       const use = uses.get(service) ?? { groups: 0, waiting: 0 };
       uses.set(service, { groups: use.groups + 1, waiting: use.waiting + waiting });

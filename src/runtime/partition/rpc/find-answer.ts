@@ -1,5 +1,5 @@
 import { instanceOf, resultExpiresAtMs } from "#core/model/index";
-import type { PartitionState } from "#core/state-machine/index";
+import { type PartitionState, wasRefused } from "#core/state-machine/index";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 
 /** A request that the tables answer, without a record. */
@@ -19,7 +19,8 @@ function readOutput(state: PartitionState, { invocationId }: ReadRequest): Parti
   const { result, metadata } = status;
   const expiresAtMs = resultExpiresAtMs(status);
   const { target } = metadata;
-  return { kind: "result", invocationId, target, result, expiresAtMs };
+  const refusal = wasRefused(status) && { isRefused: true };
+  return { kind: "result", invocationId, target, result, expiresAtMs, ...refusal };
 }
 
 function peek(

@@ -41,7 +41,10 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
-  const refusal = findRefusal(turn, ticket, levels);
+  // A record that still has to be confirmed is judged like a new call, but queues as a patient one.
+  const isHeard = ticket.kind === "patient" && asked.wantsReceipt && ticket.isYielded !== true;
+  const kind = isHeard ? "new" : ticket.kind;
+  const refusal = findRefusal(turn, isHeard ? { ...ticket, kind } : ticket, levels);
   if (refusal !== undefined) {
     sendRefusal(turn, ticket, refusal);
     return;
@@ -57,12 +60,12 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   grantWaiting(turn, root);
   const placeNow = () => tickets.get(name)?.place;
   // A repeat may have crossed its refusal, and must not push another ticket out.
-  const isCounted = ticket.kind === "new" && !asked.isRepeated && ticket.isYielded !== true;
+  const isCounted = kind === "new" && !asked.isRepeated && ticket.isYielded !== true;
   for (const level of isCounted ? levels.toReversed() : []) {
     const newest = placeNow();
     if (newest !== undefined) enforceCap(turn, level, { ticket, ...newest });
   }
-  const waiting = asked.wantsReceipt && (ticket.kind === "new" || ticket.isYielded) && placeNow();
+  const waiting = asked.wantsReceipt && (kind === "new" || ticket.isYielded) && placeNow();
   if (!waiting) return;
   const isFirst = turn.state.limits.nodes.get(waiting.lane)?.lane?.first === waiting.number;
   sendReceipt(turn, ticket, ticket.isYielded === true && !isFirst ? { isBehind: true } : {});

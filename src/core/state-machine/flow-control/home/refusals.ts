@@ -1,8 +1,10 @@
 /** When a home refuses a ticket, and in which words. */
-import { CALLS, UNREADABLE_COST } from "#core/model/index";
+import { CALLS, type InvocationRequest, UNREADABLE_COST, type Units } from "#core/model/index";
+import type { PartitionRule } from "../../command.ts";
 import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
-import type { Level } from "../levels.ts";
+import { type Level, ruledLevels } from "../levels.ts";
+import { ownPaths } from "../ticket-plan.ts";
 import type { RefusalCause, Ticket } from "../tickets.ts";
 import { countOf } from "../units.ts";
 import { findSpentBudget, useOfBudget } from "./meter.ts";
@@ -29,13 +31,25 @@ export function findRefusal(
   if (ticket.kind !== "new" || ticket.charge.length === 0) return undefined;
   for (const level of levels) {
     if (!level.isMetered) continue;
-    const refusal = findExcess(ticket, level) ?? findSpent(turn, ticket, level);
+    const refusal = findExcess(ticket.charge, level) ?? findSpent(turn, ticket, level);
     if (refusal !== undefined) return refusal;
   }
   return undefined;
 }
 
-function findExcess({ charge }: Ticket, level: Level): Refusal | undefined {
+/** Says why a call costs more than a whole rate or budget of its scope or limit, if it does. */
+export function findExcessiveCost(
+  rules: readonly PartitionRule[],
+  call: Pick<InvocationRequest, "target" | "limitKey" | "flow">,
+): string | undefined {
+  for (const level of ownPaths(rules, call).flatMap((path) => ruledLevels(rules, path))) {
+    const refusal = findExcess(call.flow?.cost ?? [], level);
+    if (refusal !== undefined) return refusal.message;
+  }
+  return undefined;
+}
+
+function findExcess(charge: Units, level: Level): Refusal | undefined {
   const { rates, budgets } = level.limits;
   const small = [...rates, ...budgets].find(({ unit, count }) => countOf(charge, unit) > count);
   if (small === undefined) return undefined;

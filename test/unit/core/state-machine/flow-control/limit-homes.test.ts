@@ -240,6 +240,27 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     expect(await world.calls.status(local("record"))).toBe("inboxed");
   });
 
+  test("a record is refused on arrival, or else never", async () => {
+    const world = await open(
+      limitRule("m", { concurrency: 1, maxWaiting: 1, dropsOldest: true, maxWaitMs: 1_000 }),
+    );
+    const send = async (name: string, to = target()) => {
+      const flow = { limit: "m", refusable: "on-arrival" } as const;
+      return repliesOf(await world.call(name, flow, { mode: "send", target: to }))[0];
+    };
+
+    const answers = [];
+    for (const name of ["runs", "behind its key"]) answers.push(await send(name, objectTarget()));
+    for (const name of ["waits", "one too many"]) answers.push(await send(name));
+    await world.pass(5_000);
+    for (const name of ["runs", "waits"]) await world.attempt(name, output(), END);
+
+    const confirmed = { kind: "submitted" };
+    const refused = { isRefused: true, result: { failure: { code: 429 } } };
+    expect(answers).toMatchObject([confirmed, confirmed, confirmed, refused]);
+    expect(world.started).toEqual(["runs", "waits", "behind its key"]);
+  });
+
   test("a cost that can never fit fails at once, as does one beyond a budget that refuses", async () => {
     const world = await open(limitRule("m/*", { budgets: daily(100), refusesWhenSpent: true }));
     const cost = async (name: string, count: number) =>

@@ -1,0 +1,115 @@
+/**
+ * Restores the order of the records of one source at the home of their group.
+ *
+ * Records are spread over the partitions by their ids, so their messages reach the home in any
+ * order. Each therefore names the offset of the group's previous record, and the home holds it back
+ * until that one has joined. A record that turns out to be a repeat joins nothing, but still fills
+ * its position. The home keeps this in a row beside that of the group, until the source falls silent.
+ */
+import {
+  type InvocationId,
+  type InvocationRequest,
+  RECORD_ORDER,
+  type RecordPosition,
+} from "#core/model/index";
+import { send } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import type { Group, Joining, Member, SourceOrder } from "./group-row.ts";
+import { joinGroup } from "./home.ts";
+import { emptyGroup, orderRowId } from "./runs.ts";
+import { setTimer } from "./window.ts";
+
+/** Beyond these bounds the home lets records join out of order. */
+const SOURCES_MAX = 1_024;
+const HELD_MAX = 2 * RECORD_ORDER.callsMax;
+const HELD_BYTES_MAX = 2 * RECORD_ORDER.bytesMax;
+
+/** Tells the group of a record that was taken before not to wait for it. */
+export function passOver(turn: Turn, { id, target, flow }: InvocationRequest): void {
+  const group = flow?.group;
+  if (group?.position === undefined) return;
+  const { service, handler } = target;
+  const to = { kind: "join-group", targetId: group.id, service, handler } as const;
+  send(turn, { ...to, group, member: { id, ticket: 0 }, isRepeat: true });
+}
+
+/** Lets a call join its group now, or once the previous record of its source has. */
+export function joinInOrder(turn: Turn, message: Joining): void {
+  const { position } = message.group;
+  if (position === undefined) {
+    joinGroup(turn, message);
+    return;
+  }
+  const rowId = orderRowId(message.targetId);
+  const row = turn.state.groups.get(rowId);
+  if (row === undefined) setTimer(turn, rowId, turn.nowMs + RECORD_ORDER.waitMs);
+  const others = (row?.sources ?? []).filter(({ name }) => name !== position.source);
+  const known = row?.sources?.find(({ name }) => name === position.source);
+  const { offset, held = [] } = known ?? {};
+  const sinceMs = known !== undefined && held.length > 0 ? known.sinceMs : turn.nowMs;
+  const index = held.findLastIndex((each) => positionOf(each).offset <= position.offset) + 1;
+  const source = {
+    name: position.source,
+    offset,
+    sinceMs,
+    held: held.toSpliced(index, 0, message),
+  };
+  const sources = [...others, advance(turn, source, isOverfull(others, source))];
+  if (sources.length > SOURCES_MAX) advance(turn, sources.shift() as SourceOrder, true);
+  turn.state.groups.put(rowId, { ...emptyGroup(message.service), sources });
+}
+
+/** Stops waiting for records that are overdue, and forgets the sources that are silent. */
+export function wakeOrder(turn: Turn, rowId: InvocationId, row: Group): void {
+  const sources = (row.sources ?? []).flatMap((source) => {
+    if (turn.nowMs < source.sinceMs + RECORD_ORDER.waitMs) return source;
+    return source.held.length === 0 ? [] : advance(turn, source, true);
+  });
+  if (sources.length === 0) {
+    turn.state.groups.delete(rowId);
+    return;
+  }
+  turn.state.groups.put(rowId, { ...row, sources });
+  setTimer(turn, rowId, Math.min(...sources.map(({ sinceMs }) => sinceMs)) + RECORD_ORDER.waitMs);
+}
+
+/** A call that has ended while it was held back only fills its position. */
+export function dropHeld(turn: Turn, homeId: InvocationId, { id, ticket }: Member): void {
+  const rowId = orderRowId(homeId);
+  const row = turn.state.groups.get(rowId);
+  if (row?.sources === undefined) return;
+  const drop = (each: Joining): Joining =>
+    each.member.id === id && each.member.ticket === ticket ? { ...each, isRepeat: true } : each;
+  const sources = row.sources.map((source) => ({ ...source, held: source.held.map(drop) }));
+  turn.state.groups.put(rowId, { ...row, sources });
+}
+
+/** Lets the held calls join, up to the last one that lacks no previous record; or all of them. */
+function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrder {
+  let offset = source.offset ?? -1;
+  let count = 0;
+  for (const [index, message] of source.held.entries()) {
+    const position = positionOf(message);
+    if (!isForced && (position.previous ?? -1) > offset) continue;
+    offset = Math.max(offset, position.offset);
+    count = index + 1;
+  }
+  if (count === 0) return source;
+  for (const message of source.held.slice(0, count)) {
+    if (message.isRepeat !== true) joinGroup(turn, message);
+  }
+  return { name: source.name, offset, sinceMs: turn.nowMs, held: source.held.slice(count) };
+}
+
+function isOverfull(others: readonly SourceOrder[], source: SourceOrder): boolean {
+  let [count, bytes] = [0, 0];
+  for (const { held } of [source, ...others]) {
+    count += held.length;
+    for (const { member } of held) bytes += member.call?.payload.length ?? 0;
+  }
+  return count > HELD_MAX || bytes > HELD_BYTES_MAX;
+}
+
+function positionOf({ group }: Joining): RecordPosition {
+  return group.position as RecordPosition;
+}

@@ -1,0 +1,116 @@
+// The records of one source reach the home of their group in any order, and join it in theirs.
+import { expect, test } from "vitest";
+import type { FlowTexts } from "#core/model/flow-metadata";
+import { changeGroup } from "#core/state-machine/index";
+import { groupedCall } from "#fixtures/grouped-calls";
+import { SimRandom } from "../../../simulation/sim-random.ts";
+import { GroupCluster, idOf } from "./group-cluster.ts";
+
+const BATCH = { batch: "max=4, max-wait=1s" };
+const MINUTE_MS = 60_000;
+
+/** Record n follows record n - 1, and its input is the list `[n]`. */
+function recordOf(offset: number, texts: FlowTexts = BATCH, source = "s") {
+  const flow = { cost: [], refusable: "on-arrival" } as const;
+  const call = groupedCall(idOf(`${source}${offset}`), texts, `[${offset}]`, { flow });
+  const previous = offset > 1 ? offset - 1 : undefined;
+  return changeGroup(call, { position: { source, offset, previous } });
+}
+
+async function submit(cluster: GroupCluster, offsets: readonly number[], texts?: FlowTexts) {
+  for (const offset of offsets) await cluster.submit(recordOf(offset, texts));
+  await cluster.settle();
+}
+
+async function expectNothingLeft(cluster: GroupCluster): Promise<void> {
+  await cluster.finishAll();
+  await cluster.advance(MINUTE_MS);
+  expect(await cluster.leftovers()).toEqual([]);
+}
+
+test.for([
+  [BATCH, ["[1,2,3,4]", "[5,6,7,8]", "[9]"]],
+  [{ debounce: "quiet=1s" }, ["[9]"]],
+  [{ singleton: "join" }, ["[1]"]],
+] as const)("with %j, shuffled and repeated records run as %j", async ([texts, inputs]) => {
+  for (let seed = 0; seed < 8; seed++) {
+    const [cluster, random] = [await GroupCluster.start(), new SimRandom(seed)];
+    const offsets = [1, 2, 3, 4, 5, 6, 7, 8, 9, random.between(1, 9)];
+    while (offsets.length > 0) {
+      const [offset = 0] = offsets.splice(random.nextBelow(offsets.length), 1);
+      await cluster.submit(recordOf(offset, texts));
+      await cluster.deliver(random.nextBelow(3), 1, random.oneIn(2));
+    }
+    await cluster.settle();
+    await cluster.advance(1_000);
+
+    expect(await cluster.inputs(), `seed ${seed}`).toEqual(inputs);
+    await expectNothingLeft(cluster);
+  }
+});
+
+test("a record that comes again much later lets the next one join at once", async () => {
+  const cluster = await GroupCluster.start();
+  await submit(cluster, [1]);
+  await cluster.advance(MINUTE_MS);
+
+  await submit(cluster, [2, 1]);
+  await cluster.advance(1_000);
+
+  expect(await cluster.inputs()).toEqual(["[1]", "[2]"]);
+});
+
+test("a record that never comes holds back its source for a minute, and no other", async () => {
+  const cluster = await GroupCluster.start();
+  await submit(cluster, [4, 3]);
+  await cluster.submit(recordOf(1, BATCH, "other"));
+  await cluster.settle();
+  await cluster.advance(MINUTE_MS - 1);
+  expect(await cluster.inputs()).toEqual(["[1]"]);
+
+  await cluster.advance(1);
+  await submit(cluster, [5]);
+  await cluster.advance(1_000);
+
+  expect(await cluster.inputs()).toEqual(["[1]", "[3,4,5]"]);
+  await expectNothingLeft(cluster);
+});
+
+test("a record that is cancelled while it is held back is in no batch", async () => {
+  const cluster = await GroupCluster.start();
+  await submit(cluster, [3, 2]);
+
+  await cluster.stop("cancel-invocation", idOf("s2"));
+  await cluster.settle();
+  await submit(cluster, [1]);
+  await cluster.advance(1_000);
+
+  expect(await cluster.inputs()).toEqual(["[1,3]"]);
+});
+
+test("a group holds back at most 8 MiB", async () => {
+  const cluster = await GroupCluster.start(1);
+  const payload = Buffer.from(`["${"x".repeat(3 * 2 ** 20)}"]`);
+  const counts = [];
+
+  for (const offset of [2, 3, 4]) {
+    await cluster.submit({ ...recordOf(offset), payload });
+    counts.push((await cluster.running()).size);
+  }
+
+  expect(counts).toEqual([0, 0, 3]);
+});
+
+test("a confirmed record runs after the call that has taken its refusing singleton", async () => {
+  const [cluster, texts] = [await GroupCluster.start(), { singleton: "refuse" }];
+  await cluster.call("client", texts);
+  await cluster.call("record", texts, "[1]", { flow: { cost: [], refusable: "never" } });
+  await cluster.call("late", texts);
+
+  await cluster.finishAll();
+
+  expect([await cluster.inputs(), cluster.answerOf("late")]).toEqual([
+    ["[1]"],
+    expect.stringMatching(/^409/),
+  ]);
+});
