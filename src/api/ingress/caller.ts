@@ -111,6 +111,7 @@ async function send(
     admitted,
     {
       ...call,
+      wayIn: "admin",
       mode: "send",
       contentType,
       headers: () => recordHeaders([...typed, ...call.headers.flat()], pathOf(call), credentials),
@@ -120,7 +121,8 @@ async function send(
     },
     entrance,
   );
-  const reply = requireSubmitted(await send());
+  // Programs know the refusals of this route under the code that it has always had.
+  const reply = requireSubmitted(await send(), "TOO_MANY_REQUESTS");
   return { invocationId: reply.invocationId, isNew: reply.status === "accepted" };
 }
 

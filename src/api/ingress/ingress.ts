@@ -65,6 +65,7 @@ export interface IngressOptions {
   readonly schema: () => SchemaView;
   readonly catchUp?: RouteEnvironment["catchUp"];
   readonly partitions: PartitionClient;
+  readonly leaders: RouteEnvironment["leaders"];
   /** Paces new calls; without it, all start at once. */
   readonly admission?: Admission | undefined;
   readonly random: Random;
@@ -327,6 +328,7 @@ function requestHandlerOf(
       limits: undefined,
       tracer: options.tracer,
       problemOfScope: options.problemOfScope,
+      leaders: options.leaders,
     },
     concurrentRequestsMax: limits.concurrentRequestsMax,
     waitMsOf: rate && ((client) => rates.waitMsOf(client, rate)),

@@ -23,6 +23,7 @@ export function outboxKind(options: OutboxOptions): SourceKind {
     }
   };
   return {
+    wayIn: "outbox",
     runsOn: "one-node",
     namesTargets: true,
     async check(wanted, format) {

@@ -176,7 +176,7 @@ export class OutboxReader implements RunningSource {
       if (first === undefined) return;
       // A wrong name comes in thousands of rows, and the good ones wait behind them.
       const later = records.filter(({ offset }) => offset > first.offset);
-      const others = await this.#intake.findPoison(later);
+      const others = await this.#intake.findPoison(STREAM, later);
       await this.#refuse(table, [first, ...others]);
       const refused = new Set(others.map(({ offset }) => offset));
       records = later.filter(({ offset }) => !refused.has(offset));

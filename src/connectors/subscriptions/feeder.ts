@@ -3,7 +3,15 @@ import { backoffMs } from "#async/backoff";
 import { Semaphore } from "#async/semaphore";
 import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
+import { type InvocationRequest, RECORD_ORDER, type RecordPosition } from "#core/model/index";
 import type { NumberedCall } from "#core/state-machine/index";
+import type { WayIn } from "#runtime/calls/ways-in";
+import {
+  type GatePartitions,
+  RecordGate,
+  refusingGroupOf,
+  withPosition,
+} from "#runtime/submit/record-gate";
 import { type Partitions, ProducerLink } from "./producer-link.ts";
 import { type ReaderOptions, RecordReader } from "./record-reader.ts";
 import { nameOfStream, type Poison, type Standing, type StreamRecord } from "./source.ts";
@@ -23,12 +31,16 @@ const BACKOFF = { firstMs: 20, maxMs: 1_000 };
 const STOP_GRACE_MS = 1_000;
 /** Tries that fail under load or during an election without being worth a report. */
 const QUIET_TRIES = 5;
+/** The gate asks the partitions about so many records at once. */
+const CHECKS_MAX = 64;
 /** Another node may have registered it a moment ago. */
 const UNREGISTERED = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
 
 export interface FeederOptions {
+  readonly wayIn: WayIn;
   readonly reader: ReaderOptions;
   readonly partitions: Partitions;
+  readonly leaders: GatePartitions;
   readonly scheduler: Scheduler;
   readonly signal: AbortSignal;
   refreshSchema(): Promise<unknown>;
@@ -36,6 +48,18 @@ export interface FeederOptions {
   onTaken(stream: string, count: number): void;
   /** Why a stream waits; undefined when it goes on. */
   onTrouble(stream: string, problem: string | undefined): void;
+}
+
+/** What the tries of one delivery have achieved, by offset. */
+interface Delivery {
+  readonly stream: string;
+  readonly durable: Set<number>;
+  /** The records of groups that the gate has admitted. They may be durable, so none is refused. */
+  readonly admitted: Map<number, RecordPosition | undefined>;
+}
+
+interface ReadRecord extends NumberedCall {
+  readonly bytes: number;
 }
 
 /** The batches for one partition, in order. */
@@ -56,13 +80,15 @@ export class Feeder {
   readonly #options: FeederOptions;
   readonly #reader: RecordReader;
   readonly #link: ProducerLink;
+  readonly #gate: RecordGate;
   readonly #cutOff = new AbortController();
   readonly #turns = new Semaphore();
 
   constructor(subscription: StoredSubscription, options: FeederOptions) {
     this.#subscription = subscription;
     this.#options = options;
-    this.#reader = new RecordReader(subscription, options.reader);
+    this.#reader = new RecordReader(subscription, options.wayIn, options.reader);
+    this.#gate = new RecordGate(options.leaders, options.reader.clock);
     this.#link = new ProducerLink(subscription, options.partitions);
     setMaxListeners(0, this.#cutOff.signal);
     const cutOffLater = () => options.scheduler.after(STOP_GRACE_MS, () => this.#cutOff.abort());
@@ -71,22 +97,30 @@ export class Feeder {
 
   /** See `Intake`. */
   deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined> {
-    const durable = new Set<number>();
-    const handOver = () => this.#handOver(stream, records, durable);
+    const delivery: Delivery = { stream, durable: new Set(), admitted: new Map() };
+    const handOver = () => this.#handOver(delivery, records);
     return this.#persist(stream, () => {
       return records.length <= FEW_RECORDS ? handOver() : this.#turns.run(handOver);
     });
   }
 
   /** See `Intake`. */
-  async findPoison(records: readonly StreamRecord[]): Promise<readonly Poison[]> {
-    await this.#options.refreshSchema();
+  async findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly Poison[]> {
+    const { wayIn, reader: options, refreshSchema } = this.#options;
+    await refreshSchema();
     // These calls are not sent, so they get no spans.
-    const reader = new RecordReader(this.#subscription, {
-      ...this.#options.reader,
-      tracer: undefined,
+    const reader = new RecordReader(this.#subscription, wayIn, { ...options, tracer: undefined });
+    const [poison, calls]: [Poison[], NumberedCall[]] = [[], []];
+    for (const record of records) {
+      const request = reader.read(record);
+      if ("code" in request) poison.push(request);
+      else calls.push({ offset: record.offset, request });
+    }
+    return this.#persist(stream, async () => {
+      const all = [...poison];
+      for await (const refused of this.#refusals(stream, calls)) all.push(refused);
+      return all;
     });
-    return records.map((record) => reader.read(record)).filter((read) => "code" in read);
   }
 
   /** See `Intake`. */
@@ -99,12 +133,86 @@ export class Feeder {
     return this.#persist("", () => this.#link.streams());
   }
 
-  /** One try; adds the offsets that have become durable. */
-  async #handOver(stream: string, records: readonly StreamRecord[], durable: Set<number>) {
-    let { lanes, poison } = this.#sort(records, durable);
-    if (poison !== undefined && UNREGISTERED.has(poison.code)) {
-      await this.#options.refreshSchema();
-      ({ lanes, poison } = this.#sort(records, durable));
+  /** Makes one try, in steps. Most deliveries need only one step. */
+  async #handOver(delivery: Delivery, records: readonly StreamRecord[]) {
+    const { stream, durable, admitted } = delivery;
+    for (let rest = records.filter(({ offset }) => !durable.has(offset)); rest.length > 0; ) {
+      let { calls, poison } = this.#read(rest);
+      if (poison !== undefined && UNREGISTERED.has(poison.code)) {
+        await this.#options.refreshSchema();
+        ({ calls, poison } = this.#read(rest));
+      }
+      const unchecked =
+        admitted.size === 0 ? calls : calls.filter(({ offset }) => !admitted.has(offset));
+      const { value: refused } = await this.#refusals(stream, unchecked).next();
+      if (refused) calls = calls.filter(({ offset }) => offset < refused.offset);
+      await this.#send(delivery, calls);
+      if (refused || poison) return refused || poison;
+      rest = rest.slice(calls.length);
+    }
+    return undefined;
+  }
+
+  /**
+   * Reads the records of one step. It ends at a poison record, at the most that a group holds back,
+   * or before a call whose singleton an earlier call of the step takes.
+   */
+  #read(records: readonly StreamRecord[]) {
+    const calls: ReadRecord[] = [];
+    const singletons = new Set<string | undefined>();
+    const grouped = { count: 0, bytes: 0 };
+    for (const record of records) {
+      const request = this.#reader.read(record);
+      if ("code" in request) return { calls, poison: request };
+      const bytes = bytesOfRecord(record);
+      if (request.flow?.group !== undefined) {
+        const singleton = refusingGroupOf(request);
+        if (singleton !== undefined && singletons.has(singleton)) break;
+        singletons.add(singleton);
+        grouped.count++;
+        grouped.bytes += bytes;
+      }
+      calls.push({ offset: record.offset, request, bytes });
+      if (grouped.count >= RECORD_ORDER.callsMax || grouped.bytes >= RECORD_ORDER.bytesMax) break;
+    }
+    return { calls, poison: undefined };
+  }
+
+  /** Yields the records that the gate refuses, unless their partition has taken them before. */
+  async *#refusals(
+    stream: string,
+    all: readonly NumberedCall[],
+  ): AsyncGenerator<Poison, undefined> {
+    const calls = all.filter(({ request }) => this.#gate.mayRefuse(request));
+    const taken = new Map<number, number>();
+    while (calls.length > 0) {
+      const some = calls.splice(0, CHECKS_MAX);
+      const refusals = await Promise.all(
+        some.map(({ request }) => this.#gate.findRefusal(request)),
+      );
+      for (const [index, { offset, request }] of some.entries()) {
+        const refusal = refusals[index];
+        if (refusal === undefined) continue;
+        const partitionId = this.#options.partitions.partitionOf(request.id);
+        if (!taken.has(partitionId)) {
+          const { highestOffset = -1 } = await this.#link.send(partitionId, { stream, calls: [] });
+          taken.set(partitionId, highestOffset);
+        }
+        if (offset > (taken.get(partitionId) as number))
+          yield { offset, code: refusal.code, message: refusal.message };
+      }
+    }
+  }
+
+  /** Sorts calls by their partitions, sends them, and notes which have become durable. */
+  async #send(delivery: Delivery, all: readonly ReadRecord[]): Promise<void> {
+    const { stream, durable } = delivery;
+    const lanes = new Map<number, Lane>();
+    for (const { offset, request, bytes } of all) {
+      const partitionId = this.#options.partitions.partitionOf(request.id);
+      const lane = lanes.get(partitionId) ?? { batches: [], bytes: 0 };
+      lanes.set(partitionId, lane);
+      addCall(lane, { offset, request: this.#admit(delivery, offset, request) }, bytes);
     }
     const sent = [...lanes].map(async ([partitionId, { batches }]) => {
       for (const calls of batches) {
@@ -117,22 +225,17 @@ export class Feeder {
     // All lanes come to rest before the next try.
     await Promise.allSettled(sent);
     await Promise.all(sent);
-    return poison;
   }
 
-  /** Sorts the records up to the first poison by their partitions. */
-  #sort(records: readonly StreamRecord[], durable: ReadonlySet<number>) {
-    const lanes = new Map<number, Lane>();
-    for (const record of records) {
-      if (durable.has(record.offset)) continue;
-      const request = this.#reader.read(record);
-      if ("code" in request) return { lanes, poison: request };
-      const partitionId = this.#options.partitions.partitionOf(request.id);
-      const lane = lanes.get(partitionId) ?? { batches: [], bytes: 0 };
-      lanes.set(partitionId, lane);
-      addCall(lane, { offset: record.offset, request }, bytesOfRecord(record));
+  /** A record keeps its position in its group from try to try. */
+  #admit({ stream, admitted }: Delivery, offset: number, request: InvocationRequest) {
+    if (request.flow?.group === undefined) return request;
+    if (!admitted.has(offset)) {
+      const { id, epoch, soughtStreams } = this.#subscription;
+      const source = [id, epoch, soughtStreams[nameOfStream(stream)] ?? 0, stream].join("/");
+      admitted.set(offset, this.#gate.admit(request, source, offset));
     }
-    return { lanes, poison: undefined };
+    return withPosition(request, admitted.get(offset));
   }
 
   /** Tries until it succeeds, or the subscription stops. */

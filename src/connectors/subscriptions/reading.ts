@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { allows } from "#core/records/formats";
+import type { GatePartitions } from "#runtime/submit/record-gate";
 import { Feeder } from "./feeder.ts";
 import { Floors } from "./floors.ts";
 import { type Partitions, ProducerLink } from "./producer-link.ts";
@@ -32,6 +33,7 @@ export interface ReadingReport {
 export interface ReadingOptions {
   readonly reader: ReaderOptions;
   readonly partitions: Partitions;
+  readonly leaders: GatePartitions;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
@@ -68,6 +70,7 @@ export class Reading {
     const logger = options.logger.child({ subscription: subscription.id });
     const feeder = new Feeder(subscription, {
       ...options,
+      wayIn: kind.wayIn,
       signal,
       onTaken: (stream, count) => options.count(subscription, stream, "called", count),
       onTrouble: (stream, problem) => this.#note(this.#troubles.feed, stream, problem),
@@ -81,7 +84,7 @@ export class Reading {
     try {
       this.#source = kind.start(subscription, {
         deliver: (stream, records) => feeder.deliver(stream, records),
-        findPoison: (records) => feeder.findPoison(records),
+        findPoison: (stream, records) => feeder.findPoison(stream, records),
         standing: (stream) => feeder.standing(stream),
         streams: () => feeder.streams(),
         format: () => link.format(),

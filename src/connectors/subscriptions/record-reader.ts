@@ -1,5 +1,6 @@
 import { type InvocationRequest, shortenText } from "#core/model/index";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
+import type { WayIn } from "#runtime/calls/ways-in";
 import type { SchemaView } from "#runtime/schema/index";
 import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
 import { ANY, parseSink, type Sink } from "./sink.ts";
@@ -16,11 +17,13 @@ export interface ReaderOptions extends SourceEntrance {
 /** Finds the handler of each record of a subscription, and makes its call. */
 export class RecordReader {
   readonly #subscription: Subscription;
+  readonly #wayIn: WayIn;
   readonly #sink: Sink;
   readonly #options: ReaderOptions;
   readonly #handlers: HandlerCache;
 
-  constructor(subscription: Subscription, options: ReaderOptions) {
+  constructor(subscription: Subscription, wayIn: WayIn, options: ReaderOptions) {
+    this.#wayIn = wayIn;
     this.#subscription = subscription;
     this.#sink = parseSink(subscription.sink);
     this.#options = options;
@@ -35,7 +38,8 @@ export class RecordReader {
       const target = this.#targetOf(record);
       const entry = sinkEntry ?? this.#find(target);
       const isChosen = this.#sink.service !== ANY;
-      return requestOfRecord({ subscriptionId, entry, record, isChosen }, this.#options);
+      const call = { subscriptionId, wayIn: this.#wayIn, entry, record, isChosen };
+      return requestOfRecord(call, this.#options);
     } catch (error) {
       if (!(error instanceof IngressError)) throw error;
       const message = shortenText(error.message, MESSAGE_LENGTH_MAX);

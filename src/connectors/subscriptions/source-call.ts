@@ -3,6 +3,7 @@
 import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
+import type { WayIn } from "#runtime/calls/ways-in";
 import { admitCall, type Entrance } from "#runtime/submit/enter-call";
 import { accept, acceptCall } from "#runtime/submit/flow-refusal";
 import { findTraceParent } from "#runtime/submit/header-fields";
@@ -20,6 +21,7 @@ export interface SourceEntrance extends Omit<Entrance, "partitions"> {
 
 export interface SourceCall {
   readonly subscriptionId: string;
+  readonly wayIn: WayIn;
   readonly entry: HandlerEntry;
   readonly record: StreamRecord;
   /** The subscription names the service, so it may be private. */
@@ -40,7 +42,7 @@ export function bytesOfRecord({ payload, key, headers }: StreamRecord): number {
  * @throws IngressError if the record cannot become a call
  */
 export function requestOfRecord(
-  { subscriptionId, entry, record, isChosen }: SourceCall,
+  { subscriptionId, wayIn, entry, record, isChosen }: SourceCall,
   entrance: SourceEntrance,
 ): InvocationRequest {
   const { offset, headers, payload, scope } = record;
@@ -59,6 +61,7 @@ export function requestOfRecord(
   const address = { entry, key, scope, idempotencyKey: givenKey, mayBePrivate: isChosen };
   const { target } = admitCall(address, entrance);
   const call = {
+    wayIn,
     target,
     headers,
     payload,

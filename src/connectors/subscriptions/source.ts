@@ -3,6 +3,7 @@ import type { Logger } from "#base/logger";
 import type { GuardedOptions } from "#base/secret-options";
 import type { ErrorCode } from "#core/errors/index";
 import type { ServiceType } from "#core/model/index";
+import type { WayIn } from "#runtime/calls/ways-in";
 
 export type Options = Readonly<Record<string, string>>;
 
@@ -64,6 +65,7 @@ export interface Placement extends Required<Pick<Subscription, "identity" | "sta
 
 /** Reads the sources of one URI scheme. Refusals are thrown as `ServerError`. */
 export interface SourceKind {
+  readonly wayIn: WayIn;
   /** On all nodes if the source shares out its streams, as a consumer group does; else on one. */
   readonly runsOn: "every-node" | "one-node";
   /** Whether records name their own target, so that the sink may have a `*`. */
@@ -188,7 +190,7 @@ export interface Intake extends Progress {
    */
   deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined>;
   /** Those of the records that cannot become calls at present, to set many aside at once. */
-  findPoison(records: readonly StreamRecord[]): Promise<readonly Poison[]>;
+  findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly Poison[]>;
   /**
    * Says that the records before an offset are durable, or not to be read. A source that keeps its
    * records says so when it starts a stream and every few seconds, for `standing`.

@@ -29,7 +29,7 @@ export interface IngestRecord {
   readonly idempotencyKey?: string | undefined;
 }
 
-/** Why a record has no effect, and never will. */
+/** Why a record has no effect. After `LIMIT_EXCEEDED`, the same call may succeed later. */
 export interface Refusal {
   readonly offset: number;
   /** As in the list of errors. */

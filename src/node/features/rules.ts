@@ -8,6 +8,7 @@ import { rulesCodec } from "#core/records/row-codec";
 import { eventRulesOf, type PartitionRule } from "#core/state-machine/index";
 import type { Inspector } from "#runtime/partition/index";
 import { RuleRegistry } from "#runtime/schema/index";
+import { GATE_INSPECTORS } from "#runtime/submit/record-gate";
 import type { NodeParts } from "../feature.ts";
 
 /** Asks a partition which rules of events it follows. */
@@ -28,6 +29,7 @@ export async function openRules(parts: NodeParts) {
     format: () => cluster.format,
   });
   const inspectors: Record<string, Inspector> = {
+    ...GATE_INSPECTORS,
     [RULES_INSPECTOR]: ({ read }) => read((state) => eventRulesOf(state.rules())),
     [LIMITS_INSPECTOR]: ({ read }) => read((state) => digestOf(state.rules())),
   };

@@ -57,6 +57,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     logger,
     conditions,
     partitions,
+    leaders: parts.host,
     reader: {
       clock,
       random,

@@ -19,6 +19,7 @@ export function openIngress(parts: OpenNode): Ingress {
     schema: () => registry.view(),
     catchUp: parts.registrySync.catchUp,
     partitions: host,
+    leaders: host,
     admission: parts.admission,
     random: world.random,
     clock: world.clock,

@@ -9,11 +9,12 @@ import {
   type InvocationTarget,
   type Retention,
 } from "#core/model/index";
-import { findFlow } from "./call-flow.ts";
+import { type FoundFlow, findFlow } from "./call-flow.ts";
 import { type GroupedCall, withGroup } from "./call-group.ts";
 import { type CallIdentity, type IdDetails, type IdSources, identify } from "./call-identity.ts";
 import type { HandlerEntry } from "./handler-cache.ts";
 import { type Checked, checkScope, type FlowFeatures } from "./scope-checks.ts";
+import { WAYS_IN, type WayIn } from "./ways-in.ts";
 
 /** Which instance of a service is called. */
 export interface Instance {
@@ -35,8 +36,12 @@ export function resolveTarget(
   return checked.ok ? { ok: true, value: { ...plainTarget, key, scope: checked.value } } : checked;
 }
 
+interface IncomingCall extends GroupedCall {
+  readonly wayIn: WayIn;
+}
+
 /** A call with its contents in the clear. Its limit key has passed `checkLimitKey`. */
-export interface NewCall extends GroupedCall, IdDetails {
+export interface NewCall extends IncomingCall, IdDetails {
   /** Chooses the partition where nothing else does, instead of its group or chance. */
   readonly bucket?: number;
 }
@@ -64,7 +69,7 @@ export function buildCall(entry: HandlerEntry, call: NewCall, sources: IdSources
 /** Builds all but the id, for schedules and restarts, whose ids follow from their origin. */
 export function buildTerms(
   entry: HandlerEntry,
-  call: GroupedCall,
+  call: IncomingCall,
   { hasIdempotencyKey }: { readonly hasIdempotencyKey: boolean },
 ): CallTerms {
   const found = readFlow(entry, call);
@@ -72,8 +77,12 @@ export function buildTerms(
   return { retention, flow: found?.flow, problem: found?.problem };
 }
 
-function readFlow(entry: HandlerEntry, call: GroupedCall) {
+function readFlow(entry: HandlerEntry, call: IncomingCall): FoundFlow | undefined {
   const { target, headers, payload } = call;
-  const found = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
-  return found && withGroup(found, entry, call);
+  const declared = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
+  const found = declared && withGroup(declared, entry, call);
+  const { refusable } = WAYS_IN[call.wayIn];
+  if (refusable === "until-start" || !entry.allowsWaits()) return found;
+  // A call without metadata needs this too, since its scope may have a rule.
+  return { flow: { cost: [], ...found?.flow, refusable }, problem: found?.problem };
 }

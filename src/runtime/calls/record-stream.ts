@@ -91,6 +91,11 @@ export class RecordStream<Refusal> {
     await this.#room();
   }
 
+  /** Resolves when all records so far are done, or the stream has failed. */
+  async drain(): Promise<void> {
+    while (this.#underWay.length > 0 && this.#failure === undefined) await this.#changed();
+  }
+
   /** No more records come. */
   end(): void {
     this.#isEnded = true;

@@ -218,7 +218,15 @@ export class CallResolver {
     const given = request.idempotencyKey;
     const { id, idempotencyKey, retention, flow, problem } = buildCall(
       entry,
-      { target, headers, payload, limitKey, idempotencyKey: given, mayMissOutcome: false },
+      {
+        target,
+        headers,
+        payload,
+        limitKey,
+        wayIn: "handler",
+        idempotencyKey: given,
+        mayMissOutcome: false,
+      },
       this.#options,
     );
     const call = {

@@ -2,13 +2,19 @@
 
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
-import type { ServerError } from "#core/errors/index";
+import type { ErrorCode, ServerError } from "#core/errors/index";
 import type { Header, InvocationTarget } from "#core/model/index";
 import { resolveTarget } from "#runtime/calls/build-call";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { checkLimitKey, type FlowFeatures } from "#runtime/calls/scope-checks";
-import type { Caller, PartitionClient, PartitionReply } from "#runtime/partition/index";
+import type { WayIn } from "#runtime/calls/ways-in";
+import type {
+  Caller,
+  PartitionClient,
+  PartitionReply,
+  PartitionRequest,
+} from "#runtime/partition/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
 import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
 import { accept, acceptCall, refusalOfLimit } from "./flow-refusal.ts";
@@ -47,6 +53,7 @@ export interface AdmittedCall extends CallAddress {
 
 /** What the call says besides its address. */
 export interface CallContent {
+  readonly wayIn: WayIn;
   readonly mode: "call" | "send";
   readonly limitKey: string | undefined;
   readonly payload: Uint8Array;
@@ -62,6 +69,8 @@ export interface CallContent {
   /** Waits for the result, and may leave before. */
   readonly caller: Caller | undefined;
 }
+
+export type CallCommand = Extract<PartitionRequest, { readonly kind: "append-invocation" }>;
 
 /** What the partition answers to a call or send. A send that a limit refuses gets a failure. */
 export type CallReply = Extract<PartitionReply, { readonly kind: "result" | "submitted" }>;
@@ -113,11 +122,30 @@ export function admitCall(
  * @throws IngressError if the call is refused
  */
 export function prepareCall(
-  { entry, target, idempotencyKey: givenKey }: AdmittedCall,
+  admitted: AdmittedCall,
   content: CallContent,
   entrance: Entrance,
 ): () => Promise<CallReply> {
-  const { mode, payload, contentType, clientAddress, caller } = content;
+  const command = buildCommand(admitted, content, entrance);
+  return () => submitCall(command, entrance, content.caller);
+}
+
+/** The second half of `prepareCall`. */
+export function submitCall(
+  command: CallCommand,
+  { partitions }: Entrance,
+  caller?: Caller,
+): Promise<CallReply> {
+  return partitions.request(command.request.id, command, caller).then(expectReply, refuse);
+}
+
+/** The first half of `prepareCall`, for records, which pass a gate in between. */
+export function buildCommand(
+  { entry, target, idempotencyKey: givenKey }: AdmittedCall,
+  content: CallContent,
+  entrance: Entrance,
+): CallCommand {
+  const { wayIn, mode, payload, contentType, clientAddress } = content;
   // Clients read the first complaint, and the original has this order.
   validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty: payload.length === 0 });
   const startMs = content.startMs();
@@ -127,6 +155,7 @@ export function prepareCall(
   const { id, isFresh, idempotencyKey, retention, flow } = acceptCall(
     entry,
     {
+      wayIn,
       target,
       headers,
       payload,
@@ -155,8 +184,7 @@ export function prepareCall(
     traceParent,
     flow,
   } as const;
-  const command = { kind: "append-invocation", request, mode, fresh: isFresh } as const;
-  return () => entrance.partitions.request(id, command, caller).then(expectReply, refuse);
+  return { kind: "append-invocation", request, mode, fresh: isFresh };
 }
 
 /**
@@ -164,10 +192,13 @@ export function prepareCall(
  *
  * @throws IngressError if a limit has refused the call
  */
-export function requireSubmitted(reply: CallReply): CallReply & { readonly kind: "submitted" } {
+export function requireSubmitted(
+  reply: CallReply,
+  code?: ErrorCode,
+): CallReply & { readonly kind: "submitted" } {
   if (reply.kind === "submitted") return reply;
   if (reply.result.kind !== "failure") throw new Error("A send was answered with a value");
-  throw refusalOfLimit(reply.result.failure);
+  throw refusalOfLimit(reply.result.failure, code);
 }
 
 function delayOnCall(): IngressError {

@@ -1,4 +1,5 @@
 import { assertNever } from "#base/assert";
+import type { ErrorCode } from "#core/errors/index";
 import { type Failure, RETRY_AFTER } from "#core/model/index";
 import { type BuiltCall, buildCall, type NewCall } from "#runtime/calls/build-call";
 import type { IdSources } from "#runtime/calls/call-identity";
@@ -45,9 +46,9 @@ export function acceptCall(entry: HandlerEntry, call: NewCall, sources: IdSource
 }
 
 /** The failure with which a limit has answered a send. Unless it is 429, trying again is no use. */
-export function refusalOfLimit(failure: Failure): IngressError {
+export function refusalOfLimit(failure: Failure, code: ErrorCode = "LIMIT_EXCEEDED"): IngressError {
   if (failure.code !== TOO_MANY_CALLS) return invalidArgument(failure.message);
-  return new IngressError("TOO_MANY_REQUESTS", failure.message, retryAfterHeader(failure));
+  return new IngressError(code, failure.message, retryAfterHeader(failure));
 }
 
 /** Name and value of the header that says when to try again, if the failure knows that. */

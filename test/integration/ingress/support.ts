@@ -9,6 +9,7 @@ import {
   FakePartitions,
   FakeRandom,
   FakeSchema,
+  NO_LEADERS,
 } from "../../unit/api/ingress/support.ts";
 
 /** A running ingress. */
@@ -22,6 +23,7 @@ export class TestIngress {
     this.ingress = new Ingress({
       schema: () => this.schema,
       partitions: this.partitions,
+      leaders: NO_LEADERS,
       random: new FakeRandom(),
       clock: FAKE_CLOCK,
       logger: new FakeLogger(),

@@ -137,7 +137,7 @@ export function refusalOf(
 ): IngressResponse {
   const isTooLarge = error.code === "PAYLOAD_TOO_LARGE";
   const text = isTooLarge ? "the message is larger than the server takes" : error.message;
-  const trailers = refusalTrailers(error.code, text, { status });
+  const trailers = refusalTrailers(error.code, text, { status, headers: error.headers });
   return grpcResponse(format, { headers, message: undefined, trailers });
 }
 

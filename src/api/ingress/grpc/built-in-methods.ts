@@ -59,7 +59,7 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   },
   [`/${INGRESS_SERVICE}/Follow`]: {
     operation: INGRESS_OPERATIONS.follow,
-    stream: ({ environment }, read, signal) => follow(read(), environment, signal),
+    stream: (call, read, signal) => follow(read(), call, signal),
   },
   [`/${INGRESS_SERVICE}/FollowChanges`]: {
     operation: INGRESS_OPERATIONS.follow_changes,

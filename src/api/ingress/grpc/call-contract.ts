@@ -84,6 +84,7 @@ export async function callContract(
   });
   const call: HandlerCall = {
     ...metadata,
+    wayIn: "contract",
     entry,
     key: chooseKey(metadata.key, entry.plainTarget.serviceType === "service" ? undefined : key),
     payload: isInputNeeded(method, entry) ? payload : EMPTY_BODY,
@@ -137,7 +138,7 @@ function answerOf(reply: CallReply, method: ContractMethod, forms: MessageForms)
   }
   const { result } = reply;
   if (result.kind === "failure") {
-    const trailers = failureTrailers(invocationId, result.failure);
+    const trailers = failureTrailers(reply, result.failure);
     return { headers, message: undefined, trailers };
   }
   try {

@@ -2,6 +2,7 @@
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
+import type { CallMetadata } from "./call-metadata.ts";
 import type { HandlerCall } from "./invoke-handler.ts";
 import { decodeToJson } from "./json-value.ts";
 import { findNamed } from "./method-names.ts";
@@ -20,13 +21,23 @@ export type Call = Maybe<{
   idempotencyKey: string;
   limitKey: string;
 }>;
-/** @throws IngressError if there is no such handler, or the input cannot be read */
+
+/**
+ * Reads a call from its message, and from the metadata what the message leaves out.
+ *
+ * @throws IngressError if there is no such handler, or the input cannot be read
+ */
 export function understand(
-  { target, input, idempotencyKey, limitKey }: Call,
+  { target, input, ...own }: Call,
+  metadata: CallMetadata,
   { handlers }: RouteEnvironment,
-): Omit<HandlerCall, "isSend" | "delay"> {
-  const { service = "", handler = "", key, scope } = target ?? {};
+): Omit<HandlerCall, "wayIn" | "isSend" | "delay"> {
+  const { service = "", handler = "", key, scope = metadata.scope } = target ?? {};
   const entry = findNamed(handlers, service, handler);
+  // An interceptor sets metadata for all calls, also for those that cannot take it.
+  const isRun = entry.plainTarget.handlerType === "workflow";
+  const idempotencyKey = own.idempotencyKey ?? (isRun ? undefined : metadata.idempotencyKey);
+  const limitKey = own.limitKey ?? (scope === undefined ? undefined : metadata.limitKey);
   const payload = payloadOf(input);
   return { entry, key, keyPlace: "'key' of the target", scope, limitKey, idempotencyKey, payload };
 }

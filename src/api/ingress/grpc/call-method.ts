@@ -5,6 +5,7 @@ import { findAsciiHeader, findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
+import { METADATA, readCallMetadata } from "./call-metadata.ts";
 import type { GrpcFormat, UnaryAnswer } from "./grpc-format.ts";
 import { failureTrailers, okTrailers } from "./grpc-status.ts";
 import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
@@ -15,19 +16,6 @@ import {
   toMessage,
   toPayload,
 } from "./payload-form.ts";
-
-/** Metadata that says more than the message. */
-const METADATA = {
-  key: "stet-key",
-  /** For keys that are not ASCII: gRPC sends it as base64. */
-  binaryKey: "stet-key-bin",
-  scope: "stet-scope",
-  limitKey: "stet-limit-key",
-  /** Any value but false. */
-  send: "stet-send",
-  delay: "stet-delay",
-  idempotencyKey: "idempotency-key",
-} as const;
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -46,19 +34,23 @@ export async function callMethod(
 ): Promise<UnaryAnswer> {
   const metadata = readMetadata(request.exchange.headers);
   const payload = format.isJson ? received : toPayload(received, inputFormOf(entry));
-  const reply = await invokeHandler(request, { ...metadata, entry, payload }, environment);
+  const reply = await invokeHandler(
+    request,
+    { ...metadata, wayIn: "grpc", entry, payload },
+    environment,
+  );
   return answerOf(reply, { format, form: outputFormOf(entry) });
 }
 
 /** What the metadata says of a call. @throws IngressError if it is not readable */
-export function readMetadata(headers: readonly string[]): Omit<HandlerCall, "entry" | "payload"> {
+export function readMetadata(
+  headers: readonly string[],
+): Omit<HandlerCall, "wayIn" | "entry" | "payload"> {
   const send = findAsciiHeader(headers, METADATA.send);
   return {
     key: keyOf(headers),
     keyPlace: `'${METADATA.key}' in the metadata`,
-    scope: findAsciiHeader(headers, METADATA.scope),
-    limitKey: findAsciiHeader(headers, METADATA.limitKey),
-    idempotencyKey: findAsciiHeader(headers, METADATA.idempotencyKey),
+    ...readCallMetadata(headers),
     isSend: send !== undefined && send !== "false",
     delay: findAsciiHeader(headers, METADATA.delay),
   };
@@ -83,9 +75,9 @@ function answerOf(
     const message = format.isJson ? Buffer.from("null") : toMessage(new Uint8Array(0), form);
     return { headers, message, trailers: okTrailers() };
   }
-  const { result, invocationId } = reply;
+  const { result } = reply;
   if (result.kind === "failure") {
-    const trailers = failureTrailers(invocationId, result.failure);
+    const trailers = failureTrailers(reply, result.failure);
     return { headers, message: undefined, trailers };
   }
   const message = format.isJson ? result.value : toMessage(result.value, form);

@@ -10,9 +10,9 @@ import {
 } from "#runtime/partition/index";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { refuseRoutingFailure, shuttingDown } from "#runtime/submit/routing-failure";
-import type { RouteEnvironment } from "../http/environment.ts";
 import type { Payload } from "./call-message.ts";
 import { ingressMessage } from "./ingress-message.ts";
+import type { MethodRequest } from "./method.ts";
 import { idOf, type NamedInvocation, unknownInvocation } from "./named-invocation.ts";
 import { toldOutcome } from "./outcome.ts";
 import { statusOf } from "./status.ts";
@@ -42,12 +42,12 @@ const CURSOR = /^(\d{1,15})\.(\d{1,15})\.([a-z]+(?:-[a-z0-9]+)*)?$/;
  */
 export async function* follow(
   messages: AsyncIterator<Uint8Array>,
-  environment: RouteEnvironment,
+  { request, environment }: Omit<MethodRequest, "received">,
   client: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const { value } = await messages.next();
   const { invocation, cursor } = requestMessage.decode(value ?? EMPTY_BODY);
-  const id = idOf(invocation);
+  const id = idOf(invocation, request);
   const known = cursor === undefined || cursor === "" ? NOTHING_KNOWN : parseCursor(cursor);
   if (known.mark === OVER) return;
   const { stopping } = environment;

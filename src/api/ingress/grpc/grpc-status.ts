@@ -1,9 +1,10 @@
 /** How a call over gRPC ends: status, message, and details that programs can read. */
 import { encodeLone } from "#base/lone-codec";
 import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
-import { type ErrorCode, grpcStatusOf } from "#core/errors/index";
-import type { Failure, InvocationId } from "#core/model/index";
+import { ERRORS, type ErrorCode, grpcStatusOf } from "#core/errors/index";
+import { type Failure, type InvocationId, RETRY_AFTER } from "#core/model/index";
 import { retryAfterHeader } from "#runtime/submit/flow-refusal";
+import { findHeader } from "#runtime/submit/header-fields";
 
 const OK: readonly string[] = ["grpc-status", "0"];
 const UNKNOWN = 2;
@@ -31,7 +32,7 @@ const DOMAIN = "stet";
  */
 const TRAILERS_BYTES_MAX = 7_680;
 /** What surrounds the details, and what clients count for each trailer: 32 bytes and its name. */
-const ENVELOPE_BYTES = 256;
+const ENVELOPE_BYTES = 352;
 /** What an entry of the metadata takes beside its key and value. */
 const ENTRY_BYTES = 16;
 const MESSAGE_CHARACTERS_MAX = 2_048;
@@ -49,6 +50,11 @@ const errorInfoCodec = message<ErrorInfo>({
   reason: field(1, string),
   domain: field(2, string),
   metadata: repeated(3, pair(string, string)),
+});
+
+/** `google.rpc.RetryInfo`, whose delay is a `google.protobuf.Duration`. */
+const retryInfoCodec = message<{ retryDelay: { seconds: number } }>({
+  retryDelay: field(1, message({ seconds: field(1, uint) })),
 });
 
 interface Detail {
@@ -73,35 +79,51 @@ interface RefusalOptions {
   readonly id?: InvocationId;
   /** Instead of the usual one of the error. */
   readonly status?: number | undefined;
+  /** Those of the refusal; `retry-after` among them also becomes a `RetryInfo`. */
+  readonly headers?: readonly string[];
 }
 
 export function refusalTrailers(
   code: ErrorCode,
   text: string,
-  { id, status = grpcStatusOf(code) }: RefusalOptions = {},
+  { id, status = grpcStatusOf(code), headers = [] }: RefusalOptions = {},
 ): readonly string[] {
   const metadata = id === undefined ? [] : [["invocation_id", id] as const];
-  return trailersOf(status, text, { reason: code, domain: DOMAIN, metadata });
+  return trailersOf(status, text, { reason: code, domain: DOMAIN, metadata }, headers);
 }
 
-/** Trailers of an invocation that failed. */
-export function failureTrailers(id: InvocationId, failure: Failure): readonly string[] {
+/** Trailers of an invocation that failed, or that a limit has refused. */
+export function failureTrailers(
+  { invocationId, isRefused }: { invocationId: InvocationId; isRefused?: boolean | undefined },
+  failure: Failure,
+): readonly string[] {
   const { code, message, metadata = [] } = failure;
-  const trailers = trailersOf(STATUS_OF_CODE.get(code) ?? UNKNOWN, message, {
-    reason: "INVOCATION_FAILED",
+  const isOverLimit = isRefused === true && code === ERRORS.LIMIT_EXCEEDED.status;
+  const info: ErrorInfo = {
+    reason: isOverLimit ? "LIMIT_EXCEEDED" : "INVOCATION_FAILED",
     domain: DOMAIN,
-    metadata: [["code", String(code)], ["invocation_id", id], ...metadata],
-  });
-  return [...trailers, ...retryAfterHeader(failure)];
+    metadata: [["code", String(code)], ["invocation_id", invocationId], ...metadata],
+  };
+  const retry = retryAfterHeader(failure);
+  return [...trailersOf(STATUS_OF_CODE.get(code) ?? UNKNOWN, message, info, retry), ...retry];
 }
 
-function trailersOf(code: number, text: string, info: ErrorInfo): readonly string[] {
+function trailersOf(
+  code: number,
+  text: string,
+  info: ErrorInfo,
+  headers: readonly string[],
+): readonly string[] {
   const { message, encoded } = shortenMessage(text);
   const detailsBytesMax = ((TRAILERS_BYTES_MAX - encoded.length) * 3) / 4;
   const roomBytes = detailsBytesMax - Buffer.byteLength(message) - ENVELOPE_BYTES;
   const fitting = { ...info, metadata: entriesWithin(roomBytes, info.metadata) };
-  const typeUrl = "type.googleapis.com/google.rpc.ErrorInfo";
-  const details = [{ typeUrl, value: encodeLone(errorInfoCodec, fitting) }];
+  const details = [detailOf("ErrorInfo", encodeLone(errorInfoCodec, fitting))];
+  const seconds = findHeader(headers, RETRY_AFTER);
+  if (seconds !== undefined) {
+    const retryDelay = { seconds: Number(seconds) };
+    details.push(detailOf("RetryInfo", encodeLone(retryInfoCodec, { retryDelay })));
+  }
   const status = encodeLone(statusCodec, { code, message, details });
   return [
     "grpc-status",
@@ -111,6 +133,10 @@ function trailersOf(code: number, text: string, info: ErrorInfo): readonly strin
     "grpc-status-details-bin",
     Buffer.from(status).toString("base64").replaceAll("=", ""),
   ];
+}
+
+function detailOf(type: string, value: Uint8Array): Detail {
+  return { typeUrl: `type.googleapis.com/google.rpc.${type}`, value };
 }
 
 /** Leaves out whole entries: half a value could be taken for another. */

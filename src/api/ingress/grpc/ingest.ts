@@ -4,15 +4,14 @@ import { type RecordProgress, RecordStream } from "#runtime/calls/record-stream"
 import {
   finalRefusalOf,
   progressOf,
-  type RecordedCall,
   type RefusedRecord,
-  readRecord,
   refusedRecord,
 } from "#runtime/submit/enter-record";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { type Call, type Maybe, understand } from "./call-message.ts";
+import { readCallMetadata } from "./call-metadata.ts";
+import { RecordIntake, type RecordSource } from "./ingested-call.ts";
 import { ingressMessage } from "./ingress-message.ts";
-import { type RecordSource, recordedCall } from "./invoke-handler.ts";
 import type { OnTooLarge } from "./message-stream.ts";
 
 type Record = Maybe<{ offset: number; call: Call }>;
@@ -35,12 +34,14 @@ export async function* ingest(
 class RecordReader {
   readonly #stream: RecordStream<RefusedRecord>;
   readonly #source: RecordSource;
+  readonly #intake: RecordIntake;
   #producer: string | undefined;
   #lastOffset = -1;
 
   constructor(stream: RecordStream<RefusedRecord>, source: RecordSource) {
     this.#stream = stream;
     this.#source = source;
+    this.#intake = new RecordIntake(stream, source);
   }
 
   async run(read: (onTooLarge: OnTooLarge) => AsyncGenerator<Uint8Array>): Promise<void> {
@@ -66,18 +67,18 @@ class RecordReader {
       throw invalidArgument(`offset ${offset} follows ${this.#lastOffset}: offsets have to rise`);
     }
     this.#lastOffset = offset;
-    const callOf = (): RecordedCall => {
-      const understood = understand(call, this.#source.environment);
-      const { plainTarget } = understood.entry;
-      const isRun = plainTarget.handlerType === "workflow";
+    const { request, environment } = this.#source;
+    const refused = await this.#intake.take({ producer, offset }, () => {
+      // One key for all records would make them one call.
+      const metadata = { ...readCallMetadata(request.exchange.headers), idempotencyKey: undefined };
+      const understood = understand(call, metadata, environment);
+      const isRun = understood.entry.plainTarget.handlerType === "workflow";
       // Many clients send an empty text for one that is not set.
       const given = understood.idempotencyKey || undefined;
       const idempotencyKey = given ?? (isRun ? undefined : `${producer}/${offset}`);
-      const record = { ...understood, idempotencyKey, isSend: true, delay: undefined };
-      return recordedCall(record, this.#source);
-    };
-    const read = readRecord(offset, callOf);
-    await ("submit" in read ? this.#stream.add(read) : this.#stream.refuse(offset, read));
+      return { ...understood, wayIn: "ingest", idempotencyKey, isSend: true, delay: undefined };
+    });
+    if (refused !== undefined) await this.#stream.refuse(offset, refused);
   }
 
   /** Such a record costs no other one its place. */

@@ -1,10 +1,12 @@
 /** `stet.ingress.v1.Ingress`: calls by name, and what can be done with earlier ones. */
 
 import type { Operation } from "#base/operation";
-import { type InvocationId, type InvocationResult, parseAwakeableId } from "#core/model/index";
+import { parseAwakeableId } from "#core/model/index";
+import type { CallReply } from "#runtime/submit/enter-call";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { type Call, type Maybe, type Payload, understand } from "./call-message.ts";
+import { readCallMetadata } from "./call-metadata.ts";
 import type { UnaryAnswer } from "./grpc-format.ts";
 import { failureTrailers } from "./grpc-status.ts";
 import { ingressMessage } from "./ingress-message.ts";
@@ -62,24 +64,28 @@ async function call(
   named: Call,
   sending: Maybe<{ delay: string; time: string }> | undefined,
 ): Promise<UnaryAnswer> {
-  const understood = understand(named, environment);
+  const understood = understand(named, readCallMetadata(request.exchange.headers), environment);
   const mode = { isSend: sending !== undefined, delay: sending?.delay, time: sending?.time };
-  const reply = await invokeHandler(request, { ...understood, ...mode }, environment);
+  const reply = await invokeHandler(
+    request,
+    { ...understood, ...mode, wayIn: "grpc" },
+    environment,
+  );
   const id = reply.invocationId;
   if (reply.kind === "submitted") return answer(sentMessage, { invocationId: id });
-  return resultAnswer(id, reply.result, outputFormOf(understood.entry));
+  return resultAnswer(reply, outputFormOf(understood.entry));
 }
 
 async function readResult(
   method: MethodRequest,
   kind: "attach-invocation" | "get-invocation-output",
 ): Promise<UnaryAnswer> {
-  const invocationId = idOf(invocationMessage.decode(method.received));
+  const invocationId = idOf(invocationMessage.decode(method.received), method.request);
   const reply = await ask(method, { kind, invocationId }, "read");
   switch (reply.kind) {
     case "result": {
       const target = reply.target ?? { service: "", handler: "" };
-      return resultAnswer(reply.invocationId, reply.result, formOf(method.environment, target));
+      return resultAnswer(reply, formOf(method.environment, target));
     }
     case "not-completed":
       throw new IngressError("INVOCATION_NOT_READY", "the invocation has not completed yet");
@@ -89,7 +95,7 @@ async function readResult(
 }
 
 async function cancel(method: MethodRequest): Promise<UnaryAnswer> {
-  const invocationId = idOf(invocationMessage.decode(method.received));
+  const invocationId = idOf(invocationMessage.decode(method.received), method.request);
   const reply = await ask(method, { kind: "cancel-invocation", invocationId }, "complete");
   if (reply.kind === "not-found") throw unknownInvocation(invocationId);
   // One that has ended meanwhile needs no end.
@@ -110,9 +116,10 @@ async function completeAwakeable(method: MethodRequest): Promise<UnaryAnswer> {
   return DONE;
 }
 
-function resultAnswer(id: InvocationId, result: InvocationResult, form: PayloadForm): UnaryAnswer {
+function resultAnswer(reply: CallReply & { kind: "result" }, form: PayloadForm): UnaryAnswer {
+  const { invocationId: id, result } = reply;
   if (result.kind === "failure") {
-    return { headers: [], message: undefined, trailers: failureTrailers(id, result.failure) };
+    return { headers: [], message: undefined, trailers: failureTrailers(reply, result.failure) };
   }
   return answer(resultMessage, { invocationId: id, output: packed(result.value, form) });
 }

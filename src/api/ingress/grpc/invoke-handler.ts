@@ -1,14 +1,13 @@
 /** A call over gRPC once it is known what is called, and with what. */
 import type { Clock } from "#base/clock";
+import type { WayIn } from "#runtime/calls/ways-in";
 import {
   admitCall,
   type CallAddress,
   type CallContent,
   type CallReply,
   prepareCall,
-  requireSubmitted,
 } from "#runtime/submit/enter-call";
-import type { RecordedCall } from "#runtime/submit/enter-record";
 import { findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { overloaded } from "#runtime/submit/routing-failure";
@@ -18,6 +17,7 @@ import { credentialsIn, type IngressRequest } from "../http/ingress-request.ts";
 import { inputTypeOf } from "./payload-form.ts";
 
 export interface HandlerCall extends CallAddress {
+  readonly wayIn: WayIn;
   /** Where the caller names it, for people. */
   readonly keyPlace: string;
   readonly limitKey: string | undefined;
@@ -41,28 +41,25 @@ export async function invokeHandler(
 ): Promise<CallReply> {
   const { admission } = environment;
   if (admission?.refuses("client")) throw overloaded();
-  const submit = prepareHandler(request, call, environment);
+  const content = contentOf(request, call, environment);
+  request.call = { service: call.entry.resolved.service, mode: content.mode };
+  const submit = prepareCall(admitCall(call, environment, call.keyPlace), content, environment);
   return admission?.enterCall(call.payload.length)?.then(submit) ?? submit();
 }
 
-/**
- * Checks all that can be wrong with a call itself; what is returned submits it.
- *
- * @throws IngressError if the call is refused
- */
-export function prepareHandler(
+/** @throws IngressError if the time of the call cannot be read */
+export function contentOf(
   request: IngressRequest,
   call: HandlerCall,
   environment: RouteEnvironment,
-): () => Promise<CallReply> {
-  const { entry, payload, limitKey } = call;
+): CallContent {
+  const { wayIn, entry, payload, limitKey } = call;
   const startMs = startOf(call, environment.clock);
   const mode = startMs !== undefined || call.isSend ? "send" : "call";
-  request.call = { service: entry.resolved.service, mode };
-  const admitted = admitCall(call, environment, call.keyPlace);
   const contentType = inputTypeOf(entry);
   const { headers } = request.exchange;
-  const content: CallContent = {
+  return {
+    wayIn,
     mode,
     limitKey,
     payload,
@@ -79,23 +76,6 @@ export function prepareHandler(
     // Many sends may come over one exchange, and are answered soon.
     caller: mode === "call" ? request.exchange : undefined,
   };
-  return prepareCall(admitted, content, environment);
-}
-
-export interface RecordSource {
-  readonly request: IngressRequest;
-  readonly environment: RouteEnvironment;
-}
-
-/** A call that came as a record in the body of a request. @throws IngressError if it is refused */
-export function recordedCall(
-  call: HandlerCall,
-  { request, environment }: RecordSource,
-): RecordedCall {
-  const send = prepareHandler({ ...request, call: undefined }, call, environment);
-  const enter = () => environment.admission?.enterRecords(1)?.then(send) ?? send();
-  const submit = () => enter().then(requireSubmitted);
-  return { address: call, byteCount: call.payload.length, submit };
 }
 
 /** When the handler is to run; undefined: at once. @throws IngressError */

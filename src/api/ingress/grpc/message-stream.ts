@@ -130,7 +130,8 @@ export function streamAnswers(
         if (error instanceof BodyError && error.reason === "aborted") return;
         const refusal = error instanceof BodyError ? bodyRefusal(error) : error;
         if (!(refusal instanceof IngressError)) throw error;
-        trailers = [...refusalTrailers(refusal.code, refusal.message), ...refusal.headers];
+        const { code, message, headers } = refusal;
+        trailers = [...refusalTrailers(code, message, { headers }), ...headers];
       }
       if (format.isWeb) yield pack(trailersFrame(trailers));
     },

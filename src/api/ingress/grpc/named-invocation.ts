@@ -4,7 +4,9 @@ import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
+import type { IngressRequest } from "../http/ingress-request.ts";
 import type { Maybe, Target } from "./call-message.ts";
+import { readCallMetadata } from "./call-metadata.ts";
 import { ingressMessage } from "./ingress-message.ts";
 
 /** The run of a workflow. */
@@ -21,7 +23,7 @@ export type NamedInvocation = Maybe<{
 export const invocationMessage = ingressMessage<NamedInvocation>("Invocation");
 
 /** @throws IngressError if nothing is named, or no invocation can be called so */
-export function idOf(named: NamedInvocation | undefined): InvocationId {
+export function idOf(named: NamedInvocation | undefined, request: IngressRequest): InvocationId {
   const id = named?.invocationId;
   if (id !== undefined) {
     const parsed = parseInvocationId(id);
@@ -29,9 +31,14 @@ export function idOf(named: NamedInvocation | undefined): InvocationId {
     throw invalidArgument(`bad invocation id '${id}': ${parsed.error}`);
   }
   const subject = subjectOf(named?.workflow, named?.idempotent);
-  if (subject !== undefined) return idOfSubject(subject);
+  if (subject !== undefined) return idOfSubject({ ...subject, scope: scopeOf(subject, request) });
   const text = "name the invocation: by its id, as run of a workflow, or by an idempotency key";
   throw invalidArgument(text);
+}
+
+/** The scope that a message names, or else the metadata. */
+export function scopeOf({ scope }: Maybe<{ scope: string }>, { exchange }: IngressRequest) {
+  return scope ?? readCallMetadata(exchange.headers).scope;
 }
 
 /** @throws IngressError if the scope is no valid name */

@@ -1,7 +1,6 @@
 /** Promises of workflows, and signals, from outside. */
 import type { PromiseRequest } from "#runtime/partition/index";
 import { IngressError, invalidArgument, serviceNotFound } from "#runtime/submit/ingress-error";
-import type { RouteEnvironment } from "../http/environment.ts";
 import { readProgress } from "../http/stage.ts";
 import type { Maybe, Payload } from "./call-message.ts";
 import type { UnaryAnswer } from "./grpc-format.ts";
@@ -11,6 +10,7 @@ import { findServiceByGrpcName } from "./method-names.ts";
 import {
   idOf,
   idOfSubject,
+  scopeOf,
   type NamedInvocation,
   unknownInvocation,
   type WorkflowRun,
@@ -35,7 +35,7 @@ const signalMessage = ingressMessage<{
 /** Ends the wait for a promise; also of a workflow that has not begun. */
 export async function completePromise(method: MethodRequest): Promise<UnaryAnswer> {
   const { promise, value, failure } = completionMessage.decode(method.received);
-  const named = requestOf(promise, method.environment);
+  const named = requestOf(promise, method);
   const result = outcomeOf(value, failure, "promise");
   const request = { kind: "complete-promise", ...named, result } as const;
   const reply = await ask(method, request, "complete");
@@ -45,7 +45,7 @@ export async function completePromise(method: MethodRequest): Promise<UnaryAnswe
 
 /** Tells what a promise was completed with. */
 export async function peekPromise(method: MethodRequest): Promise<UnaryAnswer> {
-  const named = requestOf(promiseMessage.decode(method.received), method.environment);
+  const named = requestOf(promiseMessage.decode(method.received), method);
   const reply = await ask(method, { kind: "peek-promise", ...named }, "read");
   if (reply.kind !== "result") return answer(resultMessage, {});
   const { result } = reply;
@@ -57,9 +57,10 @@ export async function peekPromise(method: MethodRequest): Promise<UnaryAnswer> {
 /** @throws IngressError if no workflow, or no promise of it, is named */
 function requestOf(
   promise: NamedPromise | undefined,
-  { handlers }: RouteEnvironment,
+  { request, environment: { handlers } }: MethodRequest,
 ): PromiseRequest {
-  const { workflow: name, key, scope } = promise?.workflow ?? {};
+  const { workflow: name, key } = promise?.workflow ?? {};
+  const scope = scopeOf(promise?.workflow ?? {}, request);
   if (name === undefined || key === undefined || !promise?.name) {
     throw invalidArgument("name the workflow, its key, and the promise");
   }
@@ -80,7 +81,7 @@ function requestOf(
 /** Gives a handler a signal that it waits for by name, now or later. */
 export async function sendSignal(method: MethodRequest): Promise<UnaryAnswer> {
   const { invocation, name, value, failure } = signalMessage.decode(method.received);
-  const invocationId = idOf(invocation);
+  const invocationId = idOf(invocation, method.request);
   if (!name) throw invalidArgument("name the signal");
   const result = outcomeOf(value, failure, "signal");
   // No handler would ever see a signal that comes before the journal has begun.

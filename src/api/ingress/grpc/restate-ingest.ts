@@ -7,12 +7,13 @@ import type { ErrorCode } from "#core/errors/index";
 import { messageOf } from "#core/messages/message";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { RecordStream } from "#runtime/calls/record-stream";
-import { progressOf, type RefusedRecord, readRecord } from "#runtime/submit/enter-record";
+import { progressOf, type RefusedRecord } from "#runtime/submit/enter-record";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { Maybe } from "./call-message.ts";
+import { RecordIntake, type RecordSource } from "./ingested-call.ts";
 import { fromClients } from "./ingress-message.ts";
-import { type HandlerCall, type RecordSource, recordedCall } from "./invoke-handler.ts";
+import type { HandlerCall } from "./invoke-handler.ts";
 
 /** Path of its only method. */
 export const RESTATE_INGEST_PATH = "/dev.restate.ingress.ingestion.v1.IngestionSvc/Ingest";
@@ -75,6 +76,9 @@ class RecordReader {
   problem: Problem | undefined;
   readonly #stream: RecordStream<never>;
   readonly #source: RecordSource;
+  readonly #intake: RecordIntake;
+  /** The offsets of one stream say nothing about those of another. */
+  readonly #name: string;
   /** Sizes of the records that are not acknowledged, in their order. */
   readonly #sizes: { readonly offset: number; readonly bytes: number }[] = [];
   #isStarted = false;
@@ -84,6 +88,8 @@ class RecordReader {
   constructor(stream: RecordStream<never>, source: RecordSource) {
     this.#stream = stream;
     this.#source = source;
+    this.#intake = new RecordIntake(stream, source);
+    this.#name = Buffer.from(source.environment.random.nextBytes(12)).toString("hex");
   }
 
   async run(messages: AsyncGenerator<Uint8Array>): Promise<void> {
@@ -119,13 +125,12 @@ class RecordReader {
     if (!Number.isSafeInteger(offset)) throw badRequest("an offset is 2^53 or more");
     if (offset <= this.#lastOffset) return violation("offset value violation");
     this.#lastOffset = offset;
-    const record = readRecord(offset, () =>
-      recordedCall(callOf(read, this.#defaults, this.#source.environment), this.#source),
-    );
-    if (!("submit" in record)) return problemOf(record);
+    // The record may be committed before `take` resolves.
     this.#sizes.push({ offset, bytes: invocation.length });
-    await this.#stream.add(record);
-    return undefined;
+    const refused = await this.#intake.take({ producer: this.#name, offset }, () =>
+      callOf(read, this.#defaults, this.#source.environment),
+    );
+    return refused && problemOf(refused);
   }
 }
 
@@ -163,7 +168,7 @@ function callOf(
     throw badRequest("Unexpected idempotency key for the handler type");
   }
   const mode = { isSend: true, delay: undefined, keyPlace: "key" };
-  return { entry, key, scope, limitKey, idempotencyKey, payload, ...mode };
+  return { entry, key, scope, limitKey, idempotencyKey, payload, ...mode, wayIn: "restate-ingest" };
 }
 
 function badRequest(text: string): IngressError {

@@ -50,8 +50,12 @@ export function formatTime(timeMs: number): string {
 }
 
 /** Answers what an invocation does now. */
-export async function status({ received, environment }: MethodRequest): Promise<UnaryAnswer> {
-  const id = idOf(invocationMessage.decode(received));
+export async function status({
+  request,
+  received,
+  environment,
+}: MethodRequest): Promise<UnaryAnswer> {
+  const id = idOf(invocationMessage.decode(received), request);
   const progress = await readProgress(environment, id);
   if (progress === undefined) throw unknownInvocation(id);
   return answer(statusMessage, statusOf(id, progress));

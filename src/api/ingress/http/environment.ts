@@ -17,6 +17,7 @@ import type { Audit } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import type { TokenRestrictions } from "#security/permissions/limits";
+import type { GatePartitions } from "#runtime/submit/record-gate";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import type { IngressRequest } from "./ingress-request.ts";
 
@@ -65,6 +66,8 @@ export interface RouteEnvironment {
   /** Waits until `handlers` knows all that is registered; false if the node cannot find out. */
   readonly catchUp?: (() => Promise<boolean>) | undefined;
   readonly partitions: PartitionClient;
+  /** Answers the questions of `RecordGate`, whatever the token may see. */
+  readonly leaders: GatePartitions;
   /** Paces new calls; without it, all start at once. */
   readonly admission?: Admission | undefined;
   readonly random: Random;

@@ -71,6 +71,7 @@ function submit(
   const send = prepareCall(
     admitted,
     {
+      wayIn: "http",
       mode,
       payload,
       contentType: findHeader(headers, "content-type"),

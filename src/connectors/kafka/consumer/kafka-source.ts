@@ -45,6 +45,7 @@ const BEGIN_WAIT_MS = 5_000;
 
 /** Subscriptions to `kafka://cluster/topic`. */
 export class KafkaSource implements SourceKind {
+  readonly wayIn = "kafka";
   readonly runsOn = "every-node";
   readonly namesTargets = false;
   readonly #clusters: KafkaClusters;

@@ -145,7 +145,7 @@ export function resolveCallee(
   const target = { ...entry.plainTarget, key, scope };
   const isRead = entry.flow || findHeaderValue(call.headers, PRIORITY_HEADER) !== undefined;
   const { headers, payload } = isRead ? readable(call, encryption) : call;
-  const contents = { target, limitKey, headers, payload };
+  const contents = { wayIn: "schedule", target, limitKey, headers, payload } as const;
   const { retention, flow } = buildTerms(entry, contents, { hasIdempotencyKey: true });
   return { target, retention, flow, ...(lacksScope(schema, target) && { lacksScope: true }) };
 }

@@ -37,7 +37,7 @@ export function findRerunFlow(
   const [input] = withInput(state.journals.view(request.invocationId).entries, request);
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
-  const call = { target, limitKey, tokenLimits, ...contents };
+  const call = { wayIn: "rerun", target, limitKey, tokenLimits, ...contents } as const;
   const { flow, problem } = buildTerms(entry, call, { hasIdempotencyKey: false });
   if (request.input === undefined) return before && { ...before, group: flow?.group };
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);

@@ -190,6 +190,13 @@ export class FakeRandom implements Random {
   }
 }
 
+/** For handlers without a cost or a singleton, about whose records no leader is asked. */
+export const NO_LEADERS = {
+  rules: { known: [] },
+  partitionOf: () => 0,
+  inspect: () => Promise.reject(new Error("No leader is there to ask")),
+};
+
 export const FAKE_CLOCK: Clock = { nowMs: () => NOW_MS, monotonicMs: () => 0 };
 
 export class FakeLogger implements Logger {
@@ -232,6 +239,7 @@ export class Harness {
       environment: {
         handlers: new HandlerCache(() => this.schema),
         partitions: this.partitions,
+        leaders: NO_LEADERS,
         admission: options.admission,
         random: new FakeRandom(),
         clock: FAKE_CLOCK,

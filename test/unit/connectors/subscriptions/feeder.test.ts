@@ -1,6 +1,7 @@
 // Records on their way into the real tables of a partition that refuses some and loses answers.
 import { expect, test } from "vitest";
 import { backgroundScheduler } from "#async/timers";
+import { encodeJson } from "#base/json-bytes";
 import { deploymentOf } from "#connectors/events/built-in-deployment";
 import { DEFAULT_SETTINGS } from "#connectors/events/event-book";
 import { Feeder, type FeederOptions } from "#connectors/subscriptions/feeder";
@@ -10,10 +11,17 @@ import { ServerError } from "#core/errors/index";
 import type { CommandOf } from "#core/state-machine/index";
 import { repliesOf, TestPartition } from "#fixtures/partition";
 import { requestId } from "#fixtures/partition-commands";
+import { cart, register } from "#fixtures/release-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import type { PartitionReply } from "#runtime/partition/index";
+import type {
+  InspectedPartition,
+  InspectionRequest,
+  PartitionReply,
+} from "#runtime/partition/index";
 import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
 import { SchemaSnapshot } from "#runtime/schema/schema-snapshot";
+import { GATE_INSPECTORS } from "#runtime/submit/record-gate";
+import { NO_LEADERS } from "../../api/ingress/support.ts";
 
 const RECORDS = 600;
 const receiver = { type: "kafka", cluster: "main", topic: "out" } as const;
@@ -34,30 +42,36 @@ const records = offsets.map((offset) => ({
   headers: [],
 }));
 
-function feederOf(request: Partitions["request"], more: Partial<FeederOptions>): Feeder {
+function feederOf(request: Partitions["request"], more: Partial<FeederOptions>, view = schema) {
   let count = 0;
-  return new Feeder(subscription, {
-    reader: {
-      clock: { nowMs: () => ++count, monotonicMs: () => count },
-      random: { nextBelow: () => 0, nextBytes: (length) => new Uint8Array(length) },
-      features: { scopes: false, scopedVirtualObjects: false },
-      recordBytesMax: 1024,
-      schema: () => schema,
+  const sink = view === schema ? subscription.sink : "service://Cart/add";
+  return new Feeder(
+    { ...subscription, sink },
+    {
+      wayIn: "kafka",
+      leaders: NO_LEADERS,
+      reader: {
+        clock: { nowMs: () => ++count, monotonicMs: () => count },
+        random: { nextBelow: () => 0, nextBytes: (length) => new Uint8Array(length) },
+        features: { scopes: false, scopedVirtualObjects: false },
+        recordBytesMax: 1024,
+        schema: () => view,
+      },
+      partitions: {
+        ids: () => [0],
+        format: () => 5,
+        ledIds: () => [0],
+        partitionOf: () => 0,
+        request,
+      },
+      scheduler: { after: (_delayMs, call) => backgroundScheduler.after(0, call) },
+      signal: new AbortController().signal,
+      refreshSchema: async () => undefined,
+      onTaken: () => undefined,
+      onTrouble: () => undefined,
+      ...more,
     },
-    partitions: {
-      ids: () => [0],
-      format: () => 5,
-      ledIds: () => [0],
-      partitionOf: () => 0,
-      request,
-    },
-    scheduler: { after: (_delayMs, call) => backgroundScheduler.after(0, call) },
-    signal: new AbortController().signal,
-    refreshSchema: async () => undefined,
-    onTaken: () => undefined,
-    onTrouble: () => undefined,
-    ...more,
-  });
+  );
 }
 
 test("each record becomes one call, in order, despite overload and lost answers", async () => {
@@ -82,6 +96,26 @@ test("each record becomes one call, in order, despite overload and lost answers"
 
   expect(taken).toEqual(offsets);
   expect(troubles).toEqual(["too much", "no leader", "no leader", undefined]);
+});
+
+test("a record that has become a call is no poison when its singleton is busy with it", async () => {
+  const services = [cart({ metadata: { "stet.singleton": "refuse" } })];
+  const { document } = register(EMPTY_SCHEMA_DOCUMENT, "cart", { services });
+  const view = new SchemaSnapshot(document, 1, STANDARD_SCHEMA_DEFAULTS);
+  const partition = await TestPartition.open();
+  const request = async (_id: number, batch: object) => {
+    const command = { ...batch, requestId: requestId(1) } as CommandOf<"ingest">;
+    return repliesOf(await partition.apply(command))[0] as PartitionReply;
+  };
+  const inspected = { readStored: partition.store.readStored.bind(partition.store) };
+  const inspect = async ({ name, request }: InspectionRequest) =>
+    encodeJson(await GATE_INSPECTORS[name]?.(inspected as InspectedPartition, request));
+  const feeder = feederOf(request, { leaders: { ...NO_LEADERS, inspect } }, view);
+  const [first, second] = [records.slice(0, 1), records.slice(0, 2)];
+
+  const answers = [await feeder.deliver("0", second), await feeder.deliver("0", first)];
+
+  expect(answers).toMatchObject([{ offset: 1, code: "INVOCATION_CONFLICT" }, undefined]);
 });
 
 test("streams with a backlog take turns, and one with few records passes them", async () => {

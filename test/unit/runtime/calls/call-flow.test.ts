@@ -152,7 +152,8 @@ describe("a call", () => {
     const entrance = { ...sources, features: ALL_FLOW_FEATURES, recordBytesMax: 100 };
     const read = (payload: Uint8Array) => {
       const record = { offset: 0, key: "k1", headers: [], payload };
-      return requestOfRecord({ subscriptionId: "sub_1", entry, record, isChosen: true }, entrance);
+      const call = { subscriptionId: "sub_1", entry, record, isChosen: true };
+      return requestOfRecord({ ...call, wayIn: "kafka" }, entrance);
     };
 
     expect(read(json([])).flow?.group?.items).toBe(0);

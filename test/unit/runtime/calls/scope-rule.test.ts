@@ -173,7 +173,10 @@ test("a record without a required scope is poison, and a source without scopes i
   const enter = (scope?: string) => {
     const record = { offset: 0, headers: [], payload: new Uint8Array(), key: undefined, scope };
     const call = { subscriptionId: "sub", entry, record: record as StreamRecord, isChosen: true };
-    return requestOfRecord(call, { ...sources, features, recordBytesMax: 100 });
+    return requestOfRecord(
+      { ...call, wayIn: "outbox" },
+      { ...sources, features, recordBytesMax: 100 },
+    );
   };
 
   expect(enter("acme").target.scope).toBe("acme");

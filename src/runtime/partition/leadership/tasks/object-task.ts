@@ -27,12 +27,13 @@ const DELAY_MAX_MS = 60_000;
 const STUCK_MS = 5 * 60_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const EXPIRY_CALL = {
+  wayIn: "expiry",
   headers: [],
   payload: new Uint8Array(0),
   limitKey: undefined,
   idempotencyKey: undefined,
   mayMissOutcome: false,
-};
+} as const;
 
 /** What the leader knows of one service beside its row. */
 class Tended {

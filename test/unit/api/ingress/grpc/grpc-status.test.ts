@@ -6,7 +6,10 @@ const ID = "inv_1gdJBtdVEcM942bjcDmb1c1khoaJe11Hbz" as InvocationId;
 const MANY = Array.from({ length: 1_000 }, (_, index) => [`key${index}`, "v"] as const);
 
 function fail(message: string, metadata: readonly (readonly [string, string])[] = []) {
-  const fields = failureTrailers(ID, { code: 409, message, metadata, stacktrace: undefined });
+  const fields = failureTrailers(
+    { invocationId: ID },
+    { code: 409, message, metadata, stacktrace: undefined },
+  );
   const trailers: Record<string, string> = {};
   for (let i = 0; i < fields.length; i += 2)
     trailers[fields[i] as string] = fields[i + 1] as string;

@@ -1,0 +1,72 @@
+/** Turns the records of an ingestion stream into calls, for Stet's stream and for Restate's. */
+import type { RecordStream } from "#runtime/calls/record-stream";
+import {
+  admitCall,
+  buildCommand,
+  type CallCommand,
+  requireSubmitted,
+  submitCall,
+} from "#runtime/submit/enter-call";
+import { orderKeyOf, type RefusedRecord, refusedRecord } from "#runtime/submit/enter-record";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { RecordGate, withPosition } from "#runtime/submit/record-gate";
+import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import type { RouteEnvironment } from "../http/environment.ts";
+import type { IngressRequest } from "../http/ingress-request.ts";
+import { contentOf, type HandlerCall } from "./invoke-handler.ts";
+
+/** The request whose body has the records. */
+export interface RecordSource {
+  readonly request: IngressRequest;
+  readonly environment: RouteEnvironment;
+}
+
+/** Checks the records of one stream, one after the other, and hands over the good ones. */
+export class RecordIntake {
+  readonly #stream: Pick<RecordStream<unknown>, "add" | "drain">;
+  readonly #source: RecordSource;
+  readonly #gate: RecordGate;
+
+  constructor(stream: Pick<RecordStream<unknown>, "add" | "drain">, source: RecordSource) {
+    this.#stream = stream;
+    this.#source = source;
+    this.#gate = new RecordGate(source.environment.leaders, source.environment.clock);
+  }
+
+  /**
+   * Resolves when the stream can take the next record: with the refusal of this one, if it has one.
+   *
+   * @throws what does not concern this record alone
+   */
+  async take(
+    { producer, offset }: { readonly producer: string; readonly offset: number },
+    read: () => HandlerCall,
+  ): Promise<RefusedRecord | undefined> {
+    const { request: outer, environment } = this.#source;
+    let call: HandlerCall;
+    let command: CallCommand;
+    try {
+      call = read();
+      const admitted = admitCall(call, environment, call.keyPlace);
+      command = buildCommand(admitted, contentOf(outer, call, environment), environment);
+    } catch (error) {
+      if (!(error instanceof IngressError) || error.isRetryable) throw error;
+      return refusedRecord(offset, error);
+    }
+    const gate = this.#gate;
+    if (gate.mayRefuse(command.request)) {
+      if (gate.followsRecent(command.request)) await this.#stream.drain();
+      const refusal = await gate
+        .findRefusal(command.request)
+        .catch((error: unknown) => refuseRoutingFailure(error, "invoke"));
+      if (refusal !== undefined) return refusedRecord(offset, refusal);
+    }
+    const request = withPosition(command.request, gate.admit(command.request, producer, offset));
+    const send = () => submitCall({ ...command, request }, environment);
+    const enter = () => environment.admission?.enterRecords(1)?.then(send) ?? send();
+    const submit = () => enter().then((reply) => requireSubmitted(reply));
+    const byteCount = call.payload.length;
+    await this.#stream.add({ offset, orderKey: orderKeyOf(call), byteCount, submit });
+    return undefined;
+  }
+}

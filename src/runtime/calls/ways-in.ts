@@ -1,0 +1,40 @@
+/**
+ * The ways in which a call reaches Stet, and what a refusal means for each. The rule for all: a call
+ * that Stet has confirmed runs, or its sender hears why not.
+ *
+ * `buildCall` asks for a row. `docs/flow-control.md` has the same rows, and one test sends the same
+ * calls through each of them (`test/integration/ways-in/`).
+ */
+import type { CallFlow } from "#core/model/index";
+
+interface WayInRules {
+  /** Its name in the manual's table. */
+  readonly title: string;
+  /**
+   * Until when a limit may refuse the call.
+   *
+   * - `until-start`: the sender can read the result of each call, so it finds a late refusal there.
+   * - `on-arrival`: the sender hears of each record once. A record that is confirmed waits.
+   * - `never`: the partition cannot answer for a single record, so every record waits.
+   *
+   * With the last two, `RecordGate` refuses beforehand what waiting cannot help.
+   */
+  readonly refusable: "until-start" | NonNullable<CallFlow["refusable"]>;
+}
+
+export const WAYS_IN = {
+  http: { title: "HTTP", refusable: "until-start" },
+  grpc: { title: "gRPC", refusable: "until-start" },
+  contract: { title: "your own contract", refusable: "until-start" },
+  admin: { title: "the admin API", refusable: "until-start" },
+  handler: { title: "a handler", refusable: "until-start" },
+  schedule: { title: "a schedule", refusable: "until-start" },
+  expiry: { title: "an expiry", refusable: "until-start" },
+  rerun: { title: "a restart", refusable: "until-start" },
+  ingest: { title: "`Ingest`", refusable: "on-arrival" },
+  "restate-ingest": { title: "Restate's ingestion stream", refusable: "never" },
+  kafka: { title: "Kafka", refusable: "never" },
+  outbox: { title: "the outbox", refusable: "never" },
+} as const satisfies Readonly<Record<string, WayInRules>>;
+
+export type WayIn = keyof typeof WAYS_IN;
