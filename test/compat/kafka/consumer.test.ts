@@ -10,9 +10,13 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { assertPresent } from "#base/assert";
 import type { KafkaMessage, Properties } from "#connectors/kafka/index";
 import { NodeProcess } from "#fixtures/node-process";
 import { StetProcess } from "#fixtures/stet-process";
+import { HANDLERS, type Sent, serveWays } from "../../integration/ways-in/handlers.ts";
+import { sendSameCalls } from "../../integration/ways-in/same-calls.ts";
+import { heardOf } from "../../integration/ways-in/senders.ts";
 import { askAdmin, statusOf } from "./admin-calls.ts";
 import { startBroker, type TestBroker } from "./broker.ts";
 import { USER } from "./broker-settings.ts";
@@ -424,4 +428,42 @@ test.each([
   const created = ask("POST /subscriptions", { source, sink: "service://Plain/take", options });
 
   await expect(created).rejects.toThrow(reason);
+});
+
+test("the same limited and grouped calls as through every other way in", async () => {
+  const ways = await serveWays(node);
+  onTestFinished(ways.close);
+  const options = { ...EARLIEST, "stet.poison": "dead-letter", "stet.dead.letter.topic": "ways" };
+  await broker.createTopic("ways");
+  const open = async (handler: string) => {
+    await broker.createTopic(handler);
+    const topic = { end: 0, ...(await subscribe(handler, options, `Ways/${handler}`)) };
+    return [handler, topic] as const;
+  };
+  const handlers = HANDLERS.filter((handler) => handler !== "scoped");
+  const topics = new Map(await Promise.all(handlers.map(open)));
+  const send = async (calls: readonly Sent[]) => {
+    for (const [handler, own] of Map.groupBy(calls, (call) => call.handler)) {
+      const topic = assertPresent(topics.get(handler), "it has a topic");
+      await broker.write(
+        handler,
+        own.map(({ input }) => ({ value: JSON.stringify(input) })),
+      );
+      topic.end += own.length;
+      await topic.expectStatus({ streams: [{ offset: topic.end }] });
+    }
+    const letters = await broker.read("ways");
+    return calls.map(({ input }) => {
+      const letter = letters.find(({ value }) => value?.toString() === JSON.stringify(input));
+      const code = letter?.headers.find(([name]) => name === "stet.error.code")?.[1];
+      return heardOf(code?.toString());
+    });
+  };
+
+  await sendSameCalls(
+    "kafka",
+    { send, refusesOverLimit: "never", hasNoScopes: true },
+    ways,
+    expect,
+  );
 });

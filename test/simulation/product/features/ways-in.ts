@@ -5,6 +5,13 @@ import { SimKafka } from "../../nodes/sim-kafka.ts";
 import { noteId } from "../client.ts";
 import type { Feature } from "../feature.ts";
 import { inputOf, routeOf, targetOf } from "../job.ts";
+import {
+  checkGroupedRecords,
+  declareGroupedRecords,
+  GROUPED_SINKS,
+  groupedRecordHandlers,
+  writeGroupedRecords,
+} from "./grouped-records.ts";
 
 const BROKER = "kafka-1";
 
@@ -38,13 +45,17 @@ export const WAY_IN_FEATURES: readonly Feature[] = [
     shape: {
       oneIn: 6,
       choice: "way in",
-      // Records have no scope, and today a group may take them out of order. Their ids are known
-      // only once they run, so none of them may have a reason to wait before.
+      // Records have no scope. Their ids are known only once they run, so none of these may have a
+      // reason to wait before. Records for groups come from a topic of their own.
       excludes: ["scopes", "group", "keys", "tenant", "operation", "restart"],
     },
-    configure({ world, plan }) {
+    prepare: declareGroupedRecords,
+    handlers: groupedRecordHandlers,
+    configure(run) {
+      const { world, plan } = run;
       const kafka = new SimKafka(world);
       const broker = kafka.addBroker(BROKER);
+      writeGroupedRecords(run, broker);
       for (const job of plan.jobs.filter(({ features }) => features.has("Kafka"))) {
         broker.createTopic(job.name, 1);
         const record = { key: job.name, value: JSON.stringify(inputOf(job)) };
@@ -58,8 +69,9 @@ export const WAY_IN_FEATURES: readonly Feature[] = [
     async setUp(run) {
       const properties = { "bootstrap.servers": BROKER };
       await run.administer("POST /kafka-clusters", { name: "c", properties });
-      for (const { job } of run.callsWith("Kafka")) {
-        const [source, sink] = [`kafka://c/${job.name}`, `service://${routeOf(job)}`];
+      const jobs = run.callsWith("Kafka").map(({ job }) => [job.name, routeOf(job)]);
+      for (const [topic, route] of [...jobs, ...GROUPED_SINKS]) {
+        const [source, sink] = [`kafka://c/${topic}`, `service://${route}`];
         const options = { "auto.offset.reset": "earliest" };
         await run.administer("POST /subscriptions", { source, sink, options });
       }
@@ -67,5 +79,6 @@ export const WAY_IN_FEATURES: readonly Feature[] = [
     async enter() {
       // The broker has the record, also after a restore.
     },
+    check: checkGroupedRecords,
   },
 ];

@@ -1,0 +1,119 @@
+// A limit, a budget or a group does the same through every way in: a node, the official SDK, and a
+// real PostgreSQL. `compat/kafka/consumer.test.ts` sends the same calls through a real broker.
+import { readFileSync } from "node:fs";
+import { Client, credentials, status } from "@grpc/grpc-js";
+import protobuf from "protobufjs";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { defineTable } from "#connectors/postgres-outbox/table-definition";
+import { NodeProcess } from "#fixtures/node-process";
+import { Postgres } from "#fixtures/postgres";
+import { WAYS_IN, type WayIn } from "#runtime/calls/ways-in";
+import { askAdmin } from "../../compat/kafka/admin-calls.ts";
+import { encoder, INGRESS } from "../ingress/typed-client.ts";
+import { serveWays, type Ways } from "./handlers.ts";
+import { sendSameCalls, type Way } from "./same-calls.ts";
+import * as senders from "./senders.ts";
+
+let node: NodeProcess;
+let postgres: Postgres;
+let ways: Ways;
+let client: Client;
+
+/** A text names the test of a way that cannot send these calls from here. */
+const ROWS: Readonly<Record<WayIn, (() => Way) | string>> = {
+  http: () => senders.overHttp(node),
+  grpc: () => senders.overGrpc(node, client),
+  contract: () => senders.overContract(node, client),
+  admin: () => senders.overAdmin(node),
+  handler: () => senders.fromHandler(node),
+  schedule: () => senders.fromSchedule(node),
+  ingest: () => senders.overIngest(node),
+  "restate-ingest": () => senders.overRestateIngest(client),
+  outbox: () => senders.fromOutbox(postgres, "stet_outbox"),
+  kafka: "compat/kafka/consumer.test.ts has the broker",
+  expiry: "its calls have no input",
+  rerun: "its calls repeat those of another way",
+};
+const SENDERS = Object.entries(ROWS).filter(
+  (row): row is [string, () => Way] => typeof row[1] !== "string",
+);
+
+beforeAll(async () => {
+  const settings = { DEFAULT_NUM_PARTITIONS: "4" };
+  [node, postgres] = await Promise.all([NodeProcess.start({ settings }), Postgres.start()]);
+  ways = await serveWays(node);
+  client = new Client(new URL(node.ingress).host, credentials.createInsecure());
+  await postgres.query(defineTable("stet_outbox") ?? "");
+  await askAdmin(node.admin, "POST /subscriptions", { source: postgres.url("stet_outbox") });
+}, 300_000);
+
+afterAll(async () => {
+  client?.close();
+  await node?.dispose();
+  await postgres?.dispose();
+  ways?.close();
+});
+
+test.concurrent.for(SENDERS)("the same calls through %s", ([name, open], { expect }) =>
+  sendSameCalls(name, open(), ways, expect),
+);
+
+test("each way in has a row in the manual", () => {
+  const manual = readFileSync(new URL("../../../docs/flow-control.md", import.meta.url), "utf8");
+  const table = manual.split("## Ways in")[1]?.split("\n## ")[0] ?? "";
+
+  const missing = Object.values(WAYS_IN).filter(({ title }) => !table.includes(title));
+
+  expect(missing).toEqual([]);
+  expect(Object.keys(ROWS).sort()).toEqual(Object.keys(WAYS_IN).sort());
+});
+
+function callByName(handler: string, input: object, metadata: object, more: object = {}) {
+  const data = Buffer.from(JSON.stringify(input));
+  const call = { target: { service: "Ways", handler }, input: { data }, ...more };
+  const message = encoder("stet.ingress.v1.CallRequest")(call);
+  return senders.callGrpc(client, `/${INGRESS}/Call`, message, metadata);
+}
+
+test("calls by name obey the metadata, unless their message says otherwise", async () => {
+  const send = (amount: number, scope: string, more?: object) => {
+    const metadata = { "idempotency-key": "k", "stet-scope": scope };
+    return callByName("scoped", { user_id: "named", amount }, metadata, more);
+  };
+  const idempotent = { target: { service: "Ways", handler: "scoped" }, idempotency_key: "k" };
+  const output = async (scope: string) => {
+    const message = encoder("stet.ingress.v1.Invocation")({ idempotent });
+    return senders.callGrpc(client, `/${INGRESS}/Output`, message, { "stet-scope": scope });
+  };
+
+  await send(1, "acme");
+  await send(2, "acme");
+  await send(3, "other");
+  await send(4, "acme", { idempotency_key: "own" });
+
+  expect(ways.runsOf("named")).toEqual([1, 3, 4]);
+  const codes = [(await output("acme")).error?.code, (await output("third")).error?.code];
+  expect(codes).toEqual([undefined, status.NOT_FOUND]);
+});
+
+test("a call over a limit ends with a reason of its own, and with the time to retry", async () => {
+  const root = protobuf.parse(`syntax = "proto3";
+    message Status { repeated Any details = 3; }
+    message Any { string type_url = 1; bytes value = 2; }
+    message ErrorInfo { string reason = 1; }
+    message RetryInfo { Duration retry_delay = 1; }
+    message Duration { int32 seconds = 1; }`).root;
+  const read = (type: string, bytes: Uint8Array) => root.lookupType(type).decode(bytes).toJSON();
+  await callByName("spend", { user_id: "spent", amount: 1_000 }, {});
+
+  const { error } = await callByName("spend", { user_id: "spent", amount: 500 }, {});
+
+  const [trailer] = error?.metadata.get("grpc-status-details-bin") ?? [];
+  const details = (read("Status", trailer as Buffer)["details"] as Record<string, string>[]).map(
+    ({ typeUrl = "", value = "" }) =>
+      read(typeUrl.replace("type.googleapis.com/google.rpc.", ""), Buffer.from(value, "base64")),
+  );
+  const seconds = Number(error?.metadata.get("retry-after"));
+  expect(details).toEqual([{ reason: "LIMIT_EXCEEDED" }, { retryDelay: { seconds } }]);
+  expect([error?.code, seconds > 0]).toEqual([status.RESOURCE_EXHAUSTED, true]);
+});
