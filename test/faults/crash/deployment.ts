@@ -26,6 +26,11 @@ interface Order {
   readonly delayMs: number;
 }
 
+interface GroupInput {
+  readonly operation: string;
+  readonly key: string;
+}
+
 const SUSPEND_AT_ONCE = { inactivityTimeout: 0 };
 
 function report(message: DeploymentReport): Promise<void> {
@@ -169,6 +174,45 @@ const suspendingShop = restate.service({
   options: SUSPEND_AT_ONCE,
 });
 
+/** Runs for a group of calls. Its addition shows which of their inputs have run, and how often. */
+async function combine(context: restate.Context, { operation, key }: GroupInput) {
+  const value = await step(context, operation);
+  await context.objectClient(counter, key).add({ operation });
+  return { operation, value };
+}
+
+const GROUP_METADATA = {
+  debounce: { "stet.debounce": "quiet=100ms, max-wait=300ms" },
+  join: { "stet.singleton": "join" },
+  next: { "stet.singleton": "next" },
+};
+
+function groupHandlers<Handler>(create: (metadata: Record<string, string>) => Handler) {
+  const { debounce, join, next } = GROUP_METADATA;
+  return { debounce: create(debounce), join: create(join), next: create(next) };
+}
+
+/** Its groups have names, so most calls wait in another partition than that of their group. */
+const groupService = restate.service({
+  name: "GroupService",
+  handlers: groupHandlers((metadata) =>
+    restate.handlers.handler(
+      { metadata: { ...metadata, "stet.group": "{$.key}" } },
+      (context: restate.Context, input: GroupInput) => combine(context, input),
+    ),
+  ),
+});
+
+const groupObject = restate.object({
+  name: "GroupObject",
+  handlers: groupHandlers((metadata) =>
+    restate.handlers.object.exclusive(
+      { metadata },
+      (context: restate.ObjectContext, input: GroupInput) => combine(context, input),
+    ),
+  ),
+});
+
 const flow = restate.workflow({
   name: "Flow",
   handlers: {
@@ -197,7 +241,10 @@ const flow = restate.workflow({
 
 const port = Number(process.argv[2]);
 const handler = restate.createEndpointHandler({
-  services: [counter, lazyCounter, worker, suspendingWorker, shop, suspendingShop, flow],
+  services: [
+    ...[counter, lazyCounter, worker, suspendingWorker, shop, suspendingShop, flow],
+    ...[groupService, groupObject],
+  ],
   // Every crash breaks streams; that is what this is about, not worth a line each.
   logger: () => {},
 });

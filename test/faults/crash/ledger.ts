@@ -16,11 +16,26 @@ export interface CountedAddition {
   readonly count: number;
 }
 
+/** A call of a debounce or singleton whose result a client has seen. */
+export interface GroupedCall {
+  readonly operation: string;
+  readonly mode: "debounce" | "join" | "next";
+  readonly group: string;
+  readonly startedAtMs: number;
+  readonly answeredAtMs: number;
+  /** Its result: the operation whose input has run, and the value of that run's step. */
+  readonly run: { readonly operation: string; readonly value: string };
+}
+
+/** Of so many calls of one mode, some must have shared a run. */
+const GROUPED_CALLS_MIN = 30;
+
 /** Collects observations; says at the end which properties hold. */
 export class Ledger extends Checks {
   /** Operations that must be on each counter, by `service/key`. */
   readonly #expected = new Map<string, Set<string>>();
   readonly #counted = new Map<string, CountedAddition[]>();
+  readonly #grouped = new Map<string, GroupedCall>();
   readonly #stepValues = new Map<string, Set<string>>();
   readonly #fired = new Map<string, number>();
   readonly #delayed = new Map<string, number>();
@@ -43,6 +58,10 @@ export class Ledger extends Checks {
     const counted = this.#counted.get(name) ?? [];
     counted.push(addition);
     this.#counted.set(name, counted);
+  }
+
+  addGrouped(call: GroupedCall): void {
+    this.#grouped.set(call.operation, call);
   }
 
   /** The operation has to fire, and not before `dueAtMs` as the server said; 0 if it did not. */
@@ -151,6 +170,27 @@ export class Ledger extends Checks {
       this.check("operations on one key are serial in real time", isInOrder, () => {
         return `${addition.operation} on ${name} counted ${addition.count} after ${before?.count}`;
       });
+    }
+  }
+
+  /** Compares the result of each call of a group with that of the call which has run for it. */
+  checkGroups(): void {
+    const calls = [...this.#grouped.values()];
+    for (const { operation, mode, group, startedAtMs, run } of calls) {
+      this.checkStep(run.operation, run.value);
+      const runner = this.#grouped.get(run.operation);
+      const isShared = runner?.group === group && runner.run.value === run.value;
+      const describe = () => `${operation} of ${group} got ${JSON.stringify({ run, runner })}`;
+      this.check("a call gets the result of a run of its group", isShared, describe);
+      // A call may still join a run whose end is on its way to the group.
+      if (mode === "join" || runner === undefined) continue;
+      const isFresh = runner.answeredAtMs > startedAtMs;
+      this.check("a debounce or next run does not end before its calls begin", isFresh, describe);
+    }
+    for (const [mode, own] of Map.groupBy(calls, (call) => call.mode)) {
+      if (own.length < GROUPED_CALLS_MIN) continue;
+      const isCombined = own.some(({ operation, run }) => run.operation !== operation);
+      this.check("groups combine calls", isCombined, () => `each call of ${mode} has run alone`);
     }
   }
 

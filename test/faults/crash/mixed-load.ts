@@ -73,6 +73,7 @@ export class MixedLoad<Client extends Asker & { close(): void }> {
     const open = await poll(() => this.#openInvocations(), DRAIN);
     ledger.check("every invocation ends", open === false, () => `${open}`);
     for (const counter of ledger.counters()) ledger.checkCounter(counter, await this.dump(counter));
+    ledger.checkGroups();
     ledger.checkFirings();
   }
 

@@ -1,5 +1,5 @@
 /** The mixed load: clients that do one operation after the other and enter it in the ledger. */
-import type { CounterName, Ledger } from "./ledger.ts";
+import type { CounterName, GroupedCall, Ledger } from "./ledger.ts";
 import type { Answer, Asker } from "./retrying-client.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 
@@ -57,6 +57,8 @@ export class Workload {
     const kinds = [
       ["add", this.#add, 8],
       ["batch", this.#batch, 3],
+      ["debounce", this.#debounce, 2],
+      ["singleton", this.#singleton, 2],
       ["repeat", this.#repeat, 3],
       ["send", this.#send, 4],
       ["delayed send", this.#sendDelayed, 4],
@@ -99,6 +101,32 @@ export class Workload {
       this.#ledger.expectAddition(counter, operation);
       const [count] = JSON.parse(answer.text) as [number];
       this.#ledger.addCounted(counter, { operation, startedAtMs, answeredAtMs, count });
+    });
+    await Promise.all(calls);
+  }
+
+  #debounce(name: string, random: SeededRandom): Promise<void> {
+    return this.#callGroup("debounce", name, random);
+  }
+
+  #singleton(name: string, random: SeededRandom): Promise<void> {
+    return this.#callGroup(random.pick(["join", "next"] as const), name, random);
+  }
+
+  /** Makes three calls at once that may share a run, also with the calls of other clients. */
+  async #callGroup(mode: GroupedCall["mode"], name: string, random: SeededRandom): Promise<void> {
+    const key = pickKey(random);
+    const path = `/${random.pick(["GroupService", `GroupObject/${key}`])}/${mode}`;
+    const calls = [`${name}-a`, `${name}-b`, `${name}-c`].map(async (operation) => {
+      const startedAtMs = performance.now();
+      const answer = await this.#call(path, { operation, key }, operation);
+      const answeredAtMs = performance.now();
+      const run = parse(answer) as GroupedCall["run"] | undefined;
+      if (run === undefined) return;
+      // The counter then has to show each run that a caller has heard of once, and no other.
+      this.#ledger.expectAddition({ service: "Counter", key }, run.operation);
+      const group = `${path} for ${key}`;
+      this.#ledger.addGrouped({ operation, mode, group, startedAtMs, answeredAtMs, run });
     });
     await Promise.all(calls);
   }
