@@ -1,5 +1,10 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
+import {
+  newReleaseOf,
+  type ReleaseFlags,
+  withReleaseFlags,
+} from "./admin/releases/release-flags.ts";
 
 /** What to connect, as it was typed and checked. */
 export interface ConnectRequest {
@@ -15,6 +20,9 @@ export interface ConnectRequest {
   /** For an admin API that asks for one. */
   readonly token: string | undefined;
   readonly isForced: boolean;
+  /** The gradual release that a new name starts, as the admin API takes it. */
+  readonly release: object | undefined;
+  readonly isBreakingAllowed: boolean;
 }
 
 const TOKEN_PREFIX = "stet_";
@@ -24,7 +32,7 @@ const ADDRESS =
 
 /** `stet connect`: handlers serve a cluster that cannot reach them. */
 export function createConnectCommand(run: (request: ConnectRequest) => Promise<void>): Command {
-  return new Command("connect")
+  const command = new Command("connect")
     .description("run handlers that the nodes of a cluster cannot reach")
     .argument("<endpoint>", "where the handlers are: http://localhost:9080 or 9080", parseEndpoint)
     .requiredOption(
@@ -51,31 +59,37 @@ export function createConnectCommand(run: (request: ConnectRequest) => Promise<v
     )
     .option("--use-http1.1", "for handlers that do not speak HTTP/2")
     .option("--force", "register anew: needed once the services have changed")
+    .option(
+      "--breaking",
+      "also if a service would change its type, or a release has breaking changes",
+    );
+  return withReleaseFlags(command)
     .addHelpText(
       "after",
       "\nEach node calls the handlers itself. One that is named tells of the others, which are" +
         "\nfound if the addresses that they advertise can be reached from here; else name all." +
-        "\nRuns until it is stopped. Start several with one --name to share the load.",
+        "\nRuns until it is stopped. Start several with one --name to share the load." +
+        "\nWith --share or --steps, a new --name starts a gradual release. A restart rejoins" +
+        "\nthat release, and never starts it again or ends it, even with --force.",
     )
     .action(async (endpoint: string, given: GivenOptions) => {
       await run(toRequest(endpoint, given));
     });
 }
 
-interface GivenOptions {
+interface GivenOptions extends ReleaseFlags {
   readonly to: readonly string[];
   readonly name?: string;
   readonly secret?: string;
   readonly admin?: string;
   readonly authToken?: string;
   readonly force?: boolean;
+  readonly breaking?: boolean;
   readonly "useHttp1.1"?: boolean;
 }
 
-function toRequest(
-  endpoint: string,
-  { to: nodes, name, secret, admin, authToken, force, "useHttp1.1": usesHttp1 }: GivenOptions,
-): ConnectRequest {
+function toRequest(endpoint: string, given: GivenOptions): ConnectRequest {
+  const { to: nodes, name, secret, admin, authToken, force, "useHttp1.1": usesHttp1 } = given;
   const { hostname, port } = new URL(endpoint);
   const first = new URL(nodes[0] ?? "");
   return {
@@ -86,6 +100,8 @@ function toRequest(
     admin: admin?.replace(/\/+$/, "") ?? `${first.protocol}//${first.hostname}:9070`,
     token: (authToken ?? (secret?.startsWith(TOKEN_PREFIX) === true ? secret : undefined))?.trim(),
     isForced: force === true,
+    release: newReleaseOf(given),
+    isBreakingAllowed: given.breaking === true,
     usesHttp1: usesHttp1 === true,
   };
 }

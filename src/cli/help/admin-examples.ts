@@ -34,6 +34,7 @@ stet new shop
 stet new shop --language python
 stet connect 9080 --to localhost:8080
 stet connect http://localhost:9081 --to stet-1:8080 --name laptop
+stet connect 9082 --to stet-1:8080 --name orders-v42 --share 10%
 stet test-server --deployment http://localhost:9080
 stet test-server --deployment http://localhost:9080 --always-replay
 stet call Greeter/greet '"Ada"'

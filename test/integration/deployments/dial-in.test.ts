@@ -7,11 +7,15 @@ import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { createConnectCommand } from "#cli/connect-command";
+import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
 import { findFreePorts } from "#fixtures/free-ports";
 import { askedFor, startHttpProxy } from "#fixtures/http-proxy";
 import { balanceRequests } from "#fixtures/load-balancer";
 import { NodeProcess } from "#fixtures/node-process";
+import { connectHandlers } from "#libraries/endpoint/connect";
+import { grpcProxyRules } from "#platform/outbound/index";
 import {
   LOCALHOST_CERTIFICATE,
   LOCALHOST_KEY,
@@ -67,7 +71,10 @@ const awayAnew = restate.service({
   },
 });
 
-async function serve(service: typeof away | typeof awayAnew, at: number): Promise<Http2Server> {
+async function serve(
+  service: restate.ServiceDefinition<string, unknown>,
+  at: number,
+): Promise<Http2Server> {
   const server = createServer(
     restate.createEndpointHandler({ services: [service], logger: () => {} }),
   );
@@ -225,4 +232,153 @@ test("nodes of this machine are reached without a proxy", async () => {
   expect(said).toContain("serve as");
   expect(proxy.asked).toEqual([]);
   proxy.close();
+});
+
+describe("gradual releases", () => {
+  type Handlers = Record<string, (context: restate.Context) => Promise<string>>;
+
+  /** Serves a service whose handler `version` answers with the given text; returns its port. */
+  async function serveVersion(name: string, version: string, more: Handlers = {}) {
+    const handlers = { version: async () => version, ...more };
+    const [at = 0] = await findFreePorts(1);
+    const server = await serve(restate.service({ name, handlers }), at);
+    onTestFinished(() => void server.close());
+    return at;
+  }
+
+  /** Runs the command in this process, which is cheaper, until it serves or has ended. */
+  async function start(at: number, flags: string) {
+    const stopping = new AbortController();
+    const serving = Promise.withResolvers<void>();
+    const run = { said: "", exitCode: undefined as number | undefined, stop };
+    const print = (line: string): void => {
+      run.said += `${line}\n`;
+      if (line.includes("serve as")) serving.resolve();
+    };
+    const around = { print, warn: print, proxies: grpcProxyRules({}), signal: stopping.signal };
+    const words = [`127.0.0.1:${at}`, "--to", node.ingress, "--admin", node.admin];
+    const ended = createConnectCommand(async (request) => {
+      run.exitCode = await connectHandlers({ ...request, ...around });
+    }).parseAsync([...words, "--secret", "open sesame", ...flags.split(" ")], { from: "user" });
+    async function stop(): Promise<void> {
+      stopping.abort();
+      await ended;
+    }
+    onTestFinished(stop);
+    await Promise.race([serving.promise, ended]);
+    return run;
+  }
+
+  async function send(url: string, method = "POST", body?: object) {
+    const json = body && {
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body),
+    };
+    const response = await fetch(url, { method, ...json });
+    const text = await response.text();
+    expect(response.ok, text).toBe(true);
+    return text === "" ? undefined : JSON.parse(text);
+  }
+
+  /** The versions that answer 40 calls. */
+  async function versionsOf(service: string): Promise<string[]> {
+    const calls = Array.from({ length: 40 }, () => send(`${node.ingress}/${service}/version`));
+    return [...new Set(await Promise.all(calls))].sort();
+  }
+
+  async function releasesOf(service: string): Promise<ReleaseReply[]> {
+    const { releases }: ReleaseList = await send(`${node.admin}/stet/releases`, "GET");
+    return releases.filter(({ services }) => services.includes(service));
+  }
+
+  async function urlOfRelease(service: string): Promise<string> {
+    return `${node.admin}/stet/releases/${(await releasesOf(service))[0]?.deployment_id}`;
+  }
+
+  test("restarts of both sides keep a release, and then its promotion", async () => {
+    const [v1, v2] = [await serveVersion("Cart", "v1"), await serveVersion("Cart", "v2")];
+    const old = await start(v1, "--name cart-1");
+
+    const clash = await start(v2, "--name cart-1 --share 10%");
+    expect(clash).toMatchObject({
+      exitCode: 1,
+      said: expect.stringContaining("--name of its own"),
+    });
+    expect(clash.said).not.toContain(`Connected to ${new URL(node.ingress).host}`);
+    expect(old.said).toContain(`Connected to ${new URL(node.ingress).host}`);
+
+    const canaries = await Promise.all(
+      [1, 2, 3].map(() => start(v2, "--name cart-2 --steps 10,90")),
+    );
+    for (const { said } of canaries) expect(said).toContain("takes 10% of new calls");
+    const release = await urlOfRelease("Cart");
+    await send(release, "PATCH", { steps: [50, 80] });
+    await Promise.all([old, ...canaries].map((each) => each.stop()));
+
+    for (const flags of ["", " --force", " --steps 10,90", " --share 1% --force"])
+      expect((await start(v2, `--name cart-2${flags}`)).said).toContain("takes 50% of new calls");
+    expect((await start(v1, "--name cart-1 --force")).said).toContain("--force has no effect");
+    expect(await releasesOf("Cart")).toMatchObject([{ state: "running", steps: [50, 80] }]);
+    expect(await versionsOf("Cart")).toEqual(["v1", "v2"]);
+
+    await send(`${release}/promote`);
+    expect((await start(v2, "--name cart-2 --steps 10,90")).said).toContain("was promoted");
+    const changed = await serveVersion("Cart", "v1", { more: async () => "" });
+    for (const [at, flags] of [
+      [v1, " --force"],
+      [changed, ""],
+    ] as const)
+      expect((await start(at, `--name cart-1${flags}`)).said).toContain('has replaced "cart-1"');
+    expect((await start(changed, "--name cart-2 --share 10%")).exitCode).toBe(1);
+    expect(await versionsOf("Cart")).toEqual(["v2"]);
+  });
+
+  test("a canary that restarts after a rollback serves only its pinned invocations", async () => {
+    const [stepped, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const slow = async (context: restate.Context): Promise<string> => {
+      await context.run("step", () => {});
+      stepped.resolve();
+      await gate.promise;
+      return "v2";
+    };
+    const v1 = await serveVersion("Till", "v1", { slow: async () => "v1" });
+    const v2 = await serveVersion("Till", "v2", { slow });
+    await send(`${node.admin}/deployments`, "POST", { uri: `http://127.0.0.1:${v1}` });
+    const canary = await start(v2, "--name till-2 --share 100%");
+    const pinned = send(`${node.ingress}/Till/slow`);
+    await stepped.promise;
+    await canary.stop();
+    const release = await urlOfRelease("Till");
+    await send(`${release}/roll-back`);
+
+    for (const flags of [" --share 100%", " --share 100% --force", "", " --force"])
+      expect((await start(v2, `--name till-2${flags}`)).said).toContain("still pinned to it");
+    gate.resolve();
+    expect(await pinned).toBe("v2");
+
+    await send(`${release.replace("stet/releases", "deployments")}?force=true`, "DELETE");
+    expect((await start(v2, "--name till-2 --share 100%")).said).toContain("takes no new calls");
+    expect(await releasesOf("Till")).toMatchObject([{ state: "rolled-back" }]);
+    expect(await versionsOf("Till")).toEqual(["v1"]);
+  });
+
+  test("handlers that change during a release are named, and registered after it", async () => {
+    const gone = { gone: async () => "" };
+    await start(await serveVersion("Shelf", "v1", gone), "--name shelf-1");
+    const flags = "--name shelf-2 --share 50%";
+    await (await start(await serveVersion("Shelf", "v2", gone), flags)).stop();
+
+    const canary = await start(
+      await serveVersion("Shelf", "v3", { added: async () => "here" }),
+      flags,
+    );
+
+    await expect
+      .poll(() => canary.said)
+      .toMatch(/roll-back dp_.*\n.*gone is missing.*\n.*added is new/);
+    expect(await versionsOf("Shelf")).toEqual(["v1", "v3"]);
+    await send(`${await urlOfRelease("Shelf")}/promote`);
+    await expect.poll(() => canary.said, { timeout: 20_000 }).toContain("Registered Shelf");
+    expect(await send(`${node.ingress}/Shelf/added`)).toBe("here");
+  });
 });

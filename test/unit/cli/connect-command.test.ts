@@ -1,12 +1,16 @@
 import { expect, test } from "vitest";
 import { type ConnectRequest, createConnectCommand } from "#cli/connect-command";
 
-async function parse(endpoint: string, to: string): Promise<ConnectRequest | undefined> {
+async function parse(
+  endpoint: string,
+  to: string,
+  ...more: string[]
+): Promise<ConnectRequest | undefined> {
   const requests: ConnectRequest[] = [];
   const command = createConnectCommand(async (request) => void requests.push(request))
     .exitOverride()
     .configureOutput({ writeErr: () => {} });
-  await command.parseAsync([endpoint, "--to", to], { from: "user" });
+  await command.parseAsync([endpoint, "--to", to, ...more], { from: "user" });
   return requests[0];
 }
 
@@ -30,4 +34,16 @@ test.each([
   ["9081", "99999"],
 ])("%s and %s are refused", async (endpoint, to) => {
   await expect(parse(endpoint, to)).rejects.toThrow("Write");
+});
+
+test("the options of a release are those of a registration", async () => {
+  const releaseOf = async (...words: string[]) => (await parse("9081", "8080", ...words))?.release;
+
+  expect(await releaseOf()).toBeUndefined();
+  expect(await releaseOf("--share", "10%")).toEqual({ percent: 10 });
+  expect(await releaseOf("--steps", "--min-calls", "7")).toEqual({
+    steps: [5, 25, 50],
+    min_calls: 7,
+  });
+  await expect(releaseOf("--step-time", "1m")).rejects.toThrow("add --share or --steps");
 });

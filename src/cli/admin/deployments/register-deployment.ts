@@ -11,7 +11,7 @@ import { countedAs } from "#core/api-types/replay-check";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { kindOf, readDeployments, readServices } from "../registry.ts";
-import { type ReleaseFlags, releaseBodyOf, withReleaseFlags } from "../releases/release-flags.ts";
+import { newReleaseOf, type ReleaseFlags, withReleaseFlags } from "../releases/release-flags.ts";
 import { describeState } from "../releases/release-words.ts";
 import { describeReplay, hasPassed, replayOnNode } from "../replay-calls.ts";
 import { foresee, noteLasting } from "../services/service-expiry.ts";
@@ -220,10 +220,7 @@ function bodyOf({ options, parameters }: Run<RegisterOptions>): Record<string, u
     ? { arn: address, assume_role_arn: options.assumeRoleArn }
     : { uri: urlOf(address), use_http_11: options["useHttp1.1"] === true };
   const metadata = readPairs("--metadata", options.metadata);
-  const release = releaseBodyOf(options);
-  if (release !== undefined && (options.share ?? options.steps) === undefined) {
-    throw usageError("These options are for a gradual release: add --share or --steps");
-  }
+  const release = newReleaseOf(options);
   return {
     ...place,
     additional_headers: readPairs("--extra-header", options.extraHeader) ?? null,

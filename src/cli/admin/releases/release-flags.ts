@@ -47,6 +47,14 @@ export function releaseBodyOf(flags: ReleaseFlags) {
   return Object.values(body).some((value) => value !== undefined) ? body : undefined;
 }
 
+/** As `releaseBodyOf`, for a command that starts the release and so needs its first share. */
+export function newReleaseOf(flags: ReleaseFlags) {
+  const release = releaseBodyOf(flags);
+  if (release !== undefined && (flags.share ?? flags.steps) === undefined)
+    throw usageError("These options are for a gradual release: add --share or --steps");
+  return release;
+}
+
 function ifGiven<T>(text: string | undefined, parse: (text: string) => T): T | undefined {
   return text === undefined ? undefined : parse(text);
 }

@@ -1,0 +1,106 @@
+/** Sends one request to the admin API, directly or through an HTTP proxy. */
+
+import type { ProxyRules } from "#platform/outbound/index";
+import { createTransport, deploymentPath, fetchOnce, targetOf } from "#runtime/invoker/index";
+
+export interface AdminOptions {
+  /** URL of the admin API. */
+  readonly admin: string;
+  /** For an admin API that asks for one. */
+  readonly token?: string | undefined;
+  /** Whether a proxy leads to the admin API; none does if left out. */
+  readonly proxies?: ProxyRules | undefined;
+  readonly signal: AbortSignal;
+}
+
+export type AdminFailure =
+  /** A retry gets the same answer. */
+  | {
+      readonly kind: "refused";
+      readonly reason: string;
+      readonly status?: number;
+      readonly code?: string | undefined;
+    }
+  | { readonly kind: "failed"; readonly reason: string }
+  | { readonly kind: "unreachable"; readonly reason: string };
+
+interface AdminRequest<Body> {
+  readonly path: string;
+  /** With it, the request is a POST. */
+  readonly json?: object;
+  /** The list that the answer has. Without it, something else has answered. */
+  readonly list: keyof Body & string;
+}
+
+interface RawRequest {
+  readonly method: "GET" | "POST";
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string;
+}
+
+const FIRST_SERVER_ERROR = 500;
+/** Through a proxy; a node asks the handlers meanwhile what they serve. */
+const ANSWER_MS_MAX = 60_000;
+const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+
+export async function requestAdmin<Body>(
+  { admin, token, proxies, signal }: AdminOptions,
+  { path, json, list }: AdminRequest<Body>,
+): Promise<
+  AdminFailure | { readonly kind: "answered"; readonly status: number; readonly body: Body }
+> {
+  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+  const request: RawRequest =
+    json === undefined
+      ? { method: "GET", headers }
+      : {
+          method: "POST",
+          headers: { "content-type": "application/json", ...headers },
+          body: JSON.stringify(json),
+        };
+  let response: Response;
+  try {
+    const isProxied = proxies?.proxyFor(targetOf(admin)) !== undefined;
+    response = isProxied
+      ? await fetchThroughProxy(admin, { ...request, path }, proxies)
+      : await fetch(`${admin}${path}`, { ...request, signal });
+  } catch (error) {
+    const { cause, message } = error as Error;
+    return { kind: "unreachable", reason: cause instanceof Error ? cause.message : message };
+  }
+  const { status } = response;
+  const body = Object(await response.json().catch(() => ({}))) as Body & { message?: string };
+  if (response.ok) {
+    if (Array.isArray(body[list])) return { kind: "answered", status, body };
+    const reason = `something answers with ${status}, but not as an admin API`;
+    return { kind: "unreachable", reason };
+  }
+  const reason = body.message ?? `${status} ${response.statusText}`;
+  if (status >= FIRST_SERVER_ERROR) return { kind: "failed", reason };
+  return { kind: "refused", reason, status, code: response.headers.get("stet-error") ?? undefined };
+}
+
+/** @throws Error also if the proxy answers itself, which may refuse all connections to this port */
+async function fetchThroughProxy(
+  admin: string,
+  request: RawRequest & { readonly path: string },
+  proxies: ProxyRules,
+): Promise<Response> {
+  const transport = createTransport({ uri: admin, protocol: "http1" }, { proxies });
+  try {
+    const { status, headers, body } = await fetchOnce(transport, {
+      method: request.method,
+      path: deploymentPath(admin, request.path),
+      headers: Object.entries(request.headers),
+      ...(request.body !== undefined && { body: Buffer.from(request.body) }),
+      timeoutMs: ANSWER_MS_MAX,
+      bodyBytesMax: ANSWER_BYTES_MAX,
+    });
+    if (headers.get("content-type")?.startsWith("application/json") !== true) {
+      throw new Error(`the HTTP proxy answers with status ${status}`);
+    }
+    return new Response(Buffer.from(body), { status, headers: [...headers] });
+  } finally {
+    void transport.close();
+  }
+}

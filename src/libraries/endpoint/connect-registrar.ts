@@ -1,0 +1,282 @@
+/** Keeps the deployment of `stet connect` registered, and never disturbs a gradual release. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { AdminFailure, AdminOptions } from "./admin-request.ts";
+import type { LocalHandlers } from "./local-handlers.ts";
+import {
+  compareHandlers,
+  listServices,
+  type Registered,
+  type RegistrationResult,
+  register,
+  type Service,
+  tellOfMetadata,
+} from "./registration.ts";
+import {
+  CANARY_METADATA,
+  describeRemedy,
+  describeRole,
+  type FixedRole,
+  findRole,
+  isFixed,
+  isSide,
+  type ReleaseRole,
+  type RoleOptions,
+} from "./release-role.ts";
+
+export interface RegistrarOptions extends AdminOptions {
+  readonly name: string;
+  readonly isForced: boolean;
+  /** The gradual release that a new name starts, as the admin API takes it. */
+  readonly release: object | undefined;
+  readonly isBreakingAllowed: boolean;
+  readonly print: (line: string) => void;
+  /** Prints what people should do something about. */
+  readonly warn: (line: string) => void;
+}
+
+type Handlers = Pick<LocalHandlers, "areThere" | "served" | "onChange">;
+
+/** Pause before a registration is tried again. */
+const AGAIN_MS = 2_000;
+/** Processes of one name that may answer in place of this one. */
+const OTHERS_MAX = 20;
+const OTHERS_DIFFER: AdminFailure = {
+  kind: "failed",
+  reason: "other processes serve under this name, and have other handlers",
+};
+
+/**
+ * A supervisor restarts a process with the same options, so these only say how a new name begins.
+ * For a known name, its role in the registry decides.
+ */
+export class ConnectRegistrar {
+  readonly #options: RegistrarOptions;
+  readonly #target: RoleOptions;
+  readonly #handlers: Handlers;
+  /** The handlers that need no registration, as JSON; undefined if a release has delayed one. */
+  #settled: string | undefined;
+  #isBusy = false;
+
+  constructor(options: RegistrarOptions, handlers: Handlers) {
+    const { name, admin, token, proxies, signal } = options;
+    const isGradual = options.release !== undefined;
+    this.#options = options;
+    this.#target = { admin, uri: `dial-in://${name}`, token, proxies, signal, isGradual };
+    this.#handlers = handlers;
+  }
+
+  /**
+   * Resolves with the reason if the name cannot take a share. A canary asks before it dials in:
+   * under the name of the old side, it would get that side's calls from its first connection on.
+   */
+  async checkName(): Promise<string | undefined> {
+    const role = await this.#retry(() => findRole(this.#target, this.#handlers.served));
+    return "reason" in role ? role.reason : this.#findNameProblem(role);
+  }
+
+  /** Resolves with the reason if it was refused. Otherwise it goes on to register each change. */
+  async start(): Promise<string | undefined> {
+    const { name, admin, warn, signal } = this.#options;
+    const failure = await this.#retry(() => this.#registerFirst());
+    if (signal.aborted) return undefined;
+    if (failure?.kind === "refused") return failure.reason;
+    if (failure !== undefined) {
+      // Handlers behind a firewall may reach the ingress alone.
+      warn(
+        `The admin API at ${admin} does not answer (${failure.reason}): say where it is with ` +
+          `--admin, or register dial-in://${name} there, unless it is registered already`,
+      );
+    }
+    this.#handlers.onChange(() => void this.#registerChange());
+    void this.#registerChange();
+    return undefined;
+  }
+
+  /** With a share, it also waits for an admin API that is unreachable. */
+  async #retry<Result extends ReleaseRole | undefined>(
+    attempt: () => Promise<Result | AdminFailure>,
+  ): Promise<Result | AdminFailure> {
+    const { admin, release, warn, signal } = this.#options;
+    for (;;) {
+      const result: ReleaseRole | AdminFailure | undefined = await attempt();
+      if (signal.aborted) return result as Result;
+      if (result?.kind === "failed") {
+        warn(`The deployment is not registered yet: ${result.reason}; trying again`);
+      } else if (result?.kind === "unreachable" && release !== undefined) {
+        warn(
+          `A share needs the admin API, and ${admin} does not answer (${result.reason}): say ` +
+            "where it is with --admin; trying again",
+        );
+      } else return result as Result | AdminFailure;
+      await this.#pause();
+    }
+  }
+
+  #findNameProblem(role: ReleaseRole): string | undefined {
+    if (this.#options.release === undefined) return undefined;
+    const isNewCode =
+      role.kind === "plain" ||
+      ("wasPromoted" in role && !role.wasPromoted) ||
+      (role.kind === "promoted" && this.#differs(role.services));
+    if (!isNewCode) return undefined;
+    return (
+      `"${this.#options.name}" is the name of an earlier version, and processes of one name share ` +
+      "its calls. Give the new version a --name of its own, or leave out the options of a release"
+    );
+  }
+
+  async #registerFirst(): Promise<AdminFailure | undefined> {
+    const { name, isForced, release, isBreakingAllowed, print, warn } = this.#options;
+    this.#settled = this.#servedText();
+    const role = await findRole(this.#target, this.#handlers.served);
+    if ("reason" in role) return role;
+    const reason = this.#findNameProblem(role);
+    if (reason !== undefined) return { kind: "refused", reason };
+    if (isFixed(role)) return void this.#rejoin(role);
+    if (release !== undefined && role.kind === "promoted") {
+      print(
+        `"${name}" was promoted, and takes all new calls. To give another version a share, ` +
+          "start it with another --name",
+      );
+      return undefined;
+    }
+    // Of several processes that start a release at once, only the first changes anything.
+    const result =
+      release === undefined
+        ? await register(this.#target, isForced, { breaking: isBreakingAllowed })
+        : await register(this.#target, false, {
+            release,
+            breaking: isBreakingAllowed,
+            metadata: CANARY_METADATA,
+          });
+    if (result.kind !== "registered") return result;
+    if (release !== undefined) return this.#reportRelease(result);
+    for (const { deployment_id: id } of role.kind === "unregistered" ? role.running : [])
+      warn(`Without a share, "${name}" has ended the release ${id}, and takes all new calls`);
+    return await this.#completeFirst(result);
+  }
+
+  /** Makes a registration without a share match the handlers that are here. */
+  async #completeFirst(result: Registered): Promise<AdminFailure | undefined> {
+    const { name, print, warn } = this.#options;
+    const { missing, added } = compareHandlers(result.services, this.#handlers.served);
+    if (!result.isNew && missing.length > 0) {
+      const reason =
+        `"${name}" is registered with handlers that are not here: ${missing.join(", ")}. Take ` +
+        "another --name, or register these instead with --force";
+      return { kind: "refused", reason };
+    }
+    const own = missing.length + added.length === 0 ? result : await this.#registerOwn();
+    if (own.kind === "registered") {
+      print(
+        own.isNew
+          ? `Registered ${listServices(own.services)}`
+          : `"${name}" was registered before; if options of its services have changed, add --force`,
+      );
+      tellOfMetadata(own.services, this.#options);
+    } else if (!("reason" in own)) this.#rejoin(own);
+    else if (!result.isNew && own !== OTHERS_DIFFER) return own;
+    else warn(`The handlers serve, and could not be registered: ${own.reason}`);
+    return undefined;
+  }
+
+  #reportRelease({ isNew, services, release }: Registered): AdminFailure | undefined {
+    const { name, print, warn } = this.#options;
+    if (release === undefined) {
+      const reason =
+        `Another process has just registered "${name}" without a share. ` +
+        "Give the new version a --name of its own";
+      return { kind: "refused", reason };
+    }
+    if (isNew) print(`Registered ${listServices(services)}`);
+    for (const note of release.notes) warn(note);
+    const isRunning = release.state === "running";
+    // Until the promotion, the metadata of the old side is in force.
+    tellOfMetadata(services, { print: isRunning ? () => {} : print, warn });
+    if (isRunning) this.#rejoin({ kind: "canary", release, services });
+    else print(`No other deployment has the services of "${name}", so it takes all new calls`);
+    return undefined;
+  }
+
+  #rejoin(role: FixedRole): void {
+    const { name, isForced, print, warn } = this.#options;
+    print(describeRole(role, name));
+    if (isForced) warn("--force has no effect here, so that a restart cannot undo a release");
+    if (isSide(role) && this.#differs(role.services)) this.#settled = undefined;
+  }
+
+  /** Registers anew whenever the handlers have been replaced by others. */
+  async #registerChange(): Promise<void> {
+    const { signal } = this.#options;
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    // They may change again meanwhile, the cluster may be away, or a release may be running.
+    while (!signal.aborted && this.#handlers.areThere && this.#handlers.served !== undefined) {
+      const served = this.#servedText();
+      if (served === this.#settled) break;
+      const result = await this.#registerOwn();
+      if (signal.aborted) break;
+      // The process has begun with other handlers, and the registered ones are back.
+      const isBack =
+        this.#settled === undefined && isSide(result) && !this.#differs(result.services);
+      if (!isBack) this.#reportChange(result);
+      const isFinal = ["registered", "refused", "rolled-back", "replaced"].includes(result.kind);
+      if (isFinal || isBack) this.#settled = served;
+      else await this.#pause();
+    }
+    this.#isBusy = false;
+  }
+
+  #reportChange(result: RegistrationResult | FixedRole): void {
+    const { name, print, warn } = this.#options;
+    if (result.kind === "registered") {
+      print(`The handlers have changed. Registered ${listServices(result.services)}`);
+      tellOfMetadata(result.services, this.#options);
+    } else if ("reason" in result) {
+      warn(`The handlers have changed, and could not be registered anew: ${result.reason}`);
+    } else {
+      const effects = isSide(result) ? this.#describeEffects(result.services) : "";
+      warn(`The handlers have changed. ${describeRemedy(result, name)}${effects}`);
+    }
+  }
+
+  #describeEffects(services: readonly Service[]): string {
+    const { missing, added } = compareHandlers(services, this.#handlers.served);
+    return [
+      ...missing.map(
+        (each) => `\n  ${each} is missing here: its calls fail, and Stet retries them`,
+      ),
+      ...added.map((each) => `\n  ${each} is new here, and gets no calls`),
+    ].join("");
+  }
+
+  /**
+   * Registers the handlers that are here. A node asks any process of the name what it has, each in
+   * its turn: if another one has answered, and has other handlers, it is asked again.
+   */
+  async #registerOwn(): Promise<RegistrationResult | FixedRole> {
+    const role = await findRole(this.#target, this.#handlers.served);
+    if ("reason" in role || isFixed(role)) return role;
+    if (role.kind === "unregistered" && this.#options.release !== undefined)
+      return { kind: "refused", reason: "the deployment was removed" };
+    const fields = role.kind === "promoted" ? { metadata: CANARY_METADATA } : {};
+    for (let count = 0; count < OTHERS_MAX; count++) {
+      const result = await register(this.#target, true, fields);
+      if (result.kind !== "registered" || !this.#differs(result.services)) return result;
+    }
+    return OTHERS_DIFFER;
+  }
+
+  #differs(services: readonly Service[]): boolean {
+    const { missing, added } = compareHandlers(services, this.#handlers.served);
+    return missing.length + added.length > 0;
+  }
+
+  #servedText(): string {
+    return JSON.stringify([...(this.#handlers.served ?? [])]);
+  }
+
+  async #pause(): Promise<void> {
+    await sleep(AGAIN_MS, undefined, { signal: this.#options.signal }).catch(() => undefined);
+  }
+}

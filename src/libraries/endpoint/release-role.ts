@@ -1,0 +1,159 @@
+/**
+ * Finds the part that a deployment has in gradual releases. `stet connect` asks before each
+ * registration, because a registration without a share ends a release and takes all new calls.
+ */
+import type { DeploymentList, ServiceList } from "#core/api-types/registry";
+import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
+import { type AdminFailure, requestAdmin } from "./admin-request.ts";
+import type { ServedHandlers } from "./local-handlers.ts";
+import { type RegistrationOptions, register, type Service } from "./registration.ts";
+
+/** One side of a running release, with its registered services. */
+interface Side {
+  readonly release: ReleaseReply;
+  readonly services: readonly Service[];
+}
+
+/** A role in which the process serves, and must leave the registration as it is. */
+export type FixedRole =
+  | ({ readonly kind: "canary" } & Side)
+  | ({ readonly kind: "old-side"; readonly wasPromoted: boolean } & Side)
+  /** Its release has ended without a promotion. */
+  | { readonly kind: "rolled-back" }
+  /** It was a side of a promoted release, and another deployment has its services now. */
+  | { readonly kind: "replaced"; readonly wasPromoted: boolean; readonly by: string };
+
+export type ReleaseRole =
+  | FixedRole
+  /** `running`: the releases of its services. */
+  | { readonly kind: "unregistered"; readonly running: readonly ReleaseReply[] }
+  /** `plain`: it was registered without a share. */
+  | { readonly kind: "promoted" | "plain"; readonly services: readonly Service[] };
+
+/** Marks a deployment that began with a share, since the nodes forget old releases. */
+export const CANARY_METADATA = { started_as: "canary" } as const;
+
+const NOT_FOUND = 404;
+
+export interface RoleOptions extends RegistrationOptions {
+  /** Whether the process asks for a share. */
+  readonly isGradual: boolean;
+}
+
+export async function findRole(
+  options: RoleOptions,
+  served: ServedHandlers | undefined,
+): Promise<ReleaseRole | AdminFailure> {
+  // This request comes first, because it makes the node read the latest registry.
+  const releases = await readReleases(options);
+  if ("kind" in releases) return releases;
+  const path = "/deployments";
+  const listed = await requestAdmin<DeploymentList>(options, { path, list: "deployments" });
+  if (listed.kind !== "answered") return listed;
+  const isOwn = (uri: string | undefined) => uri?.replace(/\/$/, "") === options.uri;
+  const own = listed.body.deployments.find(({ uri }) => isOwn(uri));
+  const servedNames = served && [...served.keys()].map((key) => key.replace(/\.[^.]*$/, ""));
+  const registeredNames = own?.services.map(({ name }) => name) ?? [];
+  const names = new Set([...(servedNames ?? []), ...registeredNames]);
+  const running = releases.filter(
+    ({ state, services }) => state === "running" && services.some((name) => names.has(name)),
+  );
+  if (own === undefined) {
+    // A release outlasts its deployment, which an operator may remove while the process runs.
+    const state = releases.find(({ address }) => isOwn(address))?.state;
+    const hasFailed = state === "rolled-back" || state === "superseded";
+    return hasFailed ? { kind: "rolled-back" } : { kind: "unregistered", running };
+  }
+  // The node refuses this dry run after a rollback, also if it has forgotten the release.
+  const known = await register(options, false, { dry_run: true, release: {} });
+  if (known.kind === "refused" && known.code === "RELEASE_ENDED") return { kind: "rolled-back" };
+  if (known.kind !== "registered") return known;
+  const { services, release } = known;
+  if (release?.state === "running") return { kind: "canary", release, services };
+  const promoted = releases.filter(({ state }) => state === "promoted");
+  const wasPromoted =
+    own.metadata?.["started_as"] === CANARY_METADATA.started_as ||
+    promoted.some(({ deployment_id: id }) => id === own.id);
+  const other = running.find(({ deployment_id: id }) => id !== own.id);
+  if (other !== undefined) return { kind: "old-side", wasPromoted, release: other, services };
+  if (wasPromoted || promoted.some((each) => each.old_deployment_ids.includes(own.id))) {
+    const by = await findSuccessor(options, own.id, servedNames ?? registeredNames);
+    if (by !== undefined)
+      return typeof by === "string" ? { kind: "replaced", wasPromoted, by } : by;
+  }
+  return { kind: wasPromoted ? "promoted" : "plain", services };
+}
+
+export function isFixed(role: ReleaseRole | AdminFailure): role is FixedRole {
+  return ["canary", "old-side", "rolled-back", "replaced"].includes(role.kind);
+}
+
+export function isSide(role: { readonly kind: string }): role is Extract<FixedRole, Side> {
+  return role.kind === "canary" || role.kind === "old-side";
+}
+
+/** Newest first. */
+async function readReleases(options: RoleOptions): Promise<readonly ReleaseReply[] | AdminFailure> {
+  const path = "/stet/releases";
+  const answer = await requestAdmin<ReleaseList>(options, { path, list: "releases" });
+  if (answer.kind === "answered") return answer.body.releases;
+  if (answer.kind !== "refused" || answer.status !== NOT_FOUND) return answer;
+  // Nodes from before gradual releases lack the route, and would ignore a share.
+  const reason = "It knows no gradual releases. Check --admin, or upgrade the nodes";
+  return options.isGradual ? { kind: "refused", reason } : [];
+}
+
+/** The id of another deployment that takes the calls of one of these services. */
+async function findSuccessor(
+  options: RegistrationOptions,
+  id: string,
+  names: readonly string[],
+): Promise<string | AdminFailure | undefined> {
+  const answer = await requestAdmin<ServiceList>(options, { path: "/services", list: "services" });
+  if (answer.kind !== "answered") return answer;
+  const lost = answer.body.services.find(
+    ({ name, deployment_id }) => deployment_id !== id && names.includes(name),
+  );
+  return lost?.deployment_id;
+}
+
+/** Says which calls the process gets. */
+export function describeRole(role: FixedRole, name: string): string {
+  switch (role.kind) {
+    case "canary": {
+      const { deployment_id: id, percent } = role.release;
+      return (
+        `"${name}" takes ${percent}% of new calls in the running release ${id}. ` +
+        `To change that: stet releases set ${id}`
+      );
+    }
+    case "old-side": {
+      const { deployment_id: id, percent } = role.release;
+      return `"${name}" serves beside the release ${id}, which takes ${percent}% of new calls`;
+    }
+    case "rolled-back":
+      return (
+        `The release of "${name}" has ended without a promotion, so it takes no new calls, and ` +
+        "serves only the invocations that are still pinned to it. To try again, take another " +
+        `--name, or run: stet deployments register dial-in://${name} --force --steps`
+      );
+    case "replaced":
+      return (
+        `${role.by} has replaced "${name}", which still serves the invocations that are pinned ` +
+        "to it. To send all new calls here again, run: " +
+        `stet deployments register dial-in://${name} --force`
+      );
+  }
+}
+
+/** Says why other handlers are not registered, and what to do. */
+export function describeRemedy(role: FixedRole, name: string): string {
+  if (!isSide(role)) return describeRole(role, name);
+  const id = role.release.deployment_id;
+  const end = role.kind === "canary" ? "promotion" : "rollback";
+  return (
+    `They are not registered while the release ${id} is running, but after a ${end}. Start the ` +
+    `earlier handlers again, or run "stet releases roll-back ${id}" and start these with ` +
+    "--share and another --name"
+  );
+}
