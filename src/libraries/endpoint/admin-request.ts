@@ -38,6 +38,7 @@ interface RawRequest {
   readonly body?: string;
 }
 
+const ERROR_HEADER = "stet-error";
 const FIRST_SERVER_ERROR = 500;
 /** Through a proxy; a node asks the handlers meanwhile what they serve. */
 const ANSWER_MS_MAX = 60_000;
@@ -69,15 +70,26 @@ export async function requestAdmin<Body>(
     return { kind: "unreachable", reason: cause instanceof Error ? cause.message : message };
   }
   const { status } = response;
-  const body = Object(await response.json().catch(() => ({}))) as Body & { message?: string };
+  const text = await response.text().catch(() => "");
+  const body = parseObject(text) as Body & { message?: string };
   if (response.ok) {
     if (Array.isArray(body[list])) return { kind: "answered", status, body };
     const reason = `something answers with ${status}, but not as an admin API`;
     return { kind: "unreachable", reason };
   }
-  const reason = body.message ?? `${status} ${response.statusText}`;
+  const code = response.headers.get(ERROR_HEADER) ?? undefined;
+  // A node refuses an invalid body in plain text. The page of a proxy is not worth printing.
+  const reason = body.message ?? (code && text ? text : `${status} ${response.statusText}`);
   if (status >= FIRST_SERVER_ERROR) return { kind: "failed", reason };
-  return { kind: "refused", reason, status, code: response.headers.get("stet-error") ?? undefined };
+  return { kind: "refused", reason, status, code };
+}
+
+function parseObject(text: string): object {
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    return {};
+  }
 }
 
 /** @throws Error also if the proxy answers itself, which may refuse all connections to this port */
@@ -96,7 +108,8 @@ async function fetchThroughProxy(
       timeoutMs: ANSWER_MS_MAX,
       bodyBytesMax: ANSWER_BYTES_MAX,
     });
-    if (headers.get("content-type")?.startsWith("application/json") !== true) {
+    const isJson = headers.get("content-type")?.startsWith("application/json") === true;
+    if (!isJson && !headers.has(ERROR_HEADER)) {
       throw new Error(`the HTTP proxy answers with status ${status}`);
     }
     return new Response(Buffer.from(body), { status, headers: [...headers] });

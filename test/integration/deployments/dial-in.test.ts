@@ -307,6 +307,8 @@ describe("gradual releases", () => {
     expect(clash.said).not.toContain(`Connected to ${new URL(node.ingress).host}`);
     expect(old.said).toContain(`Connected to ${new URL(node.ingress).host}`);
 
+    expect((await start(v2, "--name cart-2 --steps 90,10")).said).toContain("rising shares");
+
     const canaries = await Promise.all(
       [1, 2, 3].map(() => start(v2, "--name cart-2 --steps 10,90")),
     );
