@@ -120,8 +120,8 @@ export class ConnectRegistrar {
       (role.kind === "promoted" && this.#differs(role.services));
     if (!isNewCode) return undefined;
     return (
-      `"${this.#options.name}" is the name of an earlier version, and processes of one name share ` +
-      "its calls. Give the new version a --name of its own, or leave out the options of a release"
+      `"${this.#options.name}" is the name of an earlier version, and processes of one name ` +
+      "share its calls. Give the new version a --name of its own, or leave out the share"
     );
   }
 
