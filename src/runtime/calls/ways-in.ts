@@ -1,6 +1,6 @@
 /**
- * The ways in which a call reaches Stet, and what a refusal means for each. The rule for all: a call
- * that Stet has confirmed runs, or its sender hears why not.
+ * The ways in which a call reaches Stet, and what a refusal means for each. The rule for all:
+ * a call that Stet has confirmed runs, or its sender hears why not.
  *
  * `buildCall` asks for a row. `docs/flow-control.md` has the same rows, and one test sends the same
  * calls through each of them (`test/integration/ways-in/`).

@@ -56,8 +56,8 @@ export const GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
 
 /**
  * Once a record is durable, it waits for its limits and its group, since its sender has moved on.
- * So the gate refuses beforehand what waiting cannot help: a cost that can never fit, and a call of a
- * `refuse` singleton that is busy. It also gives each record its position in its group.
+ * So the gate refuses beforehand what waiting cannot help: a cost that can never fit, and a call
+ * of a `refuse` singleton that is busy. It also gives each record its position in its group.
  *
  * One gate serves one sender. It does nothing until the cluster has format 6.
  */

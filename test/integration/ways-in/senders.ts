@@ -212,7 +212,8 @@ export function fromOutbox(postgres: Postgres, table: string): Way {
       }));
       const inserted = await postgres.query<{ id: string }>(
         `INSERT INTO ${table} (target, payload, scope)
-         SELECT * FROM json_to_recordset($1) AS (target text, payload json, scope text) RETURNING id`,
+         SELECT * FROM json_to_recordset($1) AS (target text, payload json, scope text)
+         RETURNING id`,
         [JSON.stringify(rows)],
       );
       const left = await vi.waitFor(async () => {

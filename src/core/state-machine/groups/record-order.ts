@@ -4,7 +4,7 @@
  * Records are spread over the partitions by their ids, so their messages reach the home in any
  * order. Each therefore names the offset of the group's previous record, and the home holds it back
  * until that one has joined. A record that turns out to be a repeat joins nothing, but still fills
- * its position. The home keeps this in a row beside that of the group, until the source falls silent.
+ * its position. The home keeps this in a row beside that of the group, while the source sends.
  */
 import {
   type InvocationId,
