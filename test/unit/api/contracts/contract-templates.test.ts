@@ -83,7 +83,7 @@ async function start(metadata: Metadata, ofService: Metadata = {}) {
     assertPresent(cache.handler(assertPresent(cache.service("Orders"), ""), "placeOrder"), "");
   const termsOf = (payload: Uint8Array) => {
     const call = { target: entry().plainTarget, limitKey: undefined, headers: [], payload };
-    return buildTerms(entry(), call, { hasIdempotencyKey: false });
+    return buildTerms(entry(), { ...call, wayIn: "contract" }, { hasIdempotencyKey: false });
   };
   /** The input that the handler gets when a gRPC client sends this message. */
   const overGrpc = (message: object) => {
