@@ -455,7 +455,7 @@ test("the same limited and grouped calls as through every other way in", async (
     const letters = await broker.read("ways");
     return calls.map(({ input }) => {
       const letter = letters.find(({ value }) => value?.toString() === JSON.stringify(input));
-      const code = letter?.headers.find(([name]) => name === "stet.error.code")?.[1];
+      const code = letter?.headers.find(([name]) => `${name}` === "stet.error.code")?.[1];
       return heardOf(code?.toString());
     });
   };
