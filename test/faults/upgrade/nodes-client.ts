@@ -1,5 +1,6 @@
 /** A client of a whole cluster, as behind a load balancer that only knows who takes connections. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Pace } from "../../fixtures/pace.ts";
 import type { Answer, Asker, Question } from "../crash/retrying-client.ts";
 import { ClosingConnectionError, RetryingClient } from "../crash/retrying-client.ts";
 
@@ -17,13 +18,16 @@ const SERVER_ERROR = 500;
  */
 export class NodesClient implements Asker {
   readonly #clients: readonly RetryingClient[];
+  readonly #pace: Pace | undefined;
   readonly errors: string[] = [];
   #errorCount = 0;
   #lateCount = 0;
   #turn = 0;
   #isClosed = false;
 
-  constructor(addresses: readonly string[]) {
+  /** @param pace delays requests between faults; without it, each is sent at once */
+  constructor(addresses: readonly string[], pace?: Pace) {
+    this.#pace = pace;
     this.#clients = addresses.map((address) => new RetryingClient(Number(address.split(":")[1])));
   }
 
@@ -37,6 +41,7 @@ export class NodesClient implements Asker {
   }
 
   async ask(question: Question): Promise<Answer> {
+    await this.#pace?.pause();
     let refusals = 0;
     let giveUpAtMs = performance.now() + REFUSED_MS_MAX;
     while (!this.#isClosed && performance.now() < giveUpAtMs) {

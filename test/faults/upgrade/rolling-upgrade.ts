@@ -1,6 +1,7 @@
 /** Three nodes under load that change to another build one after the other, and back. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
+import { Pace } from "../../fixtures/pace.ts";
 import { type LoadReport, MixedLoad } from "../crash/mixed-load.ts";
 import { SeededRandom } from "../crash/seeded-random.ts";
 import { TestCluster } from "../failover/cluster.ts";
@@ -18,6 +19,8 @@ export interface UpgradeOptions {
   readonly oldBuild: string | undefined;
   /** Whether the nodes return to the old build afterwards. */
   readonly goesBack: boolean;
+  /** Whether clients pause between their requests while no node stops. */
+  readonly isPaced?: boolean;
   readonly onProgress: (line: string) => void;
 }
 
@@ -51,12 +54,14 @@ class Upgrade {
   readonly #options: UpgradeOptions;
   readonly #cluster: TestCluster;
   readonly #load: MixedLoad<NodesClient>;
+  readonly #pace = new Pace();
   #restarts = 0;
 
   constructor(options: UpgradeOptions, cluster: TestCluster) {
     this.#options = options;
     this.#cluster = cluster;
-    this.#load = new MixedLoad(cluster, (addresses) => new NodesClient(addresses));
+    const pace = options.isPaced === true ? this.#pace : undefined;
+    this.#load = new MixedLoad(cluster, (addresses) => new NodesClient(addresses, pace));
   }
 
   async run(): Promise<UpgradeReport> {
@@ -76,7 +81,7 @@ class Upgrade {
     this.#progress(`the upgrade is finished: format ${format}`);
     if (goesBack) await this.#restartAll("new");
     this.#progress("waiting for all operations to end");
-    await this.#load.finish();
+    await this.#pace.during(() => this.#load.finish());
     return this.#report();
   }
 
@@ -86,8 +91,10 @@ class Upgrade {
     cluster.use(build);
     for (const { index, name } of cluster.nodes) {
       this.#progress(`${name} changes to the ${title} build`);
-      cluster.signal(index, "SIGTERM");
-      const exitCode = await cluster.exited(index);
+      const exitCode = await this.#pace.during(() => {
+        cluster.signal(index, "SIGTERM");
+        return cluster.exited(index);
+      });
       this.#load.ledger.check("every node stops gracefully", exitCode === 0, () => {
         return `${name} ended with ${exitCode}: ${cluster.logTail(index)}`;
       });

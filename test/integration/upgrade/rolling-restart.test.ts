@@ -20,6 +20,7 @@ test("clients of a cluster whose nodes restart one after the other see no error"
     partitionCount: 4,
     oldBuild: undefined,
     goesBack: false,
+    isPaced: true,
     onProgress: (line) => lines.push(line),
   });
 
