@@ -8,6 +8,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { Pace } from "#fixtures/pace";
 import {
   deploy,
   followOverGrpc,
@@ -97,6 +98,7 @@ test(
 
     let calls = 0;
     let isLoading = true;
+    const pace = new Pace();
     const load = Array.from({ length: CLIENTS }, async () => {
       while (isLoading) {
         const n = calls++;
@@ -104,19 +106,22 @@ test(
         const input = handler === "empty" ? undefined : `item-${n % 3}`;
         const answer = await send(`${second.ingress}/Shelf/k${n % 20}/${handler}`, input);
         expect(answer.status, await answer.text()).toBe(200);
+        await pace.pause();
       }
     });
     const phase = async (): Promise<void> => {
       const goal = calls + CALLS_PER_PHASE;
       await vi.waitUntil(() => calls >= goal, PATIENCE);
     };
-    await phase();
+    await pace.during(phase);
     await vi.waitUntil(() => overSse.length > 0 && overGrpc.length > 0, PATIENCE);
-    const interrupted = send(`${victim.admin}/stet/change-feed/export`).catch(() => undefined);
-    await phase();
-    await victim.end("SIGKILL");
-    await interrupted;
-    await phase();
+    await pace.during(async () => {
+      const interrupted = send(`${victim.admin}/stet/change-feed/export`).catch(() => undefined);
+      await phase();
+      await victim.end("SIGKILL");
+      await interrupted;
+      await phase();
+    });
     victim.spawn();
     await victim.whenReady();
     isLoading = false;
