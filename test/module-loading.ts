@@ -4,6 +4,7 @@ import { type ResolveFnOutput, registerHooks, setSourceMapsSupport } from "node:
 const OWN_SOURCES = ["src", "cluster", "test"].map(
   (folder) => new URL(`../${folder}/`, import.meta.url).href,
 );
+const RELATIVE_SOURCE = /^\.\.?\/.*\.ts$/;
 const TIME_STAMP = /\?vitest=\d+$/;
 
 const resolved = new Map<string, ResolveFnOutput>();
@@ -15,11 +16,15 @@ setSourceMapsSupport(false);
 
 registerHooks({
   // Vitest resolves every import again and reports it to its main process, for watch mode.
-  // Here it sees each target only once per folder, so watch mode would miss dependent files.
+  // Here it sees only a few of them, so watch mode would miss dependent files.
   resolve(specifier, context, next) {
     const { parentURL = "", conditions } = context;
     if (!OWN_SOURCES.some((folder) => parentURL.startsWith(folder))) {
       return withStableUrl(next(specifier, context));
+    }
+    // Such a path names its file exactly, so Node need not search the disk for it.
+    if (RELATIVE_SOURCE.test(specifier)) {
+      return { url: new URL(specifier, parentURL).href, shortCircuit: true };
     }
     const from = specifier.startsWith("#") ? "" : parentURL.slice(0, parentURL.lastIndexOf("/"));
     const key = `${specifier} ${from} ${[...conditions]}`;
