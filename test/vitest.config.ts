@@ -163,6 +163,7 @@ export default defineConfig({
         test: {
           name: "tidy",
           include: ["test/tidy/**/*.test.ts"],
+          setupFiles: ["test/tidy/setup.ts"],
           ...timeouts,
           ...withoutVite,
           isolate: false,

@@ -83,14 +83,15 @@ export function mayImport(from: string, to: string): boolean {
   return to in CLUSTER || ORDER.indexOf(to) < ORDER.indexOf(from);
 }
 
+const ROWS = new Set<string>(FOLDERS);
+
 /** The longest row that contains a path. Those of `cluster` and `src` are for their own files. */
 export function folderOf(path: string): string | undefined {
-  const rows = FOLDERS.filter((folder) =>
-    folder.includes("/")
-      ? path === folder || path.startsWith(`${folder}/`)
-      : folder === path.slice(0, path.lastIndexOf("/")),
-  );
-  return rows.toSorted((left, right) => right.length - left.length)[0];
+  const parent = path.slice(0, path.lastIndexOf("/"));
+  for (let row = path; row.includes("/"); row = row.slice(0, row.lastIndexOf("/"))) {
+    if (ROWS.has(row)) return row;
+  }
+  return ROWS.has(parent) ? parent : undefined;
 }
 
 /** Folders without I/O, clock, randomness or asynchrony. */

@@ -6,6 +6,7 @@ import type { Import, SourceFile } from "./source-files.ts";
 import { importsOf, readSources } from "./source-files.ts";
 
 const files = readSources("cluster", "src");
+const filesByFolder = Map.groupBy(files, ({ path }) => folderOf(path));
 
 /** Targets of the aliases. A part of `cluster/` without one is internal to it. */
 const ALIASED = Object.values(packageDescription.imports);
@@ -18,7 +19,7 @@ describe("imports", () => {
   });
 
   test.each(FOLDERS)("%s imports only what the table allows", (folder) => {
-    const own = files.filter(({ path }) => folderOf(path) === folder);
+    const own = filesByFolder.get(folder) ?? [];
 
     const broken = own.flatMap((file) =>
       importsOf(file).map((imported) => findBrokenRule(file, imported)),

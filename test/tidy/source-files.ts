@@ -25,12 +25,19 @@ export interface Import {
 
 const SKIPPED_FOLDERS = new Set(["node_modules", ".build", ".stet", "gen"]);
 
+/** The tidy tests share a process, and none of them changes a source. */
+const known = new Map<string, SourceFile>();
+
 /** All TypeScript below the folders, generated code and installed packages left out. */
 export function readSources(...folders: readonly string[]): SourceFile[] {
-  return folders.flatMap(listFiles).map((path) => {
-    const text = readFileSync(join(ROOT, path), "utf8");
-    return { path, text, code: blankCommentsAndTexts(text) };
-  });
+  return folders.flatMap(listFiles).map((path) => known.get(path) ?? readSource(path));
+}
+
+function readSource(path: string): SourceFile {
+  const text = readFileSync(join(ROOT, path), "utf8");
+  const file = { path, text, code: blankCommentsAndTexts(text) };
+  known.set(path, file);
+  return file;
 }
 
 function listFiles(folder: string): string[] {

@@ -1,0 +1,2 @@
+// Vitest runs this before each file of `tidy/`.
+import "../module-loading.ts";
