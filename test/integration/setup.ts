@@ -6,6 +6,7 @@ import { afterAll, beforeAll, vi } from "vitest";
 import { endIdleHosts } from "#fixtures/run-built";
 import "../module-loading.ts";
 import "./built-query-process.ts";
+import "./polling.ts";
 import { cancelNodeTimers } from "../node-timers.ts";
 
 /** Sockets and processes that a file has just closed get so many looks to disappear. */
