@@ -1,9 +1,12 @@
 // Snapshots of partitions are of different moments: who waits in vain after a restore is found, and
 // nobody else is.
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { keyedPartitionKey } from "#core/model/index";
 import { ask, call, post, SnapshotLab, type TestNode } from "./snapshot-nodes.ts";
 import { serveWaiting } from "./waiting-services.ts";
+
+const LOOK_MS = 50;
 
 const lab = SnapshotLab.use();
 /** Partitions of those who call, and of those who are called. */
@@ -62,11 +65,12 @@ async function list(node: TestNode, show: string): Promise<readonly Listed[]> {
       readonly invocations: readonly Listed[];
     };
     if (indexing === null) return invocations;
+    await sleep(LOOK_MS);
   }
 }
 
 async function isState(node: TestNode, id: string, state: string): Promise<void> {
-  while ((await list(node, `id:${id}`))[0]?.state !== state);
+  await expect.poll(async () => (await list(node, `id:${id}`))[0]?.state).toBe(state);
 }
 
 function resolve(node: TestNode, awakeable: string): Promise<Response> {

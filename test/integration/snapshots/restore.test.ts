@@ -85,10 +85,10 @@ test("snapshots are taken when their time has come, and the restart keeps to the
   };
   const node = await lab.start("n1", variables);
   await lab.work(node);
-  for (;;) {
+  await eventually(async () => {
     const { snapshots } = await ask<{ snapshots: Row[] }>(node, "snapshots.list");
-    if (snapshots.length > 0) break;
-  }
+    expect(snapshots).not.toEqual([]);
+  });
   await call(node, "Tally/a/add", 41);
   await lab.stop(node);
 
