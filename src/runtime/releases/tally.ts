@@ -52,7 +52,11 @@ export function addDuration(tally: Tally, cell: number, durationMs: number): voi
 }
 
 export function sumOf(tallies: readonly Tally[]): Tally {
-  return emptyTally().map((_, at) => tallies.reduce((sum, tally) => sum + (tally[at] ?? 0), 0));
+  const sum = emptyTally();
+  for (const tally of tallies) {
+    for (let at = 0; at < sum.length; at++) sum[at] = (sum[at] ?? 0) + (tally[at] ?? 0);
+  }
+  return sum;
 }
 
 /**
