@@ -396,8 +396,11 @@ test.each(["m/", ""])(
       limitRule(`${above}*`, { concurrency: 1, budgets: daily(9) }),
     ];
     const world = await LimitPartitions.open(rules, { sizes: CRAMPED });
-    for (let i = 0; i < 600; i++)
+    for (let i = 0; i < 600; i++) {
       await world.call(`a${i}`, { limit: `${above}k${i % (above === "" ? 100 : 200)}` });
+      // Each record would otherwise move all unwritten rows within the tiny caches.
+      if (i % 20 === 0) await Promise.all([world.calls.flush(), world.home.flush()]);
+    }
     world.isCutOff = true;
     for (const name of world.started) await world.attempt(name, output(), END);
     await world.home.flush();
