@@ -8,6 +8,8 @@ export interface FailedAttempt {
   readonly cause: AttemptFailure;
   /** What the handler or a proxy has asked for. */
   readonly retryDelayMs: number | undefined;
+  /** Its handler cannot have run, so no limit charges it. */
+  readonly neverStarted: boolean;
 }
 
 /** Notes a failure in the invocation and the log, and asks the retry policy what follows. */

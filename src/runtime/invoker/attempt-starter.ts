@@ -1,6 +1,7 @@
 import { errorMessage } from "#base/error-message";
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
 import type { ActiveInvocation } from "./active-invocation.ts";
+import type { FailedAttempt } from "./after-failure.ts";
 import { createAttempt, type ResolveCommand } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import { findUnfinishedSteps } from "./attempt/own-steps.ts";
@@ -30,7 +31,7 @@ export interface StarterParts {
   /** Hears what the stream of an invocation reports. */
   ownerOf(active: ActiveInvocation): AttemptOwner;
   /** There is no stream. Such failures do not count in what the SDK is told about retries. */
-  onFailed(active: ActiveInvocation, cause: ReturnType<typeof causeOf>): void;
+  onFailed(active: ActiveInvocation, failed: FailedAttempt): void;
 }
 
 interface PreparedAttempt {
@@ -96,7 +97,11 @@ export class AttemptStarter {
     active.traceParent = active.trace?.context ?? input.traceParent;
     if (!planned.ok) {
       if (planned.retryPolicy !== undefined) active.retryPolicy = planned.retryPolicy;
-      this.#parts.onFailed(active, planned.cause);
+      this.#parts.onFailed(active, {
+        cause: planned.cause,
+        retryDelayMs: undefined,
+        neverStarted: true,
+      });
       return;
     }
     const { plan } = planned;
@@ -178,9 +183,11 @@ export class AttemptStarter {
       const { invocationId } = active;
       this.#options.logger.warn("Attempt could not be started", { invocationId, error });
     }
+    const neverStarted = active.stream === undefined;
     active.stream?.close();
     active.stream = undefined;
-    this.#parts.onFailed(active, causeOf("RT0006", `error when starting the attempt: ${message}`));
+    const cause = causeOf("RT0006", `error when starting the attempt: ${message}`);
+    this.#parts.onFailed(active, { cause, retryDelayMs: undefined, neverStarted });
   }
 }
 

@@ -16,13 +16,16 @@ import type { InLine, Line } from "./line.ts";
 import type { MemoryBudget, MemoryWaiter } from "./memory-budget.ts";
 import { parseRetryAfter } from "./retry-after.ts";
 import { SUSPECT_BYTES_MIN, type Suspects } from "./suspects.ts";
-import type {
-  OpenRequest,
-  RequestStream,
-  ResponseHeaders,
-  StreamHandlers,
-  Transport,
-  TransportError,
+import {
+  hasRunNothing,
+  mayOutlive,
+  type OpenRequest,
+  REFUSAL_STATUSES,
+  type RequestStream,
+  type ResponseHeaders,
+  type StreamHandlers,
+  type Transport,
+  type TransportError,
 } from "./transport/transport.ts";
 
 /** Messages from here on are read in turns when there are many; smaller ones never wait. */
@@ -138,6 +141,8 @@ export class AttemptStream
   isReceived = false;
   /** No connection to the deployment could be opened. */
   isUnreachable = false;
+  /** The attempt has failed before its handler can have run. */
+  neverStarted = false;
   /** The response has a status with which proxies say that no server is behind them. */
   isGatewayError = false;
   onGone: (() => void) | undefined;
@@ -275,6 +280,7 @@ export class AttemptStream
   }
 
   onHead(status: number, headers: ResponseHeaders): void {
+    this.neverStarted = REFUSAL_STATUSES.has(status);
     const { clock, observer } = this.#environment;
     observer.onResponseHead?.(status, this.#mode);
     this.server = headers.get("x-restate-server");
@@ -355,6 +361,7 @@ export class AttemptStream
 
   onError(error: TransportError): void {
     this.isUnreachable = error.code === "CONNECT_FAILED";
+    if (!this.hasHead) this.neverStarted = hasRunNothing(error);
     this.isDeparting = this.isInStep && mayOutlive(error);
     this.#advanceAndSettle({ kind: "stream-failed", message: error.message });
     this.#finishStream();
@@ -573,18 +580,4 @@ export class AttemptStream
     this.line?.remove(this);
     this.#request?.end();
   }
-}
-
-/**
- * True if the handler may go on after its stream has failed: the connection broke, or we gave up.
- * A peer that closes its end, or the stream, has ended the handler.
- */
-function mayOutlive({ code, cause }: TransportError): boolean {
-  if (code === "CONNECTION_LOST") return cause !== undefined;
-  return (
-    code === "KEEP_ALIVE_TIMEOUT" ||
-    code === "PROTOCOL_ERROR" ||
-    code === "SEND_QUEUE_FULL" ||
-    code === "TRANSPORT_CLOSED"
-  );
 }

@@ -133,12 +133,12 @@ export class InvocationLimits implements Deadline {
 
 /** What the limits of an invocation are told of its failed attempt. */
 export function failureNoteOf(
-  active: ActiveInvocation,
+  { neverStarted }: Pick<FailureNote, "neverStarted">,
   waitMs: number,
   rejection: Rejection | undefined,
 ): FailureNote {
   const freesSlots = rejection !== undefined || waitMs >= FREES_SLOTS_MS;
-  return { freesSlots, neverStarted: active.unreachableAtMs !== undefined, ...rejection };
+  return { freesSlots, neverStarted, ...rejection };
 }
 
 /** `429` is no word of `14290`, nor of the id `a429b`. */

@@ -24,7 +24,7 @@ import { failureNoteOf, InvocationLimits } from "./invocation-limits.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { AfterFailure, AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { eventOf, exhaustedEvent, guiltOf, nextOf, resultOf } from "./last-events.ts";
+import { eventOf, exhaustedEvent, refundEvent, guiltOf, nextOf, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
 import { holdLatePermit } from "./late-grants.ts";
 import { LimitRelief } from "./limit-relief.ts";
@@ -128,7 +128,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
           this.#outages.noteAnswer(active);
         },
       }),
-      onFailed: (active, cause) => this.#fail(active, [], { cause, retryDelayMs: undefined }),
+      onFailed: (active, failed) => this.#fail(active, [], failed),
     });
   }
 
@@ -453,7 +453,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       if (stream.isUnreachable) active.unreachableAtMs = this.#options.clock.monotonicMs();
       else if (stream.isGatewayError) this.#outages.noteGatewayError(active, followsPolicy);
       else if (stream.hasHead) this.#outages.noteReached(active);
-      this.#fail(active, events, outcome);
+      this.#fail(active, events, { ...outcome, neverStarted: stream.neverStarted });
       return;
     }
     events.push(eventOf(outcome, active.earlierRaces));
@@ -486,6 +486,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const next = decision.kind === "retry" ? "retry" : decision.onMaxAttempts;
     this.#observeEnd(active, "failed", next);
     if (decision.kind === "exhausted") {
+      if (failed.neverStarted && active.limits?.isMetered) events.push(refundEvent(cause));
       events.push(exhaustedEvent(decision.onMaxAttempts, cause));
       this.#report(active, events, "over");
       return;
@@ -495,7 +496,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     active.skippedRetryAtMs = undefined;
     active.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
     const waitMs = active.nextRetryAtMs - this.#options.clock.nowMs();
-    const limits = this.#isLimited(active) && failureNoteOf(active, waitMs, rejection);
+    const limits = this.#isLimited(active) && failureNoteOf(failed, waitMs, rejection);
     active.keepsLimitSlots = limits !== false && !limits.freesSlots;
     events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
     this.#report(active, events, "recording");

@@ -21,6 +21,11 @@ export function exhaustedEvent(
     : { kind: "fail", failure: cause.failure };
 }
 
+/** Precedes the end of a last attempt that never started, since only this event tells limits so. */
+export function refundEvent(cause: AttemptFailure): AttemptEvent {
+  return { kind: "fail-attempt", cause, limits: { freesSlots: false, neverStarted: true } };
+}
+
 type FinalOutcome = Exclude<AttemptOutcome, { readonly kind: "failed" }>;
 
 export function eventOf(outcome: FinalOutcome, races: Future | undefined): AttemptEvent {

@@ -245,7 +245,8 @@ class SimStream implements RequestStream {
   #failAtServer(code: "CONNECTION_LOST" | "CONNECT_FAILED"): void {
     if (this.#isServerGone) return;
     this.#isServerGone = true;
-    this.#parts.handlers.onError(new TransportError(code, "simulated"));
+    const retrySafe = code === "CONNECT_FAILED";
+    this.#parts.handlers.onError(new TransportError(code, "simulated", { retrySafe }));
   }
 
   #loseHandler(delayMs: number): void {

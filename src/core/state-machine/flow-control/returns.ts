@@ -109,6 +109,7 @@ export function returnOnSuspension(turn: Turn, id: InvocationId): void {
 export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote): void {
   const { owesStart, awaited } = claimsOf(turn.state, id);
   const { word, delayMs, freesSlots, neverStarted } = note;
+  if (neverStarted && hasWaitRule(turn.state)) refundAssumedStarts(turn, id);
   giveBack(turn, id, {
     selects: (held) => isGranted(held) && held.purpose !== "kept",
     ends: (held) => held.purpose === "charge" || (held.purpose === "run" && freesSlots),
@@ -117,6 +118,16 @@ export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote)
     settles: { selects: all, used: word === undefined ? [] : "nothing" },
   });
   changeClaims(turn, id, { owesStart: true });
+}
+
+/** After 5 s of silence the invoker reports a start, though the request may still be refused. */
+function refundAssumedStarts(turn: Turn, id: InvocationId): void {
+  const { tickets } = claimsOf(turn.state, id);
+  const started = tickets.filter((held) => isOfAttempt(held) && held.state === "started");
+  const selects = ({ number }: Reservation) =>
+    started.some(({ ticket }) => ticket.number === number);
+  const settles = { selects, used: "nothing" } as const;
+  giveBack(turn, id, { selects: () => false, ends: () => false, hasStarted: false, settles });
 }
 
 /** Gives back tickets that no attempt has used, with all that they have reserved. */

@@ -170,6 +170,7 @@ class Http1Stream implements RequestStream {
   readonly #openedAtMs = performance.now();
   #startedAtMs: number | undefined;
   #isReceived = false;
+  #isConnecting = false;
   #isOver = false;
   #isEnded = false;
   #isPaused = false;
@@ -213,7 +214,11 @@ class Http1Stream implements RequestStream {
         this.fail(new TransportError("CONNECT_TIMEOUT", message, { retrySafe: true }));
       });
       const connected = "encrypted" in socket ? "secureConnect" : "connect";
-      socket.once(connected, () => this.#connectTimer?.cancel());
+      this.#isConnecting = true;
+      socket.once(connected, () => {
+        this.#isConnecting = false;
+        this.#connectTimer?.cancel();
+      });
     });
     if (request.method === "POST") request.flushHeaders();
   }
@@ -367,7 +372,9 @@ class Http1Stream implements RequestStream {
       return;
     }
     const message = `Connection to the deployment could not be opened: ${describeCause(cause)}`;
-    this.fail(new TransportError("CONNECT_FAILED", message, { cause }));
+    this.fail(
+      new TransportError("CONNECT_FAILED", message, { cause, retrySafe: this.#isConnecting }),
+    );
   }
 }
 

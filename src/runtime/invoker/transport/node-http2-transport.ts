@@ -205,7 +205,7 @@ export class NodeHttp2Transport implements Transport {
       session.connectError ??=
         cause instanceof TransportError
           ? cause
-          : new TransportError("CONNECT_FAILED", message, { cause });
+          : new TransportError("CONNECT_FAILED", message, { cause, retrySafe: true });
     });
     client.once("close", () => {
       timer.cancel();
@@ -255,7 +255,8 @@ export class NodeHttp2Transport implements Transport {
       return;
     }
     const error =
-      session.connectError ?? new TransportError("CONNECT_FAILED", "Connection was closed");
+      session.connectError ??
+      new TransportError("CONNECT_FAILED", "Connection was closed", { retrySafe: true });
     const queue = this.#queue;
     this.#queue = [];
     for (const { stream } of queue) stream.fail(error);

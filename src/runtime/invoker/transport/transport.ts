@@ -65,6 +65,38 @@ export class TransportError extends Error {
   }
 }
 
+/**
+ * True if no handler can have run. That a kept connection has closed under a request is likely
+ * enough to send it again, but no proof.
+ */
+export function hasRunNothing({ code, retrySafe }: TransportError): boolean {
+  return (retrySafe && code !== "CONNECTION_LOST") || UNSENT_CODES.has(code);
+}
+
+const UNSENT_CODES: ReadonlySet<TransportErrorCode> = new Set([
+  "ADDRESS_FORBIDDEN",
+  "INVALID_REQUEST",
+  "PROXY_REFUSED",
+  "QUEUE_FULL",
+]);
+
+/** SDKs, proxies and the Lambda API answer with these only in place of running a handler. */
+export const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 415, 429]);
+
+/**
+ * True if the handler may go on after its stream has failed: the connection broke, or we gave up.
+ * A peer that closes its end, or the stream, has ended the handler.
+ */
+export function mayOutlive({ code, cause }: TransportError): boolean {
+  if (code === "CONNECTION_LOST") return cause !== undefined;
+  return (
+    code === "KEEP_ALIVE_TIMEOUT" ||
+    code === "PROTOCOL_ERROR" ||
+    code === "SEND_QUEUE_FULL" ||
+    code === "TRANSPORT_CLOSED"
+  );
+}
+
 /** An aggregate (several addresses tried) has its messages inside. */
 export function describeCause(error: Error): string {
   if (error instanceof AggregateError && error.errors.length > 0) {

@@ -228,7 +228,12 @@ export class FakeStream {
   }
 
   fail(code: TransportErrorCode, cause?: Error): void {
-    this.#handlers.onError(new TransportError(code, `failed with ${code}`, { cause }));
+    const retrySafe = code === "CONNECT_FAILED";
+    this.failWith(new TransportError(code, `failed with ${code}`, { cause, retrySafe }));
+  }
+
+  failWith(error: TransportError): void {
+    this.#handlers.onError(error);
   }
 }
 

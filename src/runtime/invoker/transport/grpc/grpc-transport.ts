@@ -23,6 +23,8 @@ const GRPC_HEADERS: Headers = [
 ];
 const UNIMPLEMENTED = "12";
 const OK = "0";
+/** In place of a head, these say that nothing ran: permission denied, unauthenticated. */
+const REFUSALS: ReadonlySet<string> = new Set(["7", "16", UNIMPLEMENTED]);
 
 /** A transport on top of one for HTTP/2. */
 export class GrpcTransport implements Transport {
@@ -121,7 +123,7 @@ class GrpcResponse implements StreamHandlers {
   }
 
   onHead(status: number, headers: ResponseHeaders): void {
-    this.#readStatus(headers);
+    this.#readStatus(headers, true);
     if (this.#failure !== undefined) return;
     this.#isPlain = status !== 200 || !headers.get("content-type")?.startsWith("application/grpc");
     if (this.#isPlain) {
@@ -150,7 +152,7 @@ class GrpcResponse implements StreamHandlers {
   }
 
   onTrailers(headers: ResponseHeaders): void {
-    this.#readStatus(headers);
+    this.#readStatus(headers, false);
   }
 
   onEnd(): void {
@@ -169,7 +171,7 @@ class GrpcResponse implements StreamHandlers {
     this.#handlers.onDrain?.();
   }
 
-  #readStatus(headers: ResponseHeaders): void {
+  #readStatus(headers: ResponseHeaders, isHead: boolean): void {
     const status = headers.get("grpc-status") ?? OK;
     if (status === OK) return;
     const message = readable(headers.get("grpc-message") ?? "");
@@ -177,7 +179,8 @@ class GrpcResponse implements StreamHandlers {
       status === UNIMPLEMENTED
         ? "The deployment does not serve stet.deployment.v1.Deployment; register it with http://"
         : `The deployment ended the call with the gRPC status ${status}: ${message}`;
-    this.#failure = new TransportError("STREAM_RESET", text);
+    const retrySafe = isHead && REFUSALS.has(status);
+    this.#failure = new TransportError("STREAM_RESET", text, { retrySafe });
   }
 }
 

@@ -1,9 +1,11 @@
 /** Explains the answers of Lambda that contain no result; the texts begin as the original's. */
 import type { FetchedResponse } from "../fetch-once.ts";
-import { TransportError } from "../transport.ts";
+import { REFUSAL_STATUSES, TransportError } from "../transport.ts";
 import { LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
 
 const PRINTED_BYTES_MAX = 2_000;
+/** Tells the answers of Lambda from those of a proxy, which may give up while a function runs. */
+const ERROR_HEADER = "x-amzn-errortype";
 
 const SERVICE_ADVICE: ReadonlyMap<string, string> = new Map([
   [
@@ -34,7 +36,7 @@ const FUNCTION_ADVICE: readonly (readonly [RegExp, string])[] = [
 
 /** The name of the error with which Lambda has refused a call. */
 export function errorNameOf({ status, headers }: FetchedResponse): string {
-  return headers.get("x-amzn-errortype")?.split(":", 1)[0] ?? `status ${status}`;
+  return headers.get(ERROR_HEADER)?.split(":", 1)[0] ?? `status ${status}`;
 }
 
 /** Why an answer has no result; `undefined` if it has one. */
@@ -56,6 +58,7 @@ export function failureOf(answer: FetchedResponse): TransportError | undefined {
   return new TransportError(
     isLasting ? "LAMBDA_REFUSED" : "LAMBDA_FAILED",
     withAdvice(reason, SERVICE_ADVICE.get(name)),
+    { retrySafe: REFUSAL_STATUSES.has(status) || (status < 500 && headers.has(ERROR_HEADER)) },
   );
 }
 

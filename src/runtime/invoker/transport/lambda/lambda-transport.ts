@@ -8,6 +8,7 @@ import { type CredentialProvider, CredentialsError, signRequest } from "#platfor
 import { deploymentPath, targetOf } from "../deployment-target.ts";
 import { type FetchedResponse, fetchOnce } from "../fetch-once.ts";
 import {
+  hasRunNothing,
   type OpenRequest,
   type RequestStream,
   type StreamHandlers,
@@ -71,7 +72,7 @@ export class LambdaTransport implements Transport {
       exchange: (body) =>
         encodeEvent(request, body, this.#options.compressFromBytes)
           .then((event) => this.#invoke(event, stream))
-          .catch((error: unknown) => Promise.reject(this.#explain(error))),
+          .catch((error: unknown) => Promise.reject(this.#explain(error, stream))),
       onOver: () => this.#streams.delete(stream),
     });
     this.#streams.add(stream);
@@ -133,6 +134,7 @@ export class LambdaTransport implements Transport {
       { credentials, service: "lambda", region, nowMs: clock.nowMs() },
     );
     stream.hidesSteps = true;
+    stream.isSent = true;
     const answer = await fetchOnce(transport, {
       ...{ method: "POST", path, headers: Object.entries(signed), body, signal, scheduler },
       timeoutMs: CALL_MS_MAX,
@@ -140,6 +142,7 @@ export class LambdaTransport implements Transport {
       bodyBytesMax: LAMBDA_PAYLOAD_BYTES_MAX + 1024,
     });
     stream.hidesSteps = answer.status === 200;
+    stream.isSent = answer.status !== THROTTLED;
     if (errorNameOf(answer) === "ExpiredTokenException") provider.forget(credentials);
     return answer;
   }
@@ -155,16 +158,17 @@ export class LambdaTransport implements Transport {
     return { path, host: targetOf(endpoint).authority, transport: this.#options.connect(endpoint) };
   }
 
-  #explain(error: unknown): TransportError {
+  #explain(error: unknown, { isSent }: WholeStream): TransportError {
+    const retrySafe = !isSent || (error instanceof TransportError && hasRunNothing(error));
     const reason = errorMessage(error);
     const message = `error when calling '${this.#options.arn}': ${reason}`;
     if (error instanceof CredentialsError && !error.isTemporary) {
-      return new TransportError("LAMBDA_REFUSED", message);
+      return new TransportError("LAMBDA_REFUSED", message, { retrySafe });
     }
     if (!(error instanceof TransportError && KEPT_CODES.has(error.code))) {
-      return new TransportError("LAMBDA_FAILED", message);
+      return new TransportError("LAMBDA_FAILED", message, { retrySafe });
     }
-    return new TransportError(error.code, message, { cause: error.cause });
+    return new TransportError(error.code, message, { cause: error.cause, retrySafe });
   }
 }
 

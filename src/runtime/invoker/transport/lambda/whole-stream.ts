@@ -16,6 +16,8 @@ export class WholeStream implements RequestStream {
   readonly bufferedBytes = 0;
   /** Set by the transport. */
   hidesSteps = false;
+  /** Set by the transport: Lambda may have the request, and has not throttled it. */
+  isSent = false;
   readonly #parts: WholeStreamParts;
   readonly #abandon = new AbortController();
   /** Undefined once the request has ended. */

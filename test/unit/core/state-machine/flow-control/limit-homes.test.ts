@@ -144,6 +144,23 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     expect(await spent(world, "m")).toBe(80);
   });
 
+  test("a start that was only assumed costs nothing, unlike one before a suspension", async () => {
+    const world = await open(limitRule("m", { budgets: daily(100) }));
+    for (const name of ["a", "b"]) await world.call(name, { limit: "m", cost: tokens(40) });
+    await world.attempt("a", STARTED);
+    await world.attempt("a", failed({ neverStarted: true }));
+    expect(await spent(world, "m")).toBe(40);
+
+    await world.attempt(
+      "b",
+      command({ kind: "sleep", completionId: 1, wakeUpTimeMs: world.nowMs + 5 }),
+      suspend(1),
+    );
+    await world.pass(10);
+    await world.attempt("b", STARTED, failed({ neverStarted: true }));
+    expect(await spent(world, "m")).toBe(40);
+  });
+
   test("a call keeps its slot through a short backoff only", async () => {
     const world = await open(limitRule("m", { concurrency: 1 }));
     await callMany(world, "a", 3, { limit: "m" });
