@@ -23,8 +23,7 @@ export type {
   Retention,
   SignalId,
 } from "./command.ts";
-export { isRecord } from "./command.ts";
-export { canWriteState } from "./command.ts";
+export { canWriteState, isRecord } from "./command.ts";
 export { ContentCaches, type IsDestroyed } from "./content-caches.ts";
 export { DIAL_IN_NAME_RULE, isDialInName } from "./dial-in-name.ts";
 export type { ContentOwner } from "./encrypted-form.ts";
@@ -248,10 +247,12 @@ export {
   isFirstCall,
   isSameTiming,
   LATE_MS_MAX,
+  mayStartWaiting,
   SCHEDULE_HEADER,
   SCHEDULE_RUNS_MAX,
   scheduleIdOf,
   troubleOf,
+  unusedTriggerTime,
   wakeTimeOf,
   withMember,
 } from "./schedule.ts";

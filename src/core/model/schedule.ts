@@ -138,6 +138,15 @@ export interface ResolvedCallee {
   readonly flow?: CallFlow | undefined;
   /** Its service requires a scope and the schedule has none, so each call fails. */
   readonly lacksScope?: boolean | undefined;
+  /**
+   * The leader reads each call as it starts, since key, input and headers depend on the due time.
+   * Without this, as in format 5, all calls have the `flow` that was read last.
+   */
+  readonly isReadPerCall?: boolean | undefined;
+  /** The due time of the one call that `flow` and `problem` are for. Rows keep none of them. */
+  readonly readForMs?: number | undefined;
+  /** Why that call fails without an invocation, as that of a client would with 400. */
+  readonly problem?: string | undefined;
 }
 
 /** What the server knows of a schedule. */
@@ -205,10 +214,26 @@ export function scheduleIdOf(name: string): InvocationId {
 /** Calls of one schedule that run side by side, where that is allowed. */
 export const SCHEDULE_RUNS_MAX = 1_000;
 
+/** Whether the first waiting due time may start. It then waits only until the leader reads it. */
+export function mayStartWaiting(status: ScheduleStatus): boolean {
+  const { pause, waiting, running, callee, definition } = status;
+  if (pause !== undefined || waiting.length === 0) return false;
+  const overlaps = definition.overlap === "allow" && callee?.isReadPerCall === true;
+  return running.length < (overlaps ? SCHEDULE_RUNS_MAX : 1);
+}
+
+/** The id of a call follows from its time, so each trigger needs a time of its own. */
+export function unusedTriggerTime(status: ScheduleStatus, fromMs: number): number {
+  const { running, waiting, results } = status;
+  const used = [...running, ...waiting, ...results].filter(({ cause }) => cause === "trigger");
+  return used.reduce((latest, { dueMs }) => Math.max(latest, dueMs + 1), fromMs);
+}
+
 /** When the schedule next has something to do by itself; undefined if never. */
 export function wakeTimeOf(status: ScheduleStatus): number | undefined {
   const { pause, next, backfill, running, definition } = status;
   if (pause !== undefined) return undefined;
+  if (mayStartWaiting(status)) return status.modifiedAtMs;
   // The past waits for the end of a call, so that none of its times is left out.
   const runsMax = definition.overlap === "allow" ? SCHEDULE_RUNS_MAX : 1;
   const pastMs = running.length < runsMax ? backfill?.wakeMs : undefined;
@@ -240,8 +265,8 @@ export interface FiredCall {
 
 /** The call of a due time; the same schedule and time always give the same id. */
 export function callOf(
-  { name, call }: ScheduleDefinition,
-  { target: { key, ...registered } }: ResolvedCallee,
+  { name, call }: Pick<ScheduleDefinition, "name" | "call">,
+  { target: { key, ...registered } }: Pick<ResolvedCallee, "target">,
   { dueMs, cause }: Firing,
 ): FiredCall {
   const due = textOfDue(dueMs);

@@ -112,6 +112,8 @@ const FIRST_FORMATS = {
   "release-sides": 6,
   /** Signed links have the short form, and suspensions record what the handler has raced before. */
   "short-links": 6,
+  /** The leader reads the limit, cost and group of each call of a schedule as it starts. */
+  "read-firings": 6,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof FIRST_FORMATS;

@@ -55,6 +55,7 @@ const scheduleRefusalCodec: Codec<ScheduleRefusal> = word(
   "nothing-due",
   "upgrade-unfinished",
   "scope-required",
+  "invalid-call",
 );
 
 export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>({

@@ -120,6 +120,9 @@ export const resolvedCodec: Codec<ResolvedCallee> = lasting<ResolvedCallee>({
   retention: field(2, retentionCodec),
   flow: optional(3, callFlowCodec),
   lacksScope: optional(4, bool),
+  isReadPerCall: optional(5, bool),
+  readForMs: optional(6, uint),
+  problem: optional(7, string),
 });
 
 export const scheduleCodec: Codec<ScheduleStatus> = lasting<ScheduleStatus>({
@@ -151,6 +154,8 @@ export const scheduleTurnCodec: Codec<ScheduleTurn> = message<ScheduleTurn>({
   next: optional(7, nextDueCodec),
   backfill: optional(8, backfillCodec),
   isStrict: optional(9, bool),
+  revision: optional(10, uint),
+  startsWaiting: optional(11, bool),
 });
 
 export const scheduleChangeCodec: Codec<ScheduleChange> = union<ScheduleChange>({
@@ -161,6 +166,6 @@ export const scheduleChangeCodec: Codec<ScheduleChange> = union<ScheduleChange>(
     missed: optional(2, missedCodec),
     callee: optional(3, resolvedCodec),
   }),
-  trigger: variant(4, { callee: optional(1, resolvedCodec) }),
+  trigger: variant(4, { callee: optional(1, resolvedCodec), revision: optional(2, uint) }),
   backfill: variant(5, { backfill: field(1, backfillCodec) }),
 });

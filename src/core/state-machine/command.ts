@@ -306,7 +306,12 @@ export type ScheduleChange =
       /** The handler as it is registered; only in strict records. */
       readonly callee?: ResolvedCallee | undefined;
     }
-  | { readonly kind: "trigger"; readonly callee: ResolvedCallee | undefined }
+  | {
+      readonly kind: "trigger";
+      readonly callee: ResolvedCallee | undefined;
+      /** The revision of the definition that `callee` was read from. */
+      readonly revision?: number | undefined;
+    }
   | { readonly kind: "backfill"; readonly backfill: ScheduleBackfill };
 
 /** A command that asks something of one schedule and answers the operator. */

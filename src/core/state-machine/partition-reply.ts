@@ -88,6 +88,8 @@ export type ScheduleRefusal =
   /** An earlier run has not ended, and the schedule skips overlapping times. */
   | "busy"
   | "handler-unknown"
+  /** A client would get 400 for the same call. */
+  | "invalid-call"
   /** No time of the range is due. */
   | "nothing-due"
   /** Until "stet cluster finish-upgrade". */

@@ -7,6 +7,7 @@ import {
   type InvocationResult,
   isFirstCall,
   type MissedTimes,
+  mayStartWaiting,
   type NotificationResult,
   type ResolvedCallee,
   SCHEDULE_RESULT,
@@ -35,8 +36,9 @@ export function putSchedule(
   turn: Turn,
   id: InvocationId,
   before: ScheduleStatus | undefined,
-  after: ScheduleStatus | undefined,
+  changed: ScheduleStatus | undefined,
 ): void {
+  const after = changed && { ...changed, callee: lasting(changed), modifiedAtMs: turn.nowMs };
   const oldMs = before && wakeTimeOf(before);
   const newMs = after && wakeTimeOf(after);
   if (oldMs !== newMs) {
@@ -48,14 +50,25 @@ export function putSchedule(
     }
   }
   if (after === undefined) turn.state.schedules.delete(id);
-  else turn.state.schedules.put(id, { ...after, modifiedAtMs: turn.nowMs });
+  else turn.state.schedules.put(id, after);
   const trouble = after && troubleOf(after);
   if (trouble === (before && troubleOf(before))) return;
   const name = (after ?? before)?.definition.name ?? "";
   turn.effects.push({ kind: "schedule-stopped", name, trouble });
 }
 
-function timerOf(scheduleId: InvocationId, timeMs: number) {
+/** The metadata of the handler may change before a later record starts the call that was read. */
+function lasting({ callee }: ScheduleStatus): ResolvedCallee | undefined {
+  if (callee?.readForMs === undefined) return callee;
+  const { flow: _flow, readForMs: _readForMs, problem: _problem, ...rest } = callee;
+  return rest;
+}
+
+function isRead({ callee }: ScheduleStatus, { dueMs }: Firing): boolean {
+  return callee?.isReadPerCall !== true || callee.readForMs === dueMs;
+}
+
+export function timerOf(scheduleId: InvocationId, timeMs: number) {
   return { kind: "schedule", timeMs, scheduleId } as const;
 }
 
@@ -73,7 +86,8 @@ export function fire(
 ): ScheduleStatus {
   const { running, waiting, definition } = status;
   const { overlap } = definition;
-  if (running.length === 0) return start(turn, id, status, firing);
+  const isQueueMoving = overlap === "queue-all" && mayStartWaiting(status);
+  if (running.length === 0 && !isQueueMoving) return start(turn, id, status, firing);
   const isBehindPast =
     firing.cause === "time" && running.every(({ cause }) => cause === "backfill");
   if (isBehindPast && waiting.length === 0 && overlap !== "allow") {
@@ -114,6 +128,7 @@ function start(
   status: ScheduleStatus,
   firing: Firing,
 ): ScheduleStatus {
+  if (!isRead(status, firing)) return { ...status, waiting: [...status.waiting, firing] };
   const { callee, definition, incarnation, running } = status;
   const number = status.callCount + 1;
   const dueCallCount = status.dueCallCount + (firing.cause === "time" ? 1 : 0);
@@ -127,6 +142,9 @@ function start(
   if (callee.lacksScope === true) {
     const reason = `the service ${callee.target.service} requires a scope (stet.scope)`;
     return end(turn, counted, firing, { outcome: "failed", reason });
+  }
+  if (callee.problem !== undefined) {
+    return end(turn, counted, firing, { outcome: "failed", reason: `[400] ${callee.problem}` });
   }
   const call = callOf(definition, callee, firing);
   if (isFirstCall(status, callee, firing)) turn.state.invocations.markFresh(call.id);
@@ -183,12 +201,12 @@ export function finishRun(
   putSchedule(turn, id, status, startWaiting(turn, id, after));
 }
 
-/** Lets due times go on that wait for the end of a run. */
+/** Starts waiting due times. The schedule wakes at once for one that the leader has to read. */
 export function startWaiting(turn: Turn, id: InvocationId, status: ScheduleStatus): ScheduleStatus {
   let after = status;
-  while (after.pause === undefined && after.running.length === 0) {
+  while (mayStartWaiting(after)) {
     const [next, ...waiting] = after.waiting;
-    if (next === undefined) break;
+    if (next === undefined || !isRead(after, next)) break;
     after = start(turn, id, { ...after, waiting }, next);
   }
   return after;
@@ -280,4 +298,8 @@ export interface ScheduleTurn {
   readonly backfill: ScheduleStatus["backfill"];
   /** Calls that the schedule cancels itself are no failures; see `ScheduleOperation`. */
   readonly isStrict?: boolean | undefined;
+  /** The revision of the definition that `callee` was read from. */
+  readonly revision?: number | undefined;
+  /** The turn starts the first waiting due time, and does nothing else. */
+  readonly startsWaiting?: boolean | undefined;
 }

@@ -24,7 +24,7 @@ import { failureNoteOf, InvocationLimits } from "./invocation-limits.ts";
 import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { AfterFailure, AttemptResult, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { eventOf, exhaustedEvent, refundEvent, guiltOf, nextOf, resultOf } from "./last-events.ts";
+import { eventOf, exhaustedEvent, guiltOf, nextOf, refundEvent, resultOf } from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
 import { holdLatePermit } from "./late-grants.ts";
 import { LimitRelief } from "./limit-relief.ts";

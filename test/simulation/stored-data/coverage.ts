@@ -225,6 +225,7 @@ function requirements(): string[] {
     ...every("rule", RULES),
     ...[...METADATA_FIELDS, "landmark", "earlierRaces", "side"].map((name) => `field ${name}`),
     ...OF_TENANTS,
+    ...["field startsWaiting", "refusal invalid-call"],
     ...LIMIT_FIELDS.map((name) => `limits ${name}`),
     ...every("timer", TIMERS),
     ...every("status", STATUSES),
@@ -292,7 +293,9 @@ async function seeTables(partition: TestPartition, see: See): Promise<void> {
     if (invokedBy.kind === "service" && invokedBy.side?.draw !== undefined) see("field", "side");
     for (const name of METADATA_FIELDS) if (status.metadata[name] !== undefined) see("field", name);
   }
-  for await (const { callee } of tables.schedules()) {
+  for await (const { callee, results } of tables.schedules()) {
+    const hasStarted = callee?.isReadPerCall && results.some(({ cause }) => cause === "time");
+    if (hasStarted) see("field", "startsWaiting");
     if (callee?.lacksScope === true) see("field", "lacksScope");
   }
   const producers = await partition.read((state) => [...state.producers.rows.values()]);

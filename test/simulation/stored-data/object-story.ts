@@ -61,4 +61,28 @@ export async function tenants(partition: TestPartition): Promise<void> {
   const callee = { target: target(), retention: KEPT, lacksScope: true };
   const change = { kind: "trigger", callee } as const;
   await partition.apply({ kind: "change-schedule", ...of, change, deduplicationId: "unscoped" });
+
+  // The leader reads each call. That of a trigger is refused, and a waiting one starts by a turn.
+  const queue = { scheduleId: local("read-schedule"), requestId: requestId(43), isStrict: true };
+  const unread = { target: target(), retention: KEPT, isReadPerCall: true };
+  const definition = schedule("read");
+  const put = { kind: "put-schedule", ...queue, ...created, definition, callee: unread } as const;
+  const dueMs = partition.nowMs;
+  await partition.apply({ ...put, next: { dueMs, wakeMs: dueMs + 1_000 } });
+  const timing = { kind: "dates", timesMs: [] } as const;
+  await partition.apply({ ...put, definition: { ...definition, timing } });
+  const row = await partition.read((state) => state.schedules.get(queue.scheduleId));
+  const { revision, incarnation = 0 } = row ?? {};
+  const wrong = { ...unread, readForMs: dueMs, problem: "the cost cannot be read" };
+  const trigger = { kind: "trigger", callee: wrong, revision } as const;
+  await partition.apply({
+    kind: "change-schedule",
+    ...queue,
+    change: trigger,
+    deduplicationId: "read",
+  });
+  const turn = { scheduleId: queue.scheduleId, incarnation, revision, wakeMs: partition.nowMs };
+  const plan = { firings: [], missed: undefined, next: undefined, backfill: undefined };
+  const turns = [{ ...turn, ...plan, callee: wrong, startsWaiting: true }];
+  await partition.apply({ kind: "fire-schedules", turns });
 }

@@ -13,6 +13,7 @@ const REFUSALS: Readonly<Record<ScheduleRefusal, readonly [ErrorCode, string]>> 
   busy: ["SCHEDULE_CONFLICT", "has a call that has not ended, and leaves out what overlaps"],
   "handler-unknown": ["HANDLER_NOT_FOUND", "calls a handler that is not registered"],
   "scope-required": ["SCOPE_REQUIRED", "has no scope, and its service requires one"],
+  "invalid-call": ["INVALID_ARGUMENT", "makes a call that is refused: its last result says why"],
   "nothing-due": ["INVALID_ARGUMENT", "has no time in this range"],
   "upgrade-unfinished": [
     "FEATURE_DISABLED",

@@ -7,12 +7,15 @@ import {
   LATE_MS_MAX,
   type ScheduleDefinition,
   type ScheduleStatus,
+  unusedTriggerTime,
 } from "#core/model/index";
 import type { CommandOf, ScheduleChange } from "../command.ts";
 import { reply } from "../messages.ts";
-import type { PartitionReply } from "../partition-reply.ts";
+import type { PartitionReply, ScheduleRefusal } from "../partition-reply.ts";
 import { fire, note, putSchedule, startWaiting, withoutCallsBeyond } from "../schedules.ts";
 import type { Turn } from "../turn.ts";
+
+const DIFFERS: PartitionReply = { kind: "schedule-refused", reason: "differs" };
 
 /** Creates or changes a schedule. Runs that have not ended stay with it, and its results. */
 export function applyPutSchedule(turn: Turn, command: CommandOf<"put-schedule">): void {
@@ -143,6 +146,7 @@ function change(
       putSchedule(turn, id, status, { ...status, backfill: asked.backfill });
       return { kind: "done" };
     case "trigger":
+      if (asked.revision !== undefined && asked.revision !== status.revision) return DIFFERS;
       return trigger(turn, id, { ...status, callee: asked.callee }, isStrict);
     default:
       return assertNever(asked);
@@ -169,7 +173,10 @@ function trigger(
   status: ScheduleStatus,
   isStrict: boolean | undefined,
 ): PartitionReply {
-  const firing = { dueMs: unusedTime(turn, status), cause: "trigger" } as const;
+  const { callee } = status;
+  const dueMs = unusedTriggerTime(status, callee?.readForMs ?? turn.nowMs);
+  if (dueMs !== (callee?.readForMs ?? dueMs)) return DIFFERS;
+  const firing = { dueMs, cause: "trigger" } as const;
   const after = fire(turn, id, status, firing, isStrict);
   putSchedule(turn, id, status, after);
   const run = after.running.find((candidate) => isSame(candidate, firing));
@@ -180,14 +187,12 @@ function trigger(
   }
   if (after.waiting.some((other) => isSame(other, firing))) return { kind: "accepted" };
   const isCalled = after.callCount > status.callCount;
-  const ofCallee = after.callee?.lacksScope ? "scope-required" : "handler-unknown";
-  return { kind: "schedule-refused", reason: isCalled ? ofCallee : "busy" };
+  return { kind: "schedule-refused", reason: isCalled ? refusalOf(callee) : "busy" };
 }
 
-/** The id of a call follows from the time, so that each trigger needs one of its own. */
-function unusedTime({ nowMs }: Turn, { running, waiting, results }: ScheduleStatus): number {
-  const used = [...running, ...waiting, ...results].filter(({ cause }) => cause === "trigger");
-  return used.reduce((latest, { dueMs }) => Math.max(latest, dueMs + 1), nowMs);
+function refusalOf(callee: ScheduleStatus["callee"]): ScheduleRefusal {
+  if (callee === undefined) return "handler-unknown";
+  return callee.lacksScope === true ? "scope-required" : "invalid-call";
 }
 
 function isSame(left: Firing, right: Firing): boolean {

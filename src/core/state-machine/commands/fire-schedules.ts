@@ -1,6 +1,14 @@
-import { type ScheduleStatus, wakeTimeOf } from "#core/model/index";
+import { mayStartWaiting, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
-import { fire, note, putSchedule, type ScheduleTurn, withoutCallsBeyond } from "../schedules.ts";
+import {
+  fire,
+  note,
+  putSchedule,
+  type ScheduleTurn,
+  startWaiting,
+  timerOf,
+  withoutCallsBeyond,
+} from "../schedules.ts";
 import type { Turn } from "../turn.ts";
 
 /** Acts on schedules whose time has come. One that was changed meanwhile has another time. */
@@ -9,9 +17,26 @@ export function applyFireSchedules(turn: Turn, { turns }: CommandOf<"fire-schedu
 }
 
 function applyTurn(turn: Turn, due: ScheduleTurn): void {
-  const { scheduleId: id, incarnation, wakeMs, callee, next, backfill, missed } = due;
+  const { scheduleId: id, incarnation, wakeMs } = due;
   const status = turn.state.schedules.get(id);
   if (status?.incarnation !== incarnation || wakeTimeOf(status) !== wakeMs) return;
+  if (isCurrent(due, status)) putSchedule(turn, id, status, afterTurn(turn, due, status));
+  // Its timer has fired, and only another time would set a new one.
+  const after = turn.state.schedules.get(id);
+  if (after !== undefined && wakeTimeOf(after) === wakeMs) {
+    turn.effects.push({ kind: "set-timer", timer: timerOf(id, wakeMs) });
+  }
+}
+
+/** A record may have changed the schedule since the leader has read it, and left its time. */
+function isCurrent({ revision, startsWaiting = false }: ScheduleTurn, status: ScheduleStatus) {
+  const isSameCall = revision === undefined || revision === status.revision;
+  return isSameCall && startsWaiting === mayStartWaiting(status);
+}
+
+function afterTurn(turn: Turn, due: ScheduleTurn, status: ScheduleStatus): ScheduleStatus {
+  const { scheduleId: id, callee, next, backfill, missed } = due;
+  if (due.startsWaiting === true) return startWaiting(turn, id, { ...status, callee });
   let after: ScheduleStatus = { ...status, callee, next, backfill };
   if (missed !== undefined) {
     const { dueMs, untilMs } = missed;
@@ -20,5 +45,5 @@ function applyTurn(turn: Turn, due: ScheduleTurn): void {
     after = note(turn, after, firing, { outcome: "missed", reason, untilMs });
   }
   for (const firing of due.firings) after = fire(turn, id, after, firing, due.isStrict);
-  putSchedule(turn, id, status, withoutCallsBeyond(after));
+  return withoutCallsBeyond(after);
 }

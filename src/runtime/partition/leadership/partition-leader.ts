@@ -111,6 +111,7 @@ export class PartitionLeader implements InvokerHost {
   #isClosed = false;
   // Each request passes these on, so they are made only once.
   readonly #read: PartitionStore["read"] = (question) => this.#options.store.read(question);
+  readonly #triggers = { lastMs: 0 };
   readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
   readonly #isInStep = (id: InvocationId) =>
     this.#room.holds(id) || this.#options.services.invoker.isInStep(id);
@@ -318,6 +319,7 @@ export class PartitionLeader implements InvokerHost {
       random: services.random,
       format: services.format(),
       isReplicated: this.#isReplicated,
+      triggers: this.#triggers,
       isInStep: this.#isInStep,
     });
     const waitMs = request.kind === "patch-state" ? request.waitMs : undefined;

@@ -1,17 +1,17 @@
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
-import { hasCode } from "#core/errors/index";
-import { findHeaderValue } from "#core/model/call-template";
-import type { InvocationId, ResolvedCallee, ScheduledCallee } from "#core/model/index";
-import { PRIORITY_HEADER, wakeTimeOf } from "#core/model/index";
+import {
+  type InvocationId,
+  mayStartWaiting,
+  type ScheduleStatus,
+  wakeTimeOf,
+} from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
-import { buildTerms } from "#runtime/calls/build-call";
-import { findHandler } from "#runtime/calls/handler-cache";
+import { type CalleeSources, resolveCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
-import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
 
 /** What a runner of schedules works with. */
@@ -34,6 +34,7 @@ const TURNS_MAX = 16;
 const LANES_MAX = 2;
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 const RETRY_DELAY_MS = 20;
+const NO_PLAN = { firings: [], missed: undefined, next: undefined, backfill: undefined };
 
 /**
  * Finds out what schedules have to do whose time has come, and proposes it: calendars and the
@@ -98,7 +99,8 @@ export class ScheduleRunner {
   #turnsOf(due: readonly DueSchedule[]): readonly ScheduleTurn[] {
     const { store, clock } = this.#options;
     const turns: ScheduleTurn[] = [];
-    const isStrict = allows(this.#options.format(), "strict-schedules") ? true : undefined;
+    const encryption = this.#options.encryption?.();
+    const sources = { schema: this.#options.schema(), format: this.#options.format(), encryption };
     let bytes = 0;
     for (const [id, timeMs] of due) {
       if (bytes > PAYLOAD_BYTES_MAX) {
@@ -111,54 +113,29 @@ export class ScheduleRunner {
       const wakeMs = status && wakeTimeOf(status);
       // One that was changed has set another timer.
       if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
-      const { call } = status.definition;
-      const schema = this.#options.schema();
-      const callee = resolveCallee({ schema, encryption: this.#options.encryption?.() }, call);
-      const { incarnation } = status;
-      const plan = planWake(status, nowMs, isStrict);
-      turns.push({ scheduleId: id, incarnation, wakeMs, callee, ...plan, isStrict });
-      bytes += call.payload.length;
+      turns.push({ scheduleId: id, wakeMs, ...planTurn(status, nowMs, sources) });
+      bytes += status.definition.call.payload.length;
     }
     return turns;
   }
 }
 
+/** Decides what a schedule does whose time has come, and reads the call that it may start. */
+export function planTurn(
+  status: ScheduleStatus,
+  nowMs: number,
+  sources: CalleeSources,
+): Omit<ScheduleTurn, "scheduleId" | "wakeMs"> {
+  const { incarnation, definition, waiting } = status;
+  const isStrict = allows(sources.format, "strict-schedules") ? true : undefined;
+  const revision = allows(sources.format, "read-firings") ? status.revision : undefined;
+  const startsWaiting = mayStartWaiting(status) || undefined;
+  const plan = startsWaiting ? NO_PLAN : planWake(status, nowMs, isStrict);
+  // A plan has one firing at most.
+  const [firing] = startsWaiting ? waiting : plan.firings;
+  const callee = resolveCallee(sources, definition, firing?.dueMs);
+  return { incarnation, callee, ...plan, isStrict, revision, startsWaiting };
+}
+
 /** A schedule and the time that its timer had. */
 type DueSchedule = readonly [id: InvocationId, timeMs: number];
-
-/** What a callee is resolved with. */
-export interface CalleeSources {
-  readonly schema: SchemaView;
-  /** Of the payload and the headers, which flow control may have to read. */
-  readonly encryption?: Encryption | undefined;
-}
-
-/** The handler as it is registered; undefined if there is none that can be called like this. */
-export function resolveCallee(
-  { schema, encryption }: CalleeSources,
-  call: ScheduledCallee,
-): ResolvedCallee | undefined {
-  const { key, scope, limitKey } = call;
-  const entry = findHandler(schema, call);
-  if (entry === undefined) return undefined;
-  if ((entry.plainTarget.serviceType === "service") !== (key === undefined)) return undefined;
-  const target = { ...entry.plainTarget, key, scope };
-  const isRead = entry.flow || findHeaderValue(call.headers, PRIORITY_HEADER) !== undefined;
-  const { headers, payload } = isRead ? readable(call, encryption) : call;
-  const contents = { wayIn: "schedule", target, limitKey, headers, payload } as const;
-  const { retention, flow } = buildTerms(entry, contents, { hasIdempotencyKey: true });
-  return { target, retention, flow, ...(lacksScope(schema, target) && { lacksScope: true }) };
-}
-
-function readable(call: ScheduledCallee, encryption: Encryption | undefined): ScheduledCallee {
-  if (encryption === undefined) return call;
-  const { decryptor } = encryption;
-  const headers = call.headers.map((header) => decryptor.header(header));
-  try {
-    return { ...call, headers, payload: decryptor.value(call.payload) };
-  } catch (error) {
-    // Templates find nothing in it. That must fail this call alone, and not its partition.
-    if (hasCode(error, "SEALED_DATA_DAMAGED")) return { ...call, headers };
-    throw error;
-  }
-}

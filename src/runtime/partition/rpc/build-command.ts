@@ -37,6 +37,8 @@ export interface BuildContext {
   readonly random: Random;
   /** Stored format in which records may be written. */
   readonly format: number;
+  /** The time that this leader has given to the last trigger of a schedule. */
+  readonly triggers: { lastMs: number };
   /** Whether another node may lead next. */
   isReplicated(): boolean;
   /** Whether a step of an invocation is running, or its result is on its way to the log. */

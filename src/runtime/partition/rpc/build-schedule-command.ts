@@ -1,10 +1,10 @@
 import type { ScheduleStatus } from "#core/model/index";
-import { scheduleIdOf } from "#core/model/index";
+import { scheduleIdOf, unusedTriggerTime } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { dueBetween, nextDueOf, planBackfill } from "#core/schedules/index";
 import type { ScheduleChange, ScheduleRefusal } from "#core/state-machine/index";
+import { resolveCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionRequest } from "../client.ts";
-import { resolveCallee } from "../leadership/schedule-runner.ts";
 import type { BuildContext, BuiltCommand } from "./build-command.ts";
 
 type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
@@ -20,17 +20,18 @@ export function buildPutSchedule(
   const next = nextDueOf(definition, clock.nowMs());
   const put = { kind: "put-schedule", scheduleId, definition, next, expected } as const;
   if (!allows(format, "strict-schedules")) return (origin) => ({ ...put, ...origin });
-  const callee = resolveCallee({ schema, encryption }, definition.call);
+  const callee = resolveCallee({ schema, encryption, format }, definition, undefined);
   return (origin) => ({ ...put, isStrict: true, callee, ...origin });
 }
 
 /** Resolves what an operator asks of a schedule against registry and calendar. */
 export function buildChange(
   { kind, scheduleId, change }: RequestOf<"change-schedule">,
-  { clock, schema, format, encryption }: BuildContext,
+  context: BuildContext,
   status: ScheduleStatus | undefined,
 ): BuiltCommand {
   if (status === undefined) return { reply: { kind: "not-found" } };
+  const { clock, format } = context;
   const { definition } = status;
   const isStrict = allows(format, "strict-schedules") ? true : undefined;
   const built = (resolved: ScheduleChange): BuiltCommand => {
@@ -40,12 +41,13 @@ export function buildChange(
     case "resume":
       return built({
         ...planResume(status, clock.nowMs()),
-        callee: isStrict && resolveCallee({ schema, encryption }, definition.call),
+        callee: isStrict && resolveCallee(context, definition, undefined),
       });
     case "trigger":
       return built({
         kind: "trigger",
-        callee: resolveCallee({ schema, encryption }, definition.call),
+        callee: resolveCallee(context, definition, takeTriggerTime(context, status)),
+        revision: allows(format, "read-firings") ? status.revision : undefined,
       });
     case "backfill": {
       const backfill = planBackfill(status, change, clock.nowMs(), isStrict);
@@ -54,6 +56,12 @@ export function buildChange(
     default:
       return built(change);
   }
+}
+
+/** The row does not show the triggers that are on their way to the log. */
+function takeTriggerTime({ clock, triggers }: BuildContext, status: ScheduleStatus): number {
+  triggers.lastMs = unusedTriggerTime(status, Math.max(clock.nowMs(), triggers.lastMs + 1));
+  return triggers.lastMs;
 }
 
 function planResume({ definition, pause, next: left }: ScheduleStatus, nowMs: number) {

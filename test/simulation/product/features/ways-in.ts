@@ -1,10 +1,12 @@
 /** Other ways than HTTP in which calls arrive. */
 import type { ScheduleReply } from "#core/api-types/schedules";
 import type { InvocationId } from "#core/model/index";
+import type { SimAttempt } from "../../nodes/sim-attempt.ts";
 import { SimKafka } from "../../nodes/sim-kafka.ts";
 import { noteId } from "../client.ts";
 import type { Feature } from "../feature.ts";
 import { inputOf, routeOf, targetOf } from "../job.ts";
+import type { Run } from "../run.ts";
 import {
   checkGroupedRecords,
   declareGroupedRecords,
@@ -18,14 +20,20 @@ const BROKER = "kafka-1";
 export const WAY_IN_FEATURES: readonly Feature[] = [
   {
     name: "schedules",
-    // Today, a group takes the call of a schedule with another key and input than it fires with.
-    shape: { oneIn: 6, choice: "way in", excludes: ["group"] },
+    shape: { oneIn: 6, choice: "way in" },
+    prepare(plan) {
+      plan.addHandler("Carts", "report", { "stet.singleton": "join" });
+      plan.addHandler("Reports", "print", { "stet.singleton": "refuse" });
+    },
+    handlers: () => ({ "Carts/report": takeTime, "Reports/print": takeTime }),
+    probe: fireIntoGroups,
     async setUp(run) {
       for (const { job } of run.callsWith("schedules")) {
         const at = [new Date(run.world.wallMs + 2_000 + job.startMs)];
         const call = { call: routeOf(job), json: inputOf(job), limit_key: job.limitKey };
         const { scope } = targetOf(job);
-        await run.administer(`PUT /stet/schedules/${job.name}`, { ...call, scope, at });
+        const headers = { "x-tenant": job.tenant };
+        await run.administer(`PUT /stet/schedules/${job.name}`, { ...call, headers, scope, at });
       }
     },
     async enter(run, call) {
@@ -82,3 +90,30 @@ export const WAY_IN_FEATURES: readonly Feature[] = [
     check: checkGroupedRecords,
   },
 ];
+
+/** The result names the invocation that has run, which for a call that has joined is another. */
+async function takeTime(attempt: SimAttempt): Promise<InvocationId> {
+  await attempt.value(await attempt.sleep(1_000));
+  return attempt.invocationId as InvocationId;
+}
+
+/** Each key that `{due}` leads to has a run of its own, and a refused call is a failed one. */
+async function fireIntoGroups(run: Run): Promise<void> {
+  const at = [1_000, 1_100].map((afterMs) => new Date(run.world.wallMs + afterMs));
+  const schedules = { keyed: "Carts/{due}/report", refused: "Reports/print" };
+  for (const [name, call] of Object.entries(schedules)) {
+    await run.settle(run.administer(`PUT /stet/schedules/${name}`, { call, at, overlap: "allow" }));
+  }
+  const resultsOf = async (name: string) => {
+    for (; ; await run.pause(500)) {
+      const { results } = await run.administer<ScheduleReply>(`GET /stet/schedules/${name}`);
+      if (results.length === at.length) return results;
+    }
+  };
+  for (const { invocation_id: id } of await run.settle(resultsOf("keyed"))) {
+    const { text } = await run.settle(run.ask("ingress", `GET /restate/attach/${id}`));
+    if (text !== `"${id}"`) throw new Error(`The scheduled call ${id} has the result ${text}`);
+  }
+  const ends = (await run.settle(resultsOf("refused"))).map((each) => each.reason ?? each.outcome);
+  if (!/^succeeded,\[409\] /.test(`${ends}`)) throw new Error(`A singleton's schedule has ${ends}`);
+}

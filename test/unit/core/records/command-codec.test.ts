@@ -330,7 +330,13 @@ const backfill = fc.record({
   later,
   timing: optional(timing),
 });
-const callee = fc.record({ target, retention });
+const callee = fc.record({
+  target,
+  retention,
+  isReadPerCall: optional(fc.boolean()),
+  readForMs: optional(uint),
+  problem: optional(text),
+});
 const definition: fc.Arbitrary<ScheduleDefinition> = fc.record({
   name: text,
   set: optional(text),
@@ -364,6 +370,8 @@ const scheduleTurn: fc.Arbitrary<ScheduleTurn> = fc.record({
   missed: optional(missed),
   next: optional(next),
   backfill: optional(backfill),
+  revision: optional(uint),
+  startsWaiting: optional(fc.boolean()),
 });
 
 const producer = { subscriptionId: text, epoch: uint };

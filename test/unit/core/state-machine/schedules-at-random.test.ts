@@ -8,10 +8,10 @@ import {
   scheduleIdOf,
   wakeTimeOf,
 } from "#core/model/index";
-import { planWake } from "#core/schedules/index";
 import type { Command } from "#core/state-machine/index";
 import { effectsOf, TestPartition } from "#fixtures/partition";
 import { requestId, schedule } from "#fixtures/partition-commands";
+import { planTurn } from "#runtime/partition/leadership/schedule-runner";
 import type { BuildContext, BuiltCommand } from "#runtime/partition/rpc/build-command";
 import { buildChange, buildPutSchedule } from "#runtime/partition/rpc/build-schedule-command";
 
@@ -53,7 +53,7 @@ class Scene {
       },
       format: 99,
     } as unknown as BuildContext;
-    if (action === "wake") return this.#wake();
+    if (action === "wake") return this.#wake(context);
     if (action === "finish") return this.#finish();
     if (action === "put") {
       const change = { overlap: "queue-all", catchUp: "all", jitterMs: afterMs % 50_000 } as const;
@@ -66,14 +66,12 @@ class Scene {
   }
 
   /** What the leader does when a timer has fired. */
-  async #wake(): Promise<void> {
+  async #wake(context: BuildContext): Promise<void> {
     for (;;) {
       const status = await this.read();
       const [wakeMs, nowMs] = [wakeTimeOf(status) ?? Infinity, this.#partition.nowMs];
       if (wakeMs > nowMs) return;
-      const { incarnation, callee } = status;
-      const turn = { scheduleId, incarnation, wakeMs, callee, isStrict: true };
-      const turns = [{ ...turn, ...planWake(status, nowMs, true) }];
+      const turns = [{ scheduleId, wakeMs, ...planTurn(status, nowMs, context) }];
       await this.#apply({ kind: "fire-schedules", turns });
     }
   }

@@ -14,11 +14,11 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules, ignoredMetadata } from "#node/partition-rules";
 import { readUsed } from "#runtime/calls/call-flow";
 import { HandlerCache } from "#runtime/calls/handler-cache";
+import { resolveCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { planAttempt } from "#runtime/invoker/attempt-plan";
 import { CallResolver } from "#runtime/invoker/call-resolver";
 import type { AttemptInput } from "#runtime/invoker/index";
-import { resolveCallee } from "#runtime/partition/leadership/schedule-runner";
 import { type RuleBook, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
 import { activateKeys, createKeyBook, ringOf } from "#security/encryption/key-book";
@@ -365,7 +365,11 @@ test("in format 5, the call of a schedule says that it asks its scope first", as
   await register({ "stet.limit": "openai" });
   const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
   const flowIn = (scope: string) =>
-    resolveCallee({ schema: registry.view() }, { ...call, scope })?.flow;
+    resolveCallee(
+      { schema: registry.view(), format: 5 },
+      { name: "a", call: { ...call, scope } },
+      0,
+    )?.flow;
 
   expect(flowIn("tenant")).toMatchObject({ limit: "openai", isScopeFirst: true });
 });
@@ -375,8 +379,9 @@ test("a schedule with a damaged input does not stop the leader of its partition"
   await register({ "stet.cost": "tokens={$.max}" });
   const encryption = new Encryption(ringOf(activateKeys(createKeyBook("master", 0), true)), true);
   const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
+  const sources = { schema: registry.view(), encryption, format: 6 };
   const costOf = (payload: Uint8Array) =>
-    resolveCallee({ schema: registry.view(), encryption }, { ...call, payload })?.flow?.cost;
+    resolveCallee(sources, { name: "a", call: { ...call, payload } }, 0)?.flow?.cost;
   const whole = encryption.for(undefined).value(json({ max: 7 }));
 
   expect(costOf(whole)).toEqual([["tokens", 7]]);

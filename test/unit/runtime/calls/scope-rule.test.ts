@@ -11,9 +11,9 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { ignoredMetadata } from "#node/partition-rules";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache } from "#runtime/calls/handler-cache";
+import { resolveCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/call-resolver";
-import { resolveCallee } from "#runtime/partition/leadership/schedule-runner";
 import { SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import {
   CountingRandom,
@@ -156,12 +156,12 @@ test.each([
 });
 
 test("a schedule from before the rule is told that it lacks its scope", async () => {
-  const { call } = schedule("report");
+  const { name, call } = schedule("report");
   const [schema, early] = [await register("required"), await stored("required", false)];
   expect([
-    resolveCallee({ schema }, call)?.lacksScope,
-    resolveCallee({ schema }, { ...call, scope: "acme" })?.lacksScope,
-    resolveCallee({ schema: early }, call)?.lacksScope,
+    resolveCallee({ schema, format: 6 }, { name, call }, 0)?.lacksScope,
+    resolveCallee({ schema, format: 6 }, { name, call: { ...call, scope: "acme" } }, 0)?.lacksScope,
+    resolveCallee({ schema: early, format: 4 }, { name, call }, 0)?.lacksScope,
   ]).toEqual([true, undefined, undefined]);
 });
 

@@ -1,0 +1,72 @@
+/** Reads the call that a schedule makes for one due time, as that of a client would be read. */
+import { hasCode } from "#core/errors/index";
+import { findHeaderValue } from "#core/model/call-template";
+import {
+  callOf,
+  PRIORITY_HEADER,
+  type ResolvedCallee,
+  type ScheduleDefinition,
+  type ScheduledCallee,
+} from "#core/model/index";
+import { allows } from "#core/records/formats";
+import type { SchemaView } from "#runtime/schema/index";
+import { lacksScope } from "#runtime/schema/scope-rule";
+import type { Encryption } from "#security/encryption/index";
+import { buildTerms } from "./build-call.ts";
+import { findHandler } from "./handler-cache.ts";
+
+export interface CalleeSources {
+  readonly schema: SchemaView;
+  /** Decrypts the payload and the headers, which flow control may have to read. */
+  readonly encryption?: Encryption | undefined;
+  /** Stored format in which records may be written. */
+  readonly format: number;
+}
+
+/**
+ * The handler as it is registered; undefined if there is none that can be called like this.
+ *
+ * @param dueMs undefined for a record that is to start no call
+ */
+export function resolveCallee(
+  { schema, encryption, format }: CalleeSources,
+  { name, call }: Pick<ScheduleDefinition, "name" | "call">,
+  dueMs: number | undefined,
+): ResolvedCallee | undefined {
+  const { key, scope, limitKey } = call;
+  const entry = findHandler(schema, call);
+  if (entry === undefined) return undefined;
+  if ((entry.plainTarget.serviceType === "service") !== (key === undefined)) return undefined;
+  const target = { ...entry.plainTarget, key, scope };
+  const retention = entry.retentionWithKey;
+  const callee = { target, retention, ...(lacksScope(schema, target) && { lacksScope: true }) };
+  const read = (timeMs: number) => {
+    if (!entry.flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined) return {};
+    const definition = { name, call: readable(call, encryption) };
+    const fired = callOf(definition, callee, { dueMs: timeMs, cause: "time" });
+    const contents = { ...fired, wayIn: "schedule", limitKey } as const;
+    const { flow, problem } = buildTerms(entry, contents, { hasIdempotencyKey: true });
+    return { flow, problem };
+  };
+  // In format 5, any record may start waiting calls, and they take the flow that was read last.
+  if (!allows(format, "read-firings")) return { ...callee, flow: read(dueMs ?? 0).flow };
+  return {
+    ...callee,
+    isReadPerCall: true,
+    readForMs: dueMs,
+    ...(dueMs !== undefined && read(dueMs)),
+  };
+}
+
+function readable(call: ScheduledCallee, encryption: Encryption | undefined): ScheduledCallee {
+  if (encryption === undefined) return call;
+  const { decryptor } = encryption;
+  const headers = call.headers.map((header) => decryptor.header(header));
+  try {
+    return { ...call, headers, payload: decryptor.value(call.payload) };
+  } catch (error) {
+    // Templates find nothing in it. That must fail this call alone, and not its partition.
+    if (hasCode(error, "SEALED_DATA_DAMAGED")) return { ...call, headers };
+    throw error;
+  }
+}
