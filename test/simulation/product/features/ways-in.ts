@@ -23,9 +23,9 @@ export const WAY_IN_FEATURES: readonly Feature[] = [
     shape: { oneIn: 6, choice: "way in" },
     prepare(plan) {
       plan.addHandler("Carts", "report", { "stet.singleton": "join" });
-      plan.addHandler("Reports", "print", { "stet.singleton": "refuse" });
+      plan.addHandler("Digests", "mail", { "stet.singleton": "refuse" });
     },
-    handlers: () => ({ "Carts/report": takeTime, "Reports/print": takeTime }),
+    handlers: () => ({ "Carts/report": takeTime, "Digests/mail": takeTime }),
     probe: fireIntoGroups,
     async setUp(run) {
       for (const { job } of run.callsWith("schedules")) {
@@ -100,7 +100,7 @@ async function takeTime(attempt: SimAttempt): Promise<InvocationId> {
 /** Each key that `{due}` leads to has a run of its own, and a refused call is a failed one. */
 async function fireIntoGroups(run: Run): Promise<void> {
   const at = [1_000, 1_100].map((afterMs) => new Date(run.world.wallMs + afterMs));
-  const schedules = { keyed: "Carts/{due}/report", refused: "Reports/print" };
+  const schedules = { keyed: "Carts/{due}/report", refused: "Digests/mail" };
   for (const [name, call] of Object.entries(schedules)) {
     await run.settle(run.administer(`PUT /stet/schedules/${name}`, { call, at, overlap: "allow" }));
   }
