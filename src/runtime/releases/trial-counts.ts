@@ -25,6 +25,8 @@ import {
 const STEPS_KEPT = 4;
 /** Further handlers of a release are counted together. */
 const HANDLERS_MAX = 32;
+/** A handler that holds up other calls decides alone, so more of these are told apart. */
+const BLOCKERS_MAX = 256;
 export const OTHER_HANDLERS = "other handlers";
 const WINDOW_MS = 60_000;
 /** New processes are slow. Attempts that end this early are not timed, unless steps are short. */
@@ -187,13 +189,13 @@ export class TrialCounts implements Trials {
     if (step < firstKeptStep(release)) return undefined;
     const steps = entryOf(this.#releases, releaseNameOf(release), (): Steps => new Map());
     const handlers = entryOf(steps, step, () => new Map<string, CohortCounts>());
-    const find = (handler: string) =>
-      handlers.has(handler) || handlers.size < HANDLERS_MAX
+    const find = (handler: string, countMax = HANDLERS_MAX) =>
+      handlers.has(handler) || handlers.size < countMax
         ? entryOf(handlers, handler, () => new CohortCounts())
         : undefined;
+    const blocker = facts.blocker && find(facts.blocker.handler, BLOCKERS_MAX)?.progress;
     const counts =
       find(facts.handler) ?? entryOf(handlers, OTHER_HANDLERS, () => new CohortCounts());
-    const blocker = facts.blocker && find(facts.blocker.handler)?.progress;
     if (blocker !== undefined) blocker.blocks = facts.blocker?.blocks;
     return new OpenTrial(facts, counts, blocker, this.#clock);
   }
