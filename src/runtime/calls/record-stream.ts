@@ -35,9 +35,10 @@ export interface RecordProgress<Refusal> {
   readonly refused: readonly Refusal[];
 }
 
-interface Entry {
+interface Entry<Refusal> {
   readonly offset: number;
   isDone: boolean;
+  refusal?: Refusal;
 }
 
 /** Records between two cuts. */
@@ -45,11 +46,12 @@ export class RecordStream<Refusal> {
   readonly #limits: RecordLimits;
   readonly #refusalOf: (offset: number, error: unknown) => Refusal | undefined;
   /** In order of their offsets. */
-  readonly #underWay: Entry[] = [];
+  readonly #underWay: Entry<Refusal>[] = [];
   readonly #lastOfKey = new Map<string, Promise<void>>();
   #bytes = 0;
   #committedOffset: number | undefined;
-  #refused: Refusal[] = [];
+  /** A sender repeats every record that is not committed, so it hears only of committed refusals. */
+  #refused: Entry<Refusal>[] = [];
   #hasNews = false;
   #isEnded = false;
   /** Why no more records are taken, although some come. */
@@ -85,8 +87,7 @@ export class RecordStream<Refusal> {
   async refuse(offset: number, refusal: Refusal): Promise<void> {
     const entry = this.#enter(offset);
     if (entry === undefined) return;
-    this.#refused.push(refusal);
-    this.#hasNews = true;
+    entry.refusal = refusal;
     this.#finish(entry);
     await this.#room();
   }
@@ -145,27 +146,32 @@ export class RecordStream<Refusal> {
     this.#refused = [];
     this.#hasNews = false;
     this.#wake();
-    // Nothing is committed before its refusals are told.
+    const refusalsOf = (entries: readonly Entry<Refusal>[]) =>
+      entries.map(({ refusal }) => refusal as Refusal);
     while (refused.length > TOLD_MAX) {
-      yield { committedOffset: undefined, refused: refused.splice(0, TOLD_MAX) };
+      const some = refused.splice(0, TOLD_MAX);
+      yield { committedOffset: some.at(-1)?.offset, refused: refusalsOf(some) };
     }
-    yield { committedOffset, refused };
+    yield { committedOffset, refused: refusalsOf(refused) };
   }
 
   /** Undefined if no more records are taken. @throws what has failed */
-  #enter(offset: number): Entry | undefined {
+  #enter(offset: number): Entry<Refusal> | undefined {
     if (this.#failure !== undefined) throw this.#failure.error;
     if (this.#stop !== undefined) {
       this.#stop.isCut = true;
       return undefined;
     }
-    const entry: Entry = { offset, isDone: false };
+    const entry: Entry<Refusal> = { offset, isDone: false };
     this.#underWay.push(entry);
     return entry;
   }
 
   /** Submits a record behind the earlier ones of its key. */
-  async #handOver(entry: Entry, { orderKey, byteCount, submit }: SourceRecord): Promise<void> {
+  async #handOver(
+    entry: Entry<Refusal>,
+    { orderKey, byteCount, submit }: SourceRecord,
+  ): Promise<void> {
     this.#bytes += byteCount;
     const before = orderKey === undefined ? undefined : this.#lastOfKey.get(orderKey);
     if (before !== undefined) await before;
@@ -178,17 +184,18 @@ export class RecordStream<Refusal> {
         this.fail(error);
         return;
       }
-      this.#refused.push(refusal);
-      this.#hasNews = true;
+      entry.refusal = refusal;
     }
     this.#bytes -= byteCount;
     this.#finish(entry);
   }
 
-  #finish(entry: Entry): void {
+  #finish(entry: Entry<Refusal>): void {
     entry.isDone = true;
     while (this.#underWay[0]?.isDone === true) {
-      this.#committedOffset = this.#underWay.shift()?.offset;
+      const done = this.#underWay.shift() as Entry<Refusal>;
+      if (done.refusal !== undefined) this.#refused.push(done);
+      this.#committedOffset = done.offset;
       this.#hasNews = true;
     }
     this.#wake();

@@ -42,7 +42,20 @@ describe("refusals", () => {
     expect(offsets).toEqual(Array.from({ length: RECORDS }, (_, offset) => offset));
   });
 
-  test("are told in several answers, and committed with the last", async () => {
+  test("are not told while an earlier record is under way, since a cut repeats both", async () => {
+    const stream = new RecordStream<string>();
+    const first = Promise.withResolvers<void>();
+    await stream.add({ offset: 1, orderKey: undefined, byteCount: 0, submit: () => first.promise });
+    await stream.refuse(2, "busy");
+
+    const next = stream.progress().next();
+    await settled();
+    first.resolve();
+
+    expect((await next).value).toEqual({ committedOffset: 2, refused: ["busy"] });
+  });
+
+  test("are told in several answers, each of which commits its own", async () => {
     const { stream, taken } = startRefused();
     await expect.poll(() => taken.count).toBeGreaterThan(40_000);
 
@@ -50,7 +63,7 @@ describe("refusals", () => {
     for await (const { refused, committedOffset } of stream.progress()) {
       expect(refused.length).toBeLessThanOrEqual(1_000);
       toldUpTo = refused.at(-1) ?? toldUpTo;
-      expect(committedOffset ?? -1).toBeLessThanOrEqual(toldUpTo);
+      expect(committedOffset).toBe(toldUpTo);
     }
     expect(toldUpTo).toBe(RECORDS - 1);
   });
