@@ -10,7 +10,11 @@ import { sha256 } from "./sha256.ts";
 export type TemplateField = { readonly text: string } & (
   | { readonly kind: "key" | "scope" }
   | { readonly kind: "header"; readonly name: string }
-  | { readonly kind: "path"; readonly path: AboutPath["path"]; readonly contract?: ContractPath }
+  | {
+      readonly kind: "path";
+      readonly path: AboutPath["path"];
+      readonly contract?: ContractPath | undefined;
+    }
 );
 
 export type Template = readonly (string | TemplateField)[];

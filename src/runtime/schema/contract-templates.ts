@@ -34,14 +34,30 @@ const TYPE_WORDS: Readonly<Record<ContractField["type"], string>> = {
  * The flow control with each path looked up in the messages of the handler.
  *
  * @param messages reading a large contract takes long, so only a template with a path asks for it
+ * @param isAllowed whether all nodes read templates like this; the end of an upgrade makes no new
+ *   snapshot, so each read asks
  */
 export function withContract(
   flow: HandlerFlow,
   messages: () => HandlerMessages | undefined,
+  isAllowed: () => boolean,
 ): HandlerFlow {
   const found = Object.values(pathsOf(flow)).flat().length > 0 ? messages() : undefined;
   if (found === undefined) return flow;
   const { limit, cost, used, group } = flow;
+  const bind = <Fixed extends string | number>(
+    part: Fixed | TemplateField,
+    find: FindContractPath,
+  ) => {
+    if (!isPath(part)) return part;
+    const path = find(part.path);
+    return {
+      ...part,
+      get contract() {
+        return isAllowed() ? path : undefined;
+      },
+    };
+  };
   const bindAll = (template: Template) => template.map((part) => bind(part, found.input));
   const bindUnits = (units: UnitsTemplate, find: FindContractPath): UnitsTemplate =>
     units.map(([unit, amount]) => [unit, bind(amount, find)]);
@@ -56,10 +72,6 @@ export function withContract(
     used: used && bindUnits(used, (path) => ({ steps: found.result(path).steps })),
     group: group && { ...group, name: group.name && bindAll(group.name) },
   };
-}
-
-function bind<Fixed extends string | number>(part: Fixed | TemplateField, find: FindContractPath) {
-  return isPath(part) ? { ...part, contract: find(part.path) } : part;
 }
 
 function isPath(part: string | number | TemplateField): part is PathField {

@@ -176,7 +176,9 @@ export class SchemaSnapshot implements SchemaView {
     if (stored?.flow === undefined || !this.contracts?.has(stored.service)) return stored;
     const known = this.#bound.get(stored);
     if (known !== undefined) return known;
-    const bound = { ...stored, flow: withContract(stored.flow, () => this.messagesOf(stored)) };
+    const isAllowed = () => this.allowsWaits?.() ?? true;
+    const flow = withContract(stored.flow, () => this.messagesOf(stored), isAllowed);
+    const bound = { ...stored, flow };
     this.#bound.set(stored, bound);
     return bound;
   }

@@ -49,6 +49,7 @@ async function start(metadata: Metadata, ofService: Metadata = {}) {
   const common = { documents: new MemoryDocuments(), logger: SILENT_LOGGER };
   const clock = new FakeClock();
   const unreadable: string[] = [];
+  const cluster = { format: 6 };
   const registry = await SchemaRegistry.open({
     ...common,
     clock,
@@ -56,6 +57,7 @@ async function start(metadata: Metadata, ofService: Metadata = {}) {
     onUnreadable: ({ detail }) => void unreadable.push(detail),
     defaults: STANDARD_SCHEMA_DEFAULTS,
     routingHeaders: [],
+    format: () => cluster.format,
   });
   const handlers = [
     { name: "placeOrder", type: undefined, options: {}, metadata },
@@ -91,7 +93,7 @@ async function start(metadata: Metadata, ofService: Metadata = {}) {
     const forms = { isJson: true, isBinaryInside: false };
     return assertPresent(method, "").readRequest(json(message), forms).payload;
   };
-  return { registry, contracts, check, set, entry, termsOf, overGrpc, unreadable };
+  return { registry, contracts, check, set, entry, termsOf, overGrpc, unreadable, cluster };
 }
 
 async function withContract(metadata: Metadata, ofService?: Metadata) {
@@ -228,4 +230,15 @@ describe("the check against the contract", () => {
 
     expect(unmatchedTemplates(registry.view())).toEqual([]);
   });
+});
+
+test("templates read a call as nodes of format 5 do, until the upgrade is finished", async () => {
+  const { termsOf, cluster } = await withContract({ "stet.limit": "m/{$.weight}" });
+
+  const limits = [5, 6].map((format) => {
+    cluster.format = format;
+    return termsOf(json({ weight: 0 })).flow?.limit;
+  });
+
+  expect(limits).toEqual(["m/0", "m/_"]);
 });
