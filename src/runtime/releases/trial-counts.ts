@@ -24,7 +24,7 @@ import {
 /** Calls that began at an earlier share than these no longer count. */
 const STEPS_KEPT = 4;
 /** Further handlers of a release are counted together. */
-const HANDLERS_MAX = 32;
+const HANDLERS_MAX = 64;
 /** A handler that holds up other calls decides alone, so more of these are told apart. */
 const BLOCKERS_MAX = 256;
 export const OTHER_HANDLERS = "other handlers";
