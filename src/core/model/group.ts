@@ -27,6 +27,10 @@ export interface RecordPosition {
   /** The hash of the name of a stream or producer. */
   readonly source: string;
   readonly offset: number;
+  /** When the sender handed over this record. */
+  readonly sentMs: number;
+  /** When it handed over the first record of this chain, which has no `previous`. */
+  readonly chainMs: number;
   /** The offset of the record that has to join first; undefined if none may still be under way. */
   readonly previous?: number | undefined;
 }

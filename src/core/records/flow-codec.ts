@@ -66,10 +66,12 @@ export const flowLimitsCodec = message<FlowLimits>({
   backOffOn: repeated(9, string),
 });
 
-const positionCodec = message<RecordPosition>({
+export const positionCodec = message<RecordPosition>({
   source: field(1, string),
   offset: field(2, uint),
   previous: optional(3, uint),
+  chainMs: field(4, uint),
+  sentMs: field(5, uint),
 });
 
 export const callGroupCodec = message<CallGroup>({

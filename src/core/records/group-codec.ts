@@ -18,7 +18,7 @@ import type {
   SourceOrder,
 } from "#core/state-machine/groups/group-row";
 import type { Group, Member, OutboxMessage, Window } from "#core/state-machine/index";
-import { callGroupCodec } from "./flow-codec.ts";
+import { callGroupCodec, positionCodec } from "./flow-codec.ts";
 import {
   invocationIdCodec,
   invocationRequestCodec,
@@ -59,13 +59,15 @@ const joiningFields = {
   member: field(4, memberCodec),
   handler: optional(5, string),
   isRepeat: optional(6, bool),
+  heldAtMs: optional(7, uint),
 };
 
 const sourceOrderCodec = message<SourceOrder>({
   name: field(1, string),
-  offset: optional(2, uint),
+  last: optional(2, positionCodec),
   sinceMs: field(3, uint),
   held: repeated(4, message<Joining>(joiningFields)),
+  chainMs: field(5, uint),
 });
 
 export const groupCodec = message<Group>({

@@ -35,6 +35,7 @@ interface IdStatus {
 interface Admitted {
   readonly id: InvocationId;
   readonly offset: number;
+  readonly chainMs: number;
   readonly atMs: number;
 }
 
@@ -101,11 +102,14 @@ export class RecordGate {
     // The calls of one key share a partition with their group, and so keep their order.
     if (group === undefined || (isOrdered && group.isOfKey === true)) return undefined;
     const key = isOrdered ? `${group.id}/${source}` : group.id;
-    const last = this.#recentOf(key)?.offset ?? offset;
-    this.#remember(key, { id: request.id, offset, atMs: this.#clock.monotonicMs() });
+    const recent = this.#recentOf(key);
     // A source that is read again from an earlier offset begins a new chain.
-    const previous = last < offset ? last : undefined;
-    return isOrdered ? { source: this.#hashOf(source), offset, previous } : undefined;
+    const last = recent !== undefined && recent.offset < offset ? recent : undefined;
+    const sentMs = Math.floor(this.#clock.nowMs());
+    const chainMs = last?.chainMs ?? sentMs;
+    this.#remember(key, { id: request.id, offset, chainMs, atMs: this.#clock.monotonicMs() });
+    if (!isOrdered) return undefined;
+    return { source: this.#hashOf(source), offset, sentMs, chainMs, previous: last?.offset };
   }
 
   #findExcess(request: InvocationRequest): IngressError | undefined {

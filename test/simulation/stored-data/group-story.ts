@@ -97,7 +97,8 @@ export async function groupsOfKeys(partition: TestPartition): Promise<void> {
 export async function recordsInOrder(partition: TestPartition): Promise<void> {
   for (const offset of [2, 1, 4, 4]) {
     const { flow } = groupedCall(local("record"), { debounce: "quiet=1d" }, "1");
-    const position = { source: "source", offset, previous: offset > 1 ? offset - 1 : undefined };
+    const previous = offset - 1 || undefined;
+    const position = { source: "s", offset, sentMs: 2, chainMs: 1, previous };
     const call = { flow: { cost: [], ...flow, refusable: "on-arrival" } } as const;
     const placed = changeGroup(call, { id: local("of-records"), position });
     await partition.apply(invoke(local(`record-${offset}`), { ...placed, mode: "send" }));

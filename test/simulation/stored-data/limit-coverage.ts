@@ -93,9 +93,9 @@ const NAMES = {
     runId: true,
     isRefused: true,
   } satisfies Every<Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts" | "position">>,
-  source: { offset: true, held: true } satisfies Every<Sparse<SourceOrder>>,
+  source: { last: true, held: true } satisfies Every<Sparse<SourceOrder>>,
   position: { previous: true } satisfies Every<Sparse<RecordPosition>>,
-  joining: { handler: true, isRepeat: true } satisfies Every<Sparse<Joining>>,
+  joining: { handler: true, isRepeat: true, heldAtMs: true } satisfies Every<Sparse<Joining>>,
   flow: { refusable: true },
   seat: { isCounted: true, replacedAtMs: true } satisfies Every<Sparse<GroupSeat>>,
   member: {

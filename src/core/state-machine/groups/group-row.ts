@@ -5,6 +5,7 @@ import {
   type InvocationId,
   type InvocationRequest,
   type InvocationResult,
+  type RecordPosition,
 } from "#core/model/index";
 import type { InvocationSink } from "../outbox-message.ts";
 
@@ -87,14 +88,18 @@ export interface Joining {
   readonly handler?: string | undefined;
   /** No call joins: the message only fills the position of its record. */
   readonly isRepeat?: boolean | undefined;
+  /** When the message reached the home, if that holds it back. */
+  readonly heldAtMs?: number | undefined;
 }
 
 /** How far the records of one source have come into a group. See `record-order.ts`. */
 export interface SourceOrder {
   readonly name: string;
-  /** The highest offset that has joined. */
-  readonly offset: number | undefined;
-  /** When a record last joined, or the first of the held ones came. */
+  /** The start of the newest chain. A sender begins one when it reads its source again. */
+  readonly chainMs: number;
+  /** The record with the highest offset that has joined since that chain began. */
+  readonly last: RecordPosition | undefined;
+  /** Since when a record is held, or else when the last one joined. */
   readonly sinceMs: number;
   /** These wait for a previous record. They are sorted by offset. */
   readonly held: readonly Joining[];

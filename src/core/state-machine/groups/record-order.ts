@@ -16,13 +16,15 @@ import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import type { Group, Joining, Member, SourceOrder } from "./group-row.ts";
 import { joinGroup } from "./home.ts";
-import { emptyGroup, orderRowId } from "./runs.ts";
+import { emptyGroup, orderRowId, tell } from "./runs.ts";
 import { setTimer } from "./window.ts";
 
 /** Beyond these bounds the home lets records join out of order. */
 const SOURCES_MAX = 1_024;
 const HELD_MAX = 2 * RECORD_ORDER.callsMax;
 const HELD_BYTES_MAX = 2 * RECORD_ORDER.bytesMax;
+const NEWEST_WINS: readonly string[] = ["debounce", "next", "replace"];
+const CANCEL = { order: "cancel" } as const;
 
 /** Tells the group of a record that was taken before not to wait for it. */
 export function passOver(turn: Turn, { id, target, flow }: InvocationRequest): void {
@@ -45,14 +47,14 @@ export function joinInOrder(turn: Turn, message: Joining): void {
   if (row === undefined) setTimer(turn, rowId, turn.nowMs + RECORD_ORDER.waitMs);
   const others = (row?.sources ?? []).filter(({ name }) => name !== position.source);
   const known = row?.sources?.find(({ name }) => name === position.source);
-  const { offset, held = [] } = known ?? {};
-  const sinceMs = known !== undefined && held.length > 0 ? known.sinceMs : turn.nowMs;
+  const { chainMs = 0, held = [] } = known ?? {};
   const index = held.findLastIndex((each) => positionOf(each).offset <= position.offset) + 1;
-  const source = {
+  const source: SourceOrder = {
     name: position.source,
-    offset,
-    sinceMs,
-    held: held.toSpliced(index, 0, message),
+    chainMs: Math.max(chainMs, position.chainMs),
+    last: position.chainMs > chainMs ? undefined : known?.last,
+    sinceMs: turn.nowMs,
+    held: held.toSpliced(index, 0, { ...message, heldAtMs: turn.nowMs }),
   };
   const sources = [...others, advance(turn, source, isOverfull(others, source))];
   if (sources.length > SOURCES_MAX) advance(turn, sources.shift() as SourceOrder, true);
@@ -77,28 +79,42 @@ export function wakeOrder(turn: Turn, rowId: InvocationId, row: Group): void {
 export function dropHeld(turn: Turn, homeId: InvocationId, { id, ticket }: Member): void {
   const rowId = orderRowId(homeId);
   const row = turn.state.groups.get(rowId);
-  if (row?.sources === undefined) return;
-  const drop = (each: Joining): Joining =>
-    each.member.id === id && each.member.ticket === ticket ? { ...each, isRepeat: true } : each;
+  const isOwn = ({ member }: Joining) => member.id === id && member.ticket === ticket;
+  if (!row?.sources?.some(({ held }) => held.some(isOwn))) return;
+  const drop = (each: Joining): Joining => (isOwn(each) ? { ...each, isRepeat: true } : each);
   const sources = row.sources.map((source) => ({ ...source, held: source.held.map(drop) }));
   turn.state.groups.put(rowId, { ...row, sources });
 }
 
 /** Lets the held calls join, up to the last one that lacks no previous record; or all of them. */
 function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrder {
-  let offset = source.offset ?? -1;
+  let { last } = source;
   let count = 0;
   for (const [index, message] of source.held.entries()) {
     const position = positionOf(message);
+    const offset = last?.offset ?? -1;
     if (!isForced && (position.previous ?? -1) > offset) continue;
-    offset = Math.max(offset, position.offset);
+    if (position.offset > offset) last = position;
     count = index + 1;
   }
-  if (count === 0) return source;
   for (const message of source.held.slice(0, count)) {
-    if (message.isRepeat !== true) joinGroup(turn, message);
+    if (message.isRepeat === true) continue;
+    if (isOutdated(message, source)) tell(turn, message.targetId, message.member, CANCEL);
+    else joinGroup(turn, message);
   }
-  return { name: source.name, offset, sinceMs: turn.nowMs, held: source.held.slice(count) };
+  const held = source.held.slice(count);
+  const sinceMs = Math.min(turn.nowMs, ...held.map(({ heldAtMs = 0 }) => heldAtMs));
+  return { ...source, last, sinceMs, held };
+}
+
+/**
+ * A record that the group has stopped waiting for must not take the place of a newer one. The time
+ * counts too, since two producers with one name may use any offsets.
+ */
+function isOutdated(message: Joining, { last }: SourceOrder): boolean {
+  const { offset, sentMs } = positionOf(message);
+  const isOlder = last !== undefined && offset < last.offset && sentMs <= last.sentMs;
+  return isOlder && NEWEST_WINS.includes(message.group.mode);
 }
 
 function isOverfull(others: readonly SourceOrder[], source: SourceOrder): boolean {

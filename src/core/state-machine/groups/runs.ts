@@ -8,7 +8,7 @@ import {
   withUuid,
 } from "#core/model/index";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
-import { answer, send } from "../messages.ts";
+import { answer, send, sendLater } from "../messages.ts";
 import { answerAll } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
 import { type Group, type GroupOrder, type Member, REFUSED, SHARED, sinkOf } from "./group-row.ts";
@@ -77,11 +77,14 @@ function priorityOf({ priority = PRIORITIES.usual }: Member): number {
 export function tell(
   turn: Turn,
   homeId: InvocationId,
-  { id: targetId, ticket, isOfKey }: Member,
+  { id: targetId, ticket, isOfKey, isRecord }: Member,
   content: Pick<GroupOrder, "order" | "priority">,
 ): void {
   const message = { kind: "group-order", targetId, ticket, homeId, ...content } as const;
   if (isOfKey === true && content.order === "run") obey(turn, message);
+  // One log record may let thousands of records join, each of which cancels the one before.
+  else if (isRecord === true && content.order === "cancel" && hasWaitRule(turn.state))
+    sendLater(turn, message);
   else send(turn, message);
 }
 

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { FlowTexts } from "#core/model/flow-metadata";
 import { changeGroup } from "#core/state-machine/index";
 import { groupedCall } from "#fixtures/grouped-calls";
+import type { TestPartition } from "#fixtures/partition";
 import { SimRandom } from "../../../simulation/sim-random.ts";
 import { GroupCluster, idOf } from "./group-cluster.ts";
 
@@ -14,7 +15,7 @@ function recordOf(offset: number, texts: FlowTexts = BATCH, source = "s") {
   const flow = { cost: [], refusable: "on-arrival" } as const;
   const call = groupedCall(idOf(`${source}${offset}`), texts, `[${offset}]`, { flow });
   const previous = offset > 1 ? offset - 1 : undefined;
-  return changeGroup(call, { position: { source, offset, previous } });
+  return changeGroup(call, { position: { source, offset, sentMs: 1, chainMs: 1, previous } });
 }
 
 async function submit(cluster: GroupCluster, offsets: readonly number[], texts?: FlowTexts) {
@@ -74,6 +75,69 @@ test("a record that never comes holds back its source for a minute, and no other
 
   expect(await cluster.inputs()).toEqual(["[1]", "[3,4,5]"]);
   await expectNothingLeft(cluster);
+});
+
+/** The record as a sender hands it over that has connected again, and began with `first`. */
+function inNewChain(offset: number, first: number, texts: FlowTexts, name = `again${offset}`) {
+  const previous = offset > first ? offset - 1 : undefined;
+  const position = { source: "s", offset, sentMs: 2, chainMs: 2, previous };
+  return changeGroup({ ...recordOf(offset, texts), id: idOf(name) }, { position });
+}
+
+test.for([{ debounce: "quiet=1s" }, { singleton: "next" }, { singleton: "replace" }])(
+  "with %j, a record that a later connection has overtaken does not run last",
+  async (texts) => {
+    const cluster = await GroupCluster.start();
+    await cluster.submit(inNewChain(2, 2, texts));
+    await cluster.settle();
+
+    await submit(cluster, [1], texts);
+    await cluster.advance(1_000);
+
+    expect([await cluster.inputs(), cluster.answerOf("s1")]).toEqual([["[2]"], "409 canceled"]);
+    await expectNothingLeft(cluster);
+  },
+);
+
+test("a producer that begins again at a low offset has its order, and its newest input", async () => {
+  const [cluster, texts] = [await GroupCluster.start(), { debounce: "quiet=1s" }];
+  await submit(cluster, [1, 2, 3, 4], texts);
+
+  for (const offset of [2, 1]) {
+    await cluster.submit(inNewChain(offset, 1, texts));
+    await cluster.settle();
+  }
+  await cluster.advance(1_000);
+
+  expect(await cluster.inputs()).toEqual(["[2]"]);
+});
+
+test("of two producers with one name, the one with lower offsets may have the last word", async () => {
+  const [cluster, texts] = [await GroupCluster.start(), { debounce: "quiet=1s" }];
+  await cluster.submit(inNewChain(900, 900, texts));
+  await cluster.settle();
+
+  const position = { source: "s", offset: 2, sentMs: 3, chainMs: 1, previous: 1 };
+  await cluster.submit(changeGroup(recordOf(2, texts), { position }));
+  await cluster.settle();
+  await cluster.advance(1_000);
+
+  expect(await cluster.inputs()).toEqual(["[2]"]);
+});
+
+test("the record that lets many others into a `replace` singleton reads few rows", async () => {
+  const [cluster, texts] = [await GroupCluster.start(1), { singleton: "replace" }];
+  const [partition] = cluster.plain.partitions as [TestPartition];
+  await submit(
+    cluster,
+    Array.from({ length: 100 }, (_, index) => index + 2),
+    texts,
+  );
+  const before = partition.misses;
+
+  await cluster.submit(recordOf(1, texts));
+
+  expect(partition.misses - before).toBeLessThan(10);
 });
 
 test("a record that is cancelled while it is held back is in no batch", async () => {
