@@ -123,7 +123,8 @@ function leavePlaceholder(
   if (!ruledLevels(turn.state.rules(), path).some(hasSlots)) return;
   const slotLevels = ofScope.reduce((levels, { ticket }) => levels | ticket.slotLevels, 0);
   const needs = { path, slotLevels, charge: [], nextLimit, minCost, isPlaceholder: true };
-  const ticket = { invocationId, number: 0, priority, kind: "again", ...needs } as const;
+  const kind = first.ticket.kind === "patient" ? "patient" : "again";
+  const ticket = { invocationId, number: 0, priority, kind, ...needs } as const;
   ask(turn, { ticket, purpose: "placeholder", permit: undefined }, { isForced: true });
 }
 

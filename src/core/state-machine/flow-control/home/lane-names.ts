@@ -82,7 +82,9 @@ export function deferralTag(depth: number, unit: string, count: number): string 
  * @param minCost of placeholders whose calls are deferred
  */
 export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[number]): string {
-  const tag = `next.${depth}.${ticket.priority}.${ticket.nextLimit?.replaceAll("/", "|")}`;
+  // Records have their own, or a backlog that no limit refuses would keep calls from their refusal.
+  const rank = ticket.kind === "patient" ? `${ticket.priority}p` : ticket.priority;
+  const tag = `next.${depth}.${rank}.${ticket.nextLimit?.replaceAll("/", "|")}`;
   return minCost === undefined ? tag : [tag, ...minCost].join(COST_MARK);
 }
 

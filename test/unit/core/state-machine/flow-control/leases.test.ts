@@ -8,7 +8,7 @@ import {
 } from "#core/model/index";
 import { ASK, acquire, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
-import { effectsOf } from "#fixtures/partition";
+import { effectsOf, repliesOf } from "#fixtures/partition";
 import { command, END, local, output, remote, suspend, target } from "#fixtures/partition-commands";
 
 /** The first lease with all of its jitter. */
@@ -45,6 +45,18 @@ async function answers(world: LimitPartitions, name: string) {
 
 describe("leases", () => {
   const rules = [limitRule("s", { concurrency: 2 }), limitRule("model", { concurrency: 1 })];
+
+  test("a client hears its refusal although records of its scope wait for the budget", async () => {
+    const spent = limitRule("model", { budgets: daily(10), refusesWhenSpent: true });
+    const world = await LimitPartitions.open([limitRule("s", { concurrency: 2 }), spent]);
+    const flow = { ...MODEL, cost: tokens(10) };
+    for (const name of "abcde") await callIn(world, "s", name, { ...flow, refusable: "never" });
+    await world.pass(LEASE_MS);
+
+    const answers = repliesOf(await callIn(world, "s", "client", flow));
+
+    expect(answers).toMatchObject([{ result: { failure: { code: 429 } } }]);
+  });
 
   test("a backlog leaves its scope to other calls, and stays there in order", async () => {
     const world = await LimitPartitions.open(rules);
