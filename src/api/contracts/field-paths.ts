@@ -111,7 +111,7 @@ function describeMissing({ typeName, fields }: DescMessage, step: string | numbe
   const names = fields.map(({ name }) => name);
   const missing = `${typeName} has no field ${quote(step)}`;
   const near = suggestKey(step.slice(0, STEP_LENGTH_MAX), names);
-  if (near !== undefined) return `${missing}. Did you mean ${near}?`;
+  if (near !== undefined) return `${missing}. The nearest is ${near}`;
   const some = names.slice(0, NAMED_FIELDS_MAX).join(", ");
   const more = names.length > NAMED_FIELDS_MAX ? ", …" : "";
   return `${missing}. Add it to the message${some && `, or name one of ${some}${more}`}`;

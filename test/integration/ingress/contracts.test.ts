@@ -160,7 +160,7 @@ test("templates read the calls by the contract, and a wrong one is named", async
 
   const said = await patch("--cost", "items={$.lines[0].count}", "--limit", "shop/{$.order_idd}");
 
-  expect(said).toContain('has no field "order_idd". Did you mean order_id?');
+  expect(said).toContain('has no field "order_idd". The nearest is order_id');
   await expect.poll(health).toContain("does not fit the contract");
   expect(await place([{ product: "tea" }])).toBe(3);
   expect(await place([{ product: "tea", count: 2 }])).toMatchObject({ orderId: "o1" });

@@ -90,7 +90,7 @@ test("a record of a scope whose key was destroyed is refused, and the others go 
   expect(heard.at(-1)).toBe("committed 2");
 });
 
-test("a record that a limit has no room for is sent again, unless it can never fit", async () => {
+test("a record that a limit refuses is named once, and the others go on", async () => {
   const { to, partitions } = await start();
   const codes = [undefined, 429, 400];
   const accepted: string[] = [];
@@ -110,8 +110,8 @@ test("a record that a limit has no room for is sent again, unless it can never f
 
   const heard = await send(to, [recordOf(0), recordOf(1), recordOf(2), recordOf(3)]);
 
-  expect(refusedIn(heard)).toEqual(["refused 2 INVALID_ARGUMENT"]);
-  expect([...new Set(accepted)]).toEqual(["0", "1", "3"]);
+  expect(refusedIn(heard)).toEqual(["refused 1 LIMIT_EXCEEDED", "refused 2 INVALID_ARGUMENT"]);
+  expect(accepted).toEqual(["0", "3"]);
 });
 
 test("a server of 0.1, which cuts the stream instead, holds up no other record either", async () => {

@@ -9,7 +9,7 @@ import { NodeProcess } from "#fixtures/node-process";
 import { Postgres } from "#fixtures/postgres";
 import { WAYS_IN, type WayIn } from "#runtime/calls/ways-in";
 import { askAdmin } from "../../compat/kafka/admin-calls.ts";
-import { encoder, INGRESS } from "../ingress/typed-client.ts";
+import { decoder, encoder, INGRESS } from "../ingress/typed-client.ts";
 import { serveWays, type Ways } from "./handlers.ts";
 import { sendSameCalls, type Way } from "./same-calls.ts";
 import * as senders from "./senders.ts";
@@ -94,6 +94,18 @@ test("calls by name obey the metadata, unless their message says otherwise", asy
   expect(ways.runsOf("named")).toEqual([1, 3, 4]);
   const codes = [(await output("acme")).error?.code, (await output("third")).error?.code];
   expect(codes).toEqual([undefined, status.NOT_FOUND]);
+});
+
+test("a send by name obeys the delay in its metadata", async () => {
+  const call = { target: { service: "Ways", handler: "scoped" } };
+  const message = encoder("stet.ingress.v1.SendRequest")({ call });
+
+  const sent = await senders.callGrpc(client, `/${INGRESS}/Send`, message, { "stet-delay": "1h" });
+
+  const [id] = Object.values(decoder("stet.ingress.v1.SendResponse")(sent.answer));
+  expect(await askAdmin(node.admin, `GET /stet/invocations/${id}`)).toMatchObject({
+    state: "scheduled",
+  });
 });
 
 test("a call over a limit ends with a reason of its own, and with the time to retry", async () => {

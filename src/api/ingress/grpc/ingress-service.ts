@@ -3,10 +3,11 @@
 import type { Operation } from "#base/operation";
 import { parseAwakeableId } from "#core/model/index";
 import type { CallReply } from "#runtime/submit/enter-call";
+import { findAsciiHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { type Call, type Maybe, type Payload, understand } from "./call-message.ts";
-import { readCallMetadata } from "./call-metadata.ts";
+import { METADATA, readCallMetadata } from "./call-metadata.ts";
 import type { UnaryAnswer } from "./grpc-format.ts";
 import { failureTrailers } from "./grpc-status.ts";
 import { ingressMessage } from "./ingress-message.ts";
@@ -56,7 +57,9 @@ export const INGRESS_METHODS = {
 
 function send(request: MethodRequest): Promise<UnaryAnswer> {
   const { call: sent = {}, ...start } = sendMessage.decode(request.received);
-  return call(request, sent, start);
+  const isTimed = (start.delay ?? start.time) !== undefined;
+  const { headers } = request.request.exchange;
+  return call(request, sent, isTimed ? start : { delay: findAsciiHeader(headers, METADATA.delay) });
 }
 
 async function call(

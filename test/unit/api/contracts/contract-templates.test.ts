@@ -198,7 +198,7 @@ describe("a template", () => {
 
 describe("the check against the contract", () => {
   test.each([
-    ["stet.limit", "{$.order_idd}", 'has no field "order_idd". Did you mean order_id?'],
+    ["stet.limit", "{$.order_idd}", 'has no field "order_idd". The nearest is order_id'],
     ["stet.limit", "{$.lines.count}", '"lines" is a list. Write an index such as [0]'],
     ["stet.limit", "{$.due.seconds}", '"due" is a single value. End the path there'],
     ["stet.limit", "{$.lines[0].isFree}", "false counts as missing"],
