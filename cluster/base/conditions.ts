@@ -1,4 +1,4 @@
-import type { ConditionCode, ConditionKind } from "./condition-table.ts";
+import type { ClusterConditionCode, ConditionKind } from "./condition-table.ts";
 
 /** What a condition is about. Two with the same code are two when any of these differs. */
 export interface ConditionSubject {
@@ -20,8 +20,8 @@ export interface ConditionFinding extends ConditionSubject {
 
 /** Something that is wrong now, in the words of the table. */
 export interface Condition extends ConditionSubject {
-  readonly code: ConditionCode;
-  readonly component: ConditionKind["component"] | "metadata";
+  readonly code: string;
+  readonly component: string;
   readonly severity: ConditionKind["severity"];
   readonly message: string;
   readonly action: string;
@@ -36,19 +36,19 @@ export interface Condition extends ConditionSubject {
  * may be repeated for every event: the log gets one line when a condition begins and one when it
  * ends, however often it is reported.
  */
-export interface Conditions {
+export interface Conditions<Code extends string = ClusterConditionCode> {
   /** Something is wrong; said again it only replaces `detail`. */
-  report(code: ConditionCode, finding?: ConditionFinding): void;
+  report(code: Code, finding?: ConditionFinding): void;
   /** It is no longer wrong; without effect when it was not. */
-  clear(code: ConditionCode, subject?: ConditionSubject): void;
+  clear(code: Code, subject?: ConditionSubject): void;
   /** Exactly these are wrong now: for code that regularly checks everything. */
-  replace(code: ConditionCode, findings: readonly ConditionFinding[]): void;
+  replace(code: Code, findings: readonly ConditionFinding[]): void;
   /** What is wrong now, critical ones first; of each code some. */
   list(): readonly Condition[];
 }
 
 /** For tools and tests: reports go nowhere. */
-export const UNHEARD_CONDITIONS: Conditions = {
+export const UNHEARD_CONDITIONS: Conditions<string> = {
   report: () => {},
   clear: () => {},
   replace: () => {},

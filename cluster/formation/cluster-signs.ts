@@ -1,4 +1,5 @@
 import type { Clock } from "#base/clock";
+import type { ClusterConditionCode } from "#base/condition-table";
 import type { Conditions } from "#base/conditions";
 import type { NodeIdentity } from "#transport";
 
@@ -38,7 +39,8 @@ export class ClusterSigns {
 
   /** The present sign and what to do, for people; undefined without one. */
   find(): string | undefined {
-    const lack = this.#conditions.list().find(({ code }) => code === "CERTIFICATE_MISSING");
+    const missing: ClusterConditionCode = "CERTIFICATE_MISSING";
+    const lack = this.#conditions.list().find(({ code }) => code === missing);
     if (lack !== undefined) return `${lack.message}. ${lack.action}`;
     const { text, atMs = 0 } = this.#last ?? {};
     return this.#clock.monotonicMs() - atMs < VALID_MS ? text : undefined;

@@ -1,4 +1,4 @@
-# From cluster/base/condition-table.ts: what a node itself says is wrong with it.
+# From src/core/conditions/condition-table.ts: the problems that nodes report.
 groups:
   - name: stet-conditions
     rules:

@@ -1,7 +1,7 @@
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { ClusterOptions } from "#cluster";
 import type { Tracer } from "#connectors/tracing/tracer";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { ContentCaches } from "#core/model/index";
 import type { StetConfiguration } from "#platform/config/index";
 import type { Metrics } from "#platform/telemetry/index";

@@ -5,7 +5,7 @@ import { adviceForAttempt, ERRORS } from "#core/errors/index";
 import { readSources } from "./source-files.ts";
 
 /** Where codes are declared; being listed there is no use. */
-const TABLES = /^src\/core\/errors\/|^cluster\/base\/(?:cluster-error|condition-table)\.ts$/;
+const TABLES = /^src\/core\/errors\/|^cluster\/base\/cluster-error\.ts$|\/condition-table\.ts$/;
 
 /** A refusal that names a status instead of a code. */
 const BARE_STATUS = /(?:Error|Answer)\(\s*[45]\d\d\b/;

@@ -5,8 +5,8 @@
  * a folder imports those to its left. A wing without a list is one folder.
  */
 const WINGS: Readonly<Record<string, string>> = {
-  core: `errors messages model filter-words service-protocol journal state-machine records schedules
-    api-types cluster-status`,
+  core: `errors conditions messages model filter-words service-protocol journal state-machine
+    records schedules api-types cluster-status`,
   platform:
     "version.ts v8-flags.ts parse-date.ts outbound config telemetry http2 listener aws " +
     "object-store documents",

@@ -3,9 +3,9 @@ import { operatingSystem } from "#async/operating-system";
 import { withTimeout } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import type { Clock } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { ServerError } from "#core/errors/index";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import {

@@ -1,7 +1,7 @@
 /** Describes the state of backups for conditions, metrics and `/health`. */
-import type { Conditions } from "#base/conditions";
 import { formatDuration } from "#base/duration";
 import type { BackupStatus } from "#core/api-types/backups";
+import type { Conditions } from "#core/conditions/condition-table";
 
 /** Backups in `/health`. Anyone may read that, so it does not say where they are. */
 export interface BackupHealth {

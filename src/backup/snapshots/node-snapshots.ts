@@ -1,10 +1,10 @@
 /** Puts together the parts that export snapshots. A node loads it only with a destination. */
 
 import type { Clock, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { Cluster } from "#cluster";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
 import type { StetConfiguration } from "#platform/config/index";
 import type { KeptCopies } from "#platform/documents/document-copies";

@@ -1,5 +1,5 @@
-import type { Conditions } from "#base/conditions";
 import { formatDuration } from "#base/duration";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { StrayNode } from "./folder-check.ts";
 import type { ExportTrouble } from "./snapshot-exporter.ts";
 

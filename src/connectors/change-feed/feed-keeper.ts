@@ -2,9 +2,9 @@
 
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { KafkaSender } from "#connectors/kafka/index";
+import type { Conditions } from "#core/conditions/condition-table";
 import { hasCode } from "#core/errors/index";
 import type { ChangeLogHead } from "#core/state-machine/index";
 import { type ExportTask, isUrgent, lastDueMs } from "./export-files.ts";

@@ -1,6 +1,6 @@
 import type { ScheduledCall } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import { revealedJson } from "#base/secret";
+import type { Conditions } from "#core/conditions/condition-table";
 import { serviceBucketOf } from "#core/model/index";
 import { Reading, type ReadingOptions, type ReadingReport } from "./reading.ts";
 import type { SourceKind } from "./source.ts";

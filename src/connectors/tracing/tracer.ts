@@ -1,8 +1,8 @@
 /** OpenTelemetry traces of invocations. A node loads this folder only if it has a collector. */
 import type { Clock, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { InvocationId, InvocationMetadata } from "#core/model/index";
 import type { WayOut } from "#platform/outbound/bounded-request";
 import type { CallTracer } from "#runtime/calls/call-tracer";

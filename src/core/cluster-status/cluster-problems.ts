@@ -1,8 +1,8 @@
 /** What is wrong with a cluster, in the words of the table of conditions. */
-import { CONDITION_KINDS } from "#base/condition-table";
 import { type Condition, describeSubject } from "#base/conditions";
 import { plural } from "#base/plural";
 import type { NodeReport, PartitionReply, StatusNodeReply, StatusReply } from "#cluster";
+import { CONDITION_KINDS, type ConditionCode } from "#core/conditions/condition-table";
 import { formatIds, METADATA_PARTITION } from "./count-partitions.ts";
 
 /** Something that is wrong, and what to do about it where that is known. */
@@ -88,7 +88,7 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
     if (isAlive && report?.isStarting === true) add(node, " is starting, and takes no calls yet");
     for (const condition of (isAlive ? report?.conditions : undefined) ?? []) {
       // Partitions without a leader are known from all reports together.
-      if (condition.code === "PARTITION_WITHOUT_LEADER") continue;
+      if (condition.code === ("PARTITION_WITHOUT_LEADER" satisfies ConditionCode)) continue;
       add(node, describeCondition(condition), condition.action);
     }
   }

@@ -1,6 +1,7 @@
 import type { StatusReply } from "#cluster";
 import type { BackupFacts } from "#core/api-types/backups";
 import type { PauseView } from "#core/api-types/server";
+import type { ConditionCode } from "#core/conditions/condition-table";
 import { type ClusterProblem, findNotices, findProblems } from "./cluster-problems.ts";
 import { countPartitions, type PartitionCounts } from "./count-partitions.ts";
 
@@ -24,7 +25,9 @@ export async function findPause(
   ask: (service: "cluster.held") => Promise<Pick<ClusterView, "pause">>,
 ): Promise<Pick<ClusterView, "pause">> {
   const conditions = nodes.flatMap(({ report }) => report?.conditions ?? []);
-  const isPaused = conditions.some(({ code }) => code === "CLUSTER_PAUSED");
+  const isPaused = conditions.some(
+    ({ code }) => code === ("CLUSTER_PAUSED" satisfies ConditionCode),
+  );
   return isPaused ? await ask("cluster.held").catch(() => ({})) : {};
 }
 

@@ -1,6 +1,6 @@
-import { CONDITION_KINDS } from "#base/condition-table";
-import { type ConditionFinding, type Conditions, describeSubject } from "#base/conditions";
+import { type ConditionFinding, describeSubject } from "#base/conditions";
 import type { Logger } from "#base/logger";
+import { CONDITION_KINDS, type Conditions } from "#core/conditions/condition-table";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 
 type Code = "VALUE_UNREADABLE" | "STREAM_OUTSIDE_SCOPE";

@@ -1,8 +1,7 @@
 /** Checks a node regularly, and reports its problems as conditions. */
-import type { ConditionCode } from "#base/condition-table";
-import type { Conditions } from "#base/conditions";
 import { msToNextSecond } from "#base/next-second";
 import type { Cluster } from "#cluster";
+import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
 import type { ScheduleTrouble } from "#core/model/index";
 import type { InvokerStatistics, NodeInvoker } from "#runtime/invoker/index";
 import type { NodeWorld } from "../world.ts";

@@ -1,6 +1,5 @@
 /** Notices deployments that cannot be reached, or with which the server gets nowhere. */
-import type { ConditionCode } from "#base/condition-table";
-import type { Conditions } from "#base/conditions";
+import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
 import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
 import type { FinishedAttempt, InvokerObserver } from "#runtime/invoker/index";
 

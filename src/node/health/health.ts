@@ -1,10 +1,11 @@
 /** What the node says about its health. */
 
 import type { BackupHealth } from "#backup/backups/watch-backups";
-import { CONDITION_KINDS, type ConditionCode, type ConditionKind } from "#base/condition-table";
+import type { ConditionKind } from "#base/condition-table";
 import { type Condition, splitNotices } from "#base/conditions";
 import { formatDuration } from "#base/duration";
 import type { Cluster } from "#cluster";
+import { CONDITION_KINDS } from "#core/conditions/condition-table";
 
 /** Something that is wrong, as `/health` says it. */
 export interface HealthProblem {
@@ -14,7 +15,7 @@ export interface HealthProblem {
   readonly node_id?: string;
   readonly deployment_id?: string;
   readonly setting?: string;
-  readonly code: ConditionCode;
+  readonly code: string;
   readonly severity: Condition["severity"];
   readonly message: string;
   /** What to do about it. */
@@ -108,11 +109,11 @@ export function readHealth(sources: HealthSources): NodeHealth {
   };
 }
 
-const KINDS: Readonly<Record<ConditionCode, ConditionKind>> = CONDITION_KINDS;
+const KINDS: Readonly<Record<string, ConditionKind>> = CONDITION_KINDS;
 
 /** Whether the node can do its work: what a probe wants to know. */
 export function isFit({ status, problems }: NodeHealth): boolean {
-  return status === "Alive" && problems.every(({ code }) => KINDS[code].isNodeUnfit !== true);
+  return status === "Alive" && problems.every(({ code }) => KINDS[code]?.isNodeUnfit !== true);
 }
 
 function printConditions(all: readonly Condition[]): Pick<NodeHealth, "problems" | "notices"> {

@@ -4,7 +4,7 @@ import { performance } from "node:perf_hooks";
 import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 import { operatingSystem } from "#async/operating-system";
-import type { Conditions } from "#base/conditions";
+import type { Conditions } from "#core/conditions/condition-table";
 
 /** What the process has, and what it uses. Fields are missing where the system does not tell. */
 export interface ProcessReadings {

@@ -1,8 +1,9 @@
 /** Connects what components report to the metrics of the node. */
 
 import type { IngressMetrics, RequestOutcome } from "#api/ingress/index";
-import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
+import { UNHEARD_CONDITIONS } from "#base/conditions";
 import type { ClusterOptions, Metadata, RaftMetrics } from "#cluster";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { Metrics } from "#platform/telemetry/index";
 import type { AttemptMode, InvokerObserver } from "#runtime/invoker/index";
 import type { PartitionMetrics, RoutingObserver } from "#runtime/partition/index";

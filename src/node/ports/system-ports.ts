@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 import type { Admin } from "#api/admin/index";
 import type { Ingress } from "#api/ingress/index";
-import type { Conditions } from "#base/conditions";
 import type { NodeTransport } from "#cluster";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { PortServers } from "#platform/listener/connection-server";
 import { HttpServer } from "#platform/listener/http-server";
 import { unread } from "#platform/listener/http2-connection";

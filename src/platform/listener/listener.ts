@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { operatingSystem } from "#async/operating-system";
-import type { Conditions } from "#base/conditions";
+import type { Conditions } from "#core/conditions/condition-table";
 import { ClientCounts, clientOf } from "./client-counts.ts";
 import { type ClientCertificate, type ConnectionFacts, readFacts } from "./connection-facts.ts";
 import type { PortServers, Protocol } from "./connection-server.ts";

@@ -1,14 +1,18 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
-import { CONDITION_KINDS, type ConditionCode, type ConditionKind } from "#base/condition-table";
+import type { ConditionKind } from "#base/condition-table";
 import {
   type Condition,
   type ConditionFinding,
   type ConditionSubject,
-  type Conditions,
   describeSubject,
 } from "#base/conditions";
 import { parseDurationMs } from "#base/duration";
 import type { Logger } from "#base/logger";
+import {
+  CONDITION_KINDS,
+  type ConditionCode,
+  type Conditions,
+} from "#core/conditions/condition-table";
 
 export interface ConditionRegistryOptions {
   readonly clock: Clock;

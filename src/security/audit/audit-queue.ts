@@ -1,7 +1,7 @@
 import { sleep, withTimeout } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { AuditBatch, AuditEntry, BegunChange } from "#core/state-machine/index";
 
 export interface AuditQueueOptions {

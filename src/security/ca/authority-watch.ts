@@ -1,6 +1,6 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { AccessFolder } from "./access-folder.ts";
 import { readAuthorities } from "./authorities.ts";
 

@@ -1,5 +1,5 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
+import type { Conditions } from "#core/conditions/condition-table";
 
 /** Options of `watchAuthorityKey`. */
 export interface KeyWatchOptions {

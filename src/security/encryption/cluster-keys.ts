@@ -1,11 +1,11 @@
 import { sleep } from "#async/sleep";
 import { assertPresent } from "#base/assert";
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { Membership, NodeCalls } from "#cluster";
 import type { DestructionReport, KeyReport } from "#core/api-types/operators";
+import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
 import { findValueProblem } from "#core/model/scope-name";
 import { allows } from "#core/records/formats";

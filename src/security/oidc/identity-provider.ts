@@ -1,7 +1,7 @@
 import { createLocalJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from "jose";
 import type { AuthorizationServer } from "oauth4webapi";
 import type { Clock } from "#base/clock";
-import type { Conditions } from "#base/conditions";
+import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
 import { type Addressee, forOthers, isFor, spellingsOf, withoutSlash } from "./addressee.ts";
 import { describeClaim, quote } from "./claims.ts";

@@ -1,7 +1,7 @@
 /** Lets identity providers say who asks. Loaded only by nodes that know some. */
 import type { Clock } from "#base/clock";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import type { Authenticator } from "#security/auth/identity";
 import type { FindProviderToken } from "#security/auth/without-credentials";

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
+import type { Conditions } from "#core/conditions/condition-table";
 import { splitCertificates } from "#security/ca/authorities";
 import { findEnding } from "./chain.ts";
 import {

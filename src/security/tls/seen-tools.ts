@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
-import type { Conditions } from "#base/conditions";
+import type { Conditions } from "#core/conditions/condition-table";
 import type { Revocations } from "./revocations.ts";
 import { isForClientsOnly, namesOf } from "./trust.ts";
 

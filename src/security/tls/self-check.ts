@@ -2,8 +2,8 @@
 import { isIPv6, type Socket } from "node:net";
 import { duplexPair } from "node:stream";
 import { createServer, type TLSSocket } from "node:tls";
-import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
+import type { Conditions } from "#core/conditions/condition-table";
 import { trustSystemCertificates } from "#platform/outbound/index";
 import type { Certificates } from "./certificates.ts";
 import { type Credentials, tlsOptionsOf } from "./credentials.ts";

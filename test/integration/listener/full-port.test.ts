@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
+import { UNHEARD_CONDITIONS } from "#base/conditions";
+import type { Conditions } from "#core/conditions/condition-table";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import { defaultReply } from "../../unit/api/ingress/support.ts";

@@ -1,8 +1,9 @@
 import { decodeJwt } from "jose";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ALL_ROUTES } from "#api/admin/index";
-import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
+import { UNHEARD_CONDITIONS } from "#base/conditions";
 import { Secret } from "#base/secret";
+import type { Conditions } from "#core/conditions/condition-table";
 import {
   AUDIENCE,
   type LocalIdentityProvider,

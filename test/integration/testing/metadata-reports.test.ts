@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { CONDITION_KINDS, type ConditionCode } from "#base/condition-table";
 import type { ClusterOverview } from "#core/api-types/server";
+import { CONDITION_KINDS, type ConditionCode } from "#core/conditions/condition-table";
 import { RestateContainer, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 

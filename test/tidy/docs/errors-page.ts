@@ -1,4 +1,5 @@
-import { CONDITION_KINDS, type ConditionKind } from "#base/condition-table";
+import type { ConditionKind } from "#base/condition-table";
+import { CONDITION_KINDS } from "#core/conditions/condition-table";
 import { ACCESS_ERRORS } from "#core/errors/access-errors";
 import { BOARD_ERRORS } from "#core/errors/board-errors";
 import { CALL_ERRORS } from "#core/errors/call-errors";

@@ -3,11 +3,12 @@ import { writeFileSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { CONDITION_KINDS, type ConditionKind } from "#base/condition-table";
+import type { ConditionKind } from "#base/condition-table";
+import { CONDITION_KINDS } from "#core/conditions/condition-table";
 import { readDeployFile } from "../../fixtures/deploy/files.ts";
 
 const FILE = "monitoring/condition-alerts.yaml";
-const HEADER = `# From cluster/base/condition-table.ts: what a node itself says is wrong with it.
+const HEADER = `# From src/core/conditions/condition-table.ts: the problems that nodes report.
 groups:
   - name: stet-conditions
     rules:

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { ConditionCode } from "#base/condition-table";
-import type { ConditionFinding, Conditions } from "#base/conditions";
+import type { ConditionFinding } from "#base/conditions";
 import type { Cluster, ReplicaStatus } from "#cluster";
+import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
 import { findClockDifference } from "#node/health/clock-conditions";
 import { reportCluster, reportInvoker, reportSchedules } from "#node/health/conditions";
 import { watchAttempts } from "#node/health/deployment-conditions";

@@ -58,7 +58,7 @@ export function nodeFamilies(registry: Registry) {
       ["peer"],
     ),
     peerCalls: registry.readCounter("stet_peer_calls_total", "Calls to another node.", ["peer"]),
-    /** Labels: code and severity, as in the table of `cluster/base/condition-table.ts`. */
+    /** Labels: code and severity, as in the table of `src/core/conditions/condition-table.ts`. */
     conditions: registry.readGauge(
       "stet_condition",
       "What is wrong now, counted by code; 0 while it is well.",

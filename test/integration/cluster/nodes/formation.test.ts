@@ -1,7 +1,7 @@
 // How nodes find together, over real connections. What they report is noted as it is reported.
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { ConditionCode } from "#base/condition-table";
+import type { ClusterConditionCode } from "#base/condition-table";
 import type { ConditionFinding, Conditions } from "#base/conditions";
 import type { ClusterOptions } from "#cluster";
 import { decodeNodes, NODES_DOCUMENT } from "../../../../cluster/membership/nodes-document.ts";
@@ -18,14 +18,14 @@ afterEach(async () => {
 });
 
 class NotedConditions implements Conditions {
-  readonly details = new Map<ConditionCode, string | undefined>();
-  report(code: ConditionCode, { detail }: ConditionFinding = {}): void {
+  readonly details = new Map<ClusterConditionCode, string | undefined>();
+  report(code: ClusterConditionCode, { detail }: ConditionFinding = {}): void {
     this.details.set(code, detail);
   }
-  clear(code: ConditionCode): void {
+  clear(code: ClusterConditionCode): void {
     this.details.delete(code);
   }
-  replace(code: ConditionCode, [first]: readonly ConditionFinding[]): void {
+  replace(code: ClusterConditionCode, [first]: readonly ConditionFinding[]): void {
     if (first === undefined) this.clear(code);
     else this.report(code, first);
   }

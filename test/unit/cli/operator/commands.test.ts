@@ -3,9 +3,8 @@
 
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { CONDITION_KINDS } from "#base/condition-table";
-
 import type { PartitionReply } from "#cluster";
+import { CONDITION_KINDS } from "#core/conditions/condition-table";
 import { type Call, node, partition, refuse, replica, runCommand, status } from "./fake-cluster.ts";
 
 const nodes = [node(1), node(2), node(3)];

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { CONDITION_KINDS } from "#base/condition-table";
 import type { Logger } from "#base/logger";
+import { CONDITION_KINDS } from "#core/conditions/condition-table";
 import { ConditionRegistry } from "#platform/telemetry/condition-registry";
 
 /** A registry under a clock that the test moves, and what it logs. */

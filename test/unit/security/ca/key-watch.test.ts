@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { systemScheduler } from "#async/timers";
-import type { Conditions } from "#base/conditions";
+import type { Conditions } from "#core/conditions/condition-table";
 import { watchAuthorityKey } from "#security/ca/key-watch";
 
 test.each([
