@@ -20,6 +20,8 @@ export interface ScheduleReply {
   readonly name: string;
   readonly state: "active" | "paused" | "stopped" | "finished";
   readonly sentence: string;
+  /** Says why `next` is null, and is null otherwise. Nodes of 0.4.0 leave it out. */
+  readonly idle_reason?: string | null;
   readonly when: string;
   readonly next: string | null;
   readonly paused_at: string | null;

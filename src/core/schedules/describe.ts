@@ -30,6 +30,8 @@ export function describeTiming({ timing }: ScheduleDefinition): string {
   }
 }
 
+const OVER = "over: nothing is due any more";
+
 /** What it does now, and waits for. */
 export function describeSchedule(status: ScheduleStatus): string {
   const { pause, next, backfill, running, waiting, failuresInRow, results } = status;
@@ -49,7 +51,19 @@ export function describeSchedule(status: ScheduleStatus): string {
     ...(backfill === undefined ? [] : [`calls for the past, now ${seconds(backfill.dueMs)}`]),
     ...(next === undefined ? [] : [`next at ${seconds(next.dueMs)}`]),
   ];
-  return parts.length === 0 ? "over: nothing is due any more" : parts.join(", ");
+  return parts.length === 0 ? OVER : parts.join(", ");
+}
+
+/** Says why no call is due, without the text of the last error. Undefined if a call is due. */
+export function describeIdleReason(status: ScheduleStatus): string | undefined {
+  const { pause, next, failuresInRow } = status;
+  const failures = `${count(failuresInRow, "failure")} in a row`;
+  if (pause?.reason === "failures") return `paused after ${failures}`;
+  if (pause !== undefined) return describeSchedule(status);
+  if (next !== undefined) return undefined;
+  if (failuresInRow > 0) return failures;
+  const sentence = describeSchedule(status);
+  return sentence === OVER ? "over" : sentence;
 }
 
 function count(number: number, what: string): string {

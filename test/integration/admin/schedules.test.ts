@@ -242,6 +242,7 @@ test("one that keeps failing pauses, says why, and goes on when it is resumed", 
   const read = async () => (await request("GET", "/stet/schedules/printer")).json;
   await until(async () => (await read()).state === "stopped");
   expect((await read()).sentence).toBe("paused after 2 failures in a row: [500] out of paper");
+  expect((await read()).idle_reason).toBe("paused after 2 failures in a row");
   await until(async () => {
     const health = await fetch(`${node.node}/health`).then((response) => response.json());
     return JSON.stringify(health).includes("SCHEDULE_STOPPED");

@@ -11,7 +11,13 @@ import {
   type ScheduleRun,
   type ScheduleStatus,
 } from "#core/model/index";
-import { describeSchedule, describeTiming, nextDueOf, stateOf } from "#core/schedules/index";
+import {
+  describeIdleReason,
+  describeSchedule,
+  describeTiming,
+  nextDueOf,
+  stateOf,
+} from "#core/schedules/index";
 import type { ScheduleBody } from "./schedule-body.ts";
 
 const DAY_MS = 86_400_000;
@@ -83,6 +89,7 @@ export function printSchedule(status: ScheduleStatus): ScheduleReply {
     name: definition.name,
     state: stateOf(status),
     sentence: describeSchedule(status),
+    idle_reason: describeIdleReason(status) ?? null,
     when: describeTiming(definition),
     next: next === undefined || pause !== undefined ? null : formatTime(next.dueMs),
     paused_at: pause === undefined ? null : formatTime(pause.atMs),

@@ -84,8 +84,8 @@ export function SchedulePanel({ name, onChange }: PanelProps) {
 }
 
 /** When it is due, or why it is not. */
-function Answer({ next, sentence }: ScheduleReply) {
-  const [reason = ""] = sentence.split(": ");
+function Answer({ next, sentence, idle_reason }: ScheduleReply) {
+  const reason = idle_reason ?? sentence;
   if (next === null) return <p>{visible(reason.charAt(0).toUpperCase() + reason.slice(1))}.</p>;
   return (
     <p>

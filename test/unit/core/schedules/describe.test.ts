@@ -1,7 +1,7 @@
 // What is said of a schedule in a sentence.
 import { expect, test } from "vitest";
 import type { ScheduleStatus } from "#core/model/index";
-import { describeSchedule } from "#core/schedules/index";
+import { describeIdleReason, describeSchedule } from "#core/schedules/index";
 import { schedule } from "#fixtures/partition-commands";
 
 const REST = {
@@ -30,4 +30,17 @@ test.each([
   ],
 ])("%o", (change, sentence) => {
   expect(describeSchedule({ ...REST, ...change } as unknown as ScheduleStatus)).toBe(sentence);
+});
+
+const failed = { failuresInRow: 2, results: [{ outcome: "failed", reason: "[500] no" }] };
+
+test.each([
+  [failed, undefined],
+  [{ next: undefined }, "over"],
+  [{ next: undefined, running: [run] }, "1 call under way"],
+  [{ ...failed, next: undefined }, "2 failures in a row"],
+  [{ ...failed, pause: { atMs: 0, reason: "failures" } }, "paused after 2 failures in a row"],
+  [{ pause: { atMs: 0, reason: "operator" } }, "paused since 1970-01-01T00:00:00Z"],
+])("the reason why no call is due: %o", (change, reason) => {
+  expect(describeIdleReason({ ...REST, ...change } as unknown as ScheduleStatus)).toBe(reason);
 });
