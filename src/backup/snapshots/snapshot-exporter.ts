@@ -4,7 +4,8 @@ import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { historyOf, type SnapshotSource } from "#cluster";
-import { hasCode, ServerError } from "#core/errors/index";
+import { hasCode } from "#core/errors/index";
+import { notLeader } from "#runtime/partition/inspection/leader-question";
 import type { Archive } from "./cluster-archive.ts";
 import type { SnapshotMetrics } from "./export-metrics.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
@@ -374,12 +375,6 @@ async function* checked(
     assertCurrent();
     yield chunk;
   }
-}
-
-function notLeader(partitionId: number): ServerError {
-  return new ServerError("PARTITION_NOT_LEADER", `Partition ${partitionId} is led elsewhere`, {
-    details: { partitionId, leaderHint: undefined },
-  });
 }
 
 function pauseMs(failures: number): number {

@@ -2,6 +2,7 @@
 import { assert } from "#base/assert";
 import {
   type Failure,
+  failureOf,
   type InvocationId,
   type InvocationStatus,
   isWorkflowRun,
@@ -178,9 +179,9 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
 
 function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
   const { cause, message, retryAfterMs } = refusal;
-  if (cause === "cost") return { code: 400, message, metadata: undefined, stacktrace: undefined };
+  if (cause === "cost") return failureOf(400, message);
   const seconds = `${Math.ceil(retryAfterMs / 1_000)}`;
-  return { code: 429, message, metadata: [[RETRY_AFTER, seconds]], stacktrace: undefined };
+  return { ...failureOf(429, message), metadata: [[RETRY_AFTER, seconds]] };
 }
 
 /** Lets a send wait until a limit has taken or refused its invocation; false if that is decided. */

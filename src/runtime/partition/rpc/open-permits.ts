@@ -1,17 +1,16 @@
 /** The permits that the beginning of a journal has acquired and not released. */
 import {
-  COMMAND_TYPES,
   decodeNotification,
   type JournalEntry,
   LIMITS_SERVICE,
   NOTIFICATION_TYPES,
   PRIORITIES,
 } from "#core/model/index";
-import { decodeCommand } from "#core/service-protocol/index";
 import type { Permit } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { readPermitRequest } from "#runtime/invoker/index";
 import type { PartitionRequest } from "../client.ts";
+import { decodeCall } from "./decode-call.ts";
 
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
@@ -40,16 +39,14 @@ export function findOpenPermits(
   return [...open.values()];
 }
 
-function readPermitCall({ type, body, appendedAtMs }: JournalEntry) {
-  if (type !== COMMAND_TYPES.call && type !== COMMAND_TYPES.oneWayCall) return undefined;
-  const command = decodeCommand(type, body);
-  if (command?.kind !== "call" && command?.kind !== "one-way-call") return undefined;
-  if (command.request.service !== LIMITS_SERVICE) return undefined;
+function readPermitCall(entry: JournalEntry) {
+  const command = decodeCall(entry);
+  if (command?.request.service !== LIMITS_SERVICE) return undefined;
   if (command.kind === "call") {
     const { request, completionId } = command;
     return { request: readPermitRequest(request, "call").request, completionId };
   }
-  const mode = command.invokeTimeMs > appendedAtMs ? "delayed" : "send";
+  const mode = command.invokeTimeMs > entry.appendedAtMs ? "delayed" : "send";
   return { request: readPermitRequest(command.request, mode).request, completionId: undefined };
 }
 

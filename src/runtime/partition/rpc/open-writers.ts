@@ -1,6 +1,5 @@
 /** The writers of streams that the beginning of a journal has opened and not ended. */
 import {
-  COMMAND_TYPES,
   decodeNotification,
   formatStreamAddress,
   type InvocationId,
@@ -9,11 +8,11 @@ import {
   STREAMS_SERVICE,
   type StreamRequest,
 } from "#core/model/index";
-import { decodeCommand } from "#core/service-protocol/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { PartitionRequest } from "../client.ts";
+import { decodeCall } from "./decode-call.ts";
 
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
@@ -42,10 +41,9 @@ export function findOpenWriters(
     scopeRule: (pinned || schema.resolveHandler(service, handler))?.scopeRule,
   };
   const open = new Map<string, StreamRequest>();
-  for (const { type, body } of entries.slice(0, from + 1)) {
-    if (type !== COMMAND_TYPES.call && type !== COMMAND_TYPES.oneWayCall) continue;
-    const command = decodeCommand(type, body);
-    if (command?.kind !== "call" && command?.kind !== "one-way-call") continue;
+  for (const entry of entries.slice(0, from + 1)) {
+    const command = decodeCall(entry);
+    if (command === undefined) continue;
     const calleeId = calleeIds.get(command.invocationIdCompletionId);
     const { request } = command;
     if (request.service !== STREAMS_SERVICE || calleeId === undefined) continue;
