@@ -1,5 +1,5 @@
-import { decodeJson } from "#base/json-bytes";
 import { hasCode, ServerError } from "#core/errors/index";
+import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { BackupHost } from "./backup-host.ts";
@@ -34,10 +34,11 @@ export class LeaderCall<Request, Answer> {
     partitionId: number,
     request: Request,
   ): Promise<Answer> {
-    const bytes = await partitions.inspect({ partitionId, name: this.#name, request });
-    const { value, error } = decodeJson<{ value: Answer; error?: ServerError }>(
-      bytes ?? new Uint8Array(0),
-    );
+    const { value, error } = await askLeader<{ value: Answer; error?: ServerError }>(partitions, {
+      partitionId,
+      name: this.#name,
+      request,
+    });
     if (error !== undefined) throw new ServerError(error.code, error.message);
     return value;
   }

@@ -1,10 +1,10 @@
-import { decodeJson } from "#base/json-bytes";
 import type { ListedObject, ObjectList } from "#core/api-types/object-lists";
 import { ServerError } from "#core/errors/index";
 import { scopePartitionKey, splitInstance } from "#core/model/index";
 import type { IndexField } from "#core/model/object-settings";
 import { findValueProblem } from "#core/model/scope-name";
 import type { PartitionInspection } from "#runtime/partition/index";
+import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/index-keys";
 import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
 import { comparePositions, countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
@@ -81,7 +81,7 @@ export class ObjectLists {
       this.#askedCount++;
       try {
         const question = { partitionId, name: LIST_INSPECTOR, request: { ...query, space } };
-        return decodeJson((await this.#options.partitions.inspect(question)) as Uint8Array);
+        return await askLeader(this.#options.partitions, question);
       } finally {
         this.#askedCount--;
       }

@@ -1,6 +1,5 @@
 /** The step between a numbered record and its partition, for `Ingest` and for subscriptions. */
 import type { Clock } from "#base/clock";
-import { decodeJson } from "#base/json-bytes";
 import { hashOfText } from "#core/model/call-template";
 import {
   type CallGroup,
@@ -17,6 +16,7 @@ import {
   wasRefused,
 } from "#core/state-machine/index";
 import type { Inspector, PartitionInspection } from "#runtime/partition/index";
+import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
 /** The partitions as the gate needs them; `PartitionHost` is one. */
@@ -137,8 +137,7 @@ export class RecordGate {
 
   async #statusOf(id: InvocationId): Promise<IdStatus> {
     const partitionId = this.#partitions.partitionOf(id);
-    const answer = await this.#partitions.inspect({ partitionId, name: INSPECTOR, request: id });
-    return decodeJson<IdStatus>(answer as Uint8Array);
+    return await askLeader(this.#partitions, { partitionId, name: INSPECTOR, request: id });
   }
 
   #recentOf(key: string | undefined): Admitted | undefined {

@@ -1,5 +1,6 @@
 /** Questions about a partition that are worked out where it is led, so that only answers travel. */
 
+import { decodeJson } from "#base/json-bytes";
 import type { InvocationId } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
@@ -48,6 +49,17 @@ export interface PartitionInspection {
   partitionOfKey(partitionKey: bigint): number;
   /** Resolves with undefined if there is nothing; rejects like other requests to partitions. */
   inspect(request: InspectionRequest & Patience): Promise<Uint8Array | undefined>;
+}
+
+/**
+ * Sends a request to an inspector on the partition's leader, and decodes its JSON answer. The
+ * inspector must always return a value: call `inspect` for one that returns bytes or undefined.
+ */
+export async function askLeader<Answer>(
+  partitions: Pick<PartitionInspection, "inspect">,
+  request: InspectionRequest & Patience,
+): Promise<Answer> {
+  return decodeJson<Answer>((await partitions.inspect(request)) ?? new Uint8Array(0));
 }
 
 /** Rejects with `PARTITION_NOT_LEADER` also while the node is not ready to answer. */

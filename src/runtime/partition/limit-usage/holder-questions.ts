@@ -1,12 +1,11 @@
 /** Asks homes who holds their slots and runs for their groups, and asks what those calls do. */
-import { decodeJson } from "#base/json-bytes";
 import type { SlotHolder } from "#core/api-types/limits";
 import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
 import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
 import { takesTurns } from "#core/state-machine/flow-control/limits";
 import { homeOf } from "#core/state-machine/flow-control/tickets";
-import type { Inspector, PartitionInspection } from "../inspection/inspectors.ts";
+import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
 import { type CallContext, type CallQuery, type CallStatus, readCalls } from "./call-status.ts";
 import { type GroupPlace, readGroupPlaces, type Seat } from "./group-place.ts";
 import { askPages, type Homes } from "./limit-questions.ts";
@@ -74,7 +73,7 @@ async function askEach<Item, Row>(
   const byPartition = Map.groupBy(items, (item) => homes.partitionOf(ownerOf(item)));
   const answers = Array.from(byPartition, async ([partitionId, own]) => {
     const question = { partitionId, name, request: requestOf(own), patienceMs: PATIENCE_MS };
-    return decodeJson<readonly Row[]>((await homes.inspect(question)) as Uint8Array);
+    return await askLeader<readonly Row[]>(homes, question);
   });
   return (await Promise.all(answers)).flat();
 }

@@ -1,6 +1,5 @@
 /** What the homes of limits are asked, and how they answer. */
 import type { Clock } from "#base/clock";
-import { decodeJson } from "#base/json-bytes";
 import type { LevelUse, LimitPlace } from "#core/api-types/limits";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
@@ -13,7 +12,7 @@ import { takesTurns } from "#core/state-machine/flow-control/limits";
 import { homeOf, levelsOf, rootOf, type Ticket } from "#core/state-machine/flow-control/tickets";
 import type { PartitionRule, PartitionState } from "#core/state-machine/index";
 import { QUEUED } from "#runtime/partition-store/limit-rows";
-import type { Inspector, PartitionInspection } from "../inspection/inspectors.ts";
+import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
 import { type Page, type ReadHome, readLevels } from "./level-use.ts";
 import { type Home, placeOf } from "./ticket-place.ts";
 import { TurnForecast } from "./turn-forecast.ts";
@@ -109,8 +108,7 @@ export async function* askPages<Row>(
 ): AsyncIterable<readonly Row[]> {
   for (const partitionId of partitionIds) {
     for (let after: string | null = ""; after !== null; ) {
-      const answer = await homes.inspect({ partitionId, name, request: after });
-      const page: Page<Row> = decodeJson(answer as Uint8Array);
+      const page: Page<Row> = await askLeader(homes, { partitionId, name, request: after });
       yield page.rows;
       after = page.next;
     }
@@ -135,8 +133,10 @@ export async function askPlaces(
   const asked = Array.from(byHome, async ([partitionId, members]) => {
     const question = { partitionId, name: PLACES, request: members.map(ticketName) };
     try {
-      const answer = await homes.inspect({ ...question, patienceMs: PLACE_PATIENCE_MS });
-      return decodeJson<[string, LimitWaitRow][]>(answer as Uint8Array);
+      return await askLeader<[string, LimitWaitRow][]>(homes, {
+        ...question,
+        patienceMs: PLACE_PATIENCE_MS,
+      });
     } catch (error) {
       if (error instanceof ServerError) return [];
       throw error;

@@ -1,8 +1,7 @@
 /** Samples the limits whose homes this node leads. */
 import type { Clock } from "#base/clock";
-import { decodeJson } from "#base/json-bytes";
 import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limits";
-import type { Inspector } from "../inspection/inspectors.ts";
+import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import { type Page, readLevels } from "./level-use.ts";
 import { homesIn } from "./limit-questions.ts";
@@ -92,15 +91,19 @@ export class LimitWatch {
     const first = Math.floor(this.#clock.nowMs() / HISTORY_STEP_MS) - HISTORY_STEPS + 1;
     const answers = await Promise.allSettled(
       homesIn(this.#host).map((partitionId) =>
-        this.#host.inspect({ partitionId, name: HISTORY, request: null, patienceMs: 0 }),
+        askLeader<readonly Sample[]>(this.#host, {
+          partitionId,
+          name: HISTORY,
+          request: null,
+          patienceMs: 0,
+        }),
       ),
     );
     const rules = new Map<string, Series>();
     for (const answer of answers) {
       if (answer.status === "rejected") continue;
-      const samples = decodeJson<readonly Sample[]>(answer.value as Uint8Array);
       for (let at = 0; at < HISTORY_STEPS; at++) {
-        const { uses = [] } = samples.findLast(({ step }) => step <= first + at) ?? {};
+        const { uses = [] } = answer.value.findLast(({ step }) => step <= first + at) ?? {};
         for (const use of uses) addUse(rules, use, at);
       }
     }

@@ -1,8 +1,7 @@
 /** Watches the limits and groups whose homes this node leads for calls that stand still. */
 import type { Clock } from "#base/clock";
-import { decodeJson } from "#base/json-bytes";
 import { plural } from "#base/plural";
-import type { Inspector } from "../inspection/inspectors.ts";
+import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CallStatus } from "./call-status.ts";
 import { homesIn } from "./limit-questions.ts";
@@ -59,12 +58,10 @@ export class StallWatch {
     const homes = this.#hasGroups() ? this.#host.allPartitionIds : homesIn(this.#host);
     const answers = await Promise.allSettled(
       homes.map((partitionId) =>
-        this.#host.inspect({ partitionId, name: STALLS, request: null, patienceMs: 0 }),
+        askLeader<Stall[]>(this.#host, { partitionId, name: STALLS, request: null, patienceMs: 0 }),
       ),
     );
-    return answers.flatMap((answer) =>
-      answer.status === "rejected" ? [] : decodeJson<Stall[]>(answer.value as Uint8Array),
-    );
+    return answers.flatMap((answer) => (answer.status === "rejected" ? [] : answer.value));
   }
 
   async #search(nowMs: number): Promise<void> {

@@ -1,5 +1,5 @@
 import { type InvocationId, partitionKeyHigh32 } from "#core/model/index";
-import type { PartitionInspection } from "../inspection/inspectors.ts";
+import { askLeader, type PartitionInspection } from "../inspection/inspectors.ts";
 import {
   WAITS_OPEN,
   WAITS_PAGE,
@@ -52,7 +52,7 @@ async function* pagesOf(
 ): AsyncGenerator<WaitsPage> {
   let after: InvocationId | undefined;
   do {
-    const page = await ask<WaitsPage>(inspection, {
+    const page = await askLeader<WaitsPage>(inspection, {
       partitionId,
       name: WAITS_PAGE,
       request: { after },
@@ -95,15 +95,7 @@ async function filter(
   // One invocation may wait for any number of others.
   for (let start = 0; start < waits.length; start += CHECKED_MAX) {
     const request: WaitsAnswer = { waits: waits.slice(start, start + CHECKED_MAX) };
-    found.push(...(await ask<WaitsAnswer>(inspection, { partitionId, name, request })).waits);
+    found.push(...(await askLeader<WaitsAnswer>(inspection, { partitionId, name, request })).waits);
   }
   return found;
-}
-
-async function ask<T>(
-  inspection: PartitionInspection,
-  question: Parameters<PartitionInspection["inspect"]>[0],
-): Promise<T> {
-  const answer = await inspection.inspect(question);
-  return JSON.parse(new TextDecoder().decode(answer)) as T;
 }
