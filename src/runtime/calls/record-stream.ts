@@ -50,7 +50,7 @@ export class RecordStream<Refusal> {
   readonly #lastOfKey = new Map<string, Promise<void>>();
   #bytes = 0;
   #committedOffset: number | undefined;
-  /** A sender repeats every record that is not committed, so it hears only of committed refusals. */
+  /** A sender repeats every uncommitted record, so it hears only of committed refusals. */
   #refused: Entry<Refusal>[] = [];
   #hasNews = false;
   #isEnded = false;
