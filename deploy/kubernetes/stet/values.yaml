@@ -25,7 +25,7 @@ logging:
 
 # Nodes refuse to start unless ports 5122 and 9070 need certificates and tokens (require-protection).
 # Turn it on for production, once `config` names the certificates. Port 8080 stays open unless
-# `config` sets ingress.require-token: see docs/security.md.
+# `config` sets ingress.require-token: see docs/tokens.md.
 requireProtection: false
 
 # Configuration file in TOML. Like `env` and `envFrom`, it overrides what the chart sets.

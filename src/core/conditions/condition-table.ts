@@ -315,7 +315,7 @@ export const CONDITION_KINDS = {
       "The admin API needs proof, but other machines need none to call handlers and to read any " +
       "result by its id",
     action:
-      "Give callers tokens and set ingress.require-token = true: see docs/security.md. If the " +
+      "Give callers tokens and set ingress.require-token = true: see docs/tokens.md. If the " +
       "port is meant to be open, or your network protects it, set it to false",
   },
   CERTIFICATE_MISSING,

@@ -95,7 +95,7 @@ export const FAULTS = {
 
   secret: (campaign) => campaign.changeSecret("rotate-secret books --overlap 0s"),
 
-  /** "New master key" in docs/security.md. */
+  /** "New master key" in docs/encryption.md. */
   async "master-key"({ parts: { machines } }) {
     const list = () => machines.json<{ masterKey: string; pending: string[] }>("keys list");
     const before = await list();

@@ -28,7 +28,7 @@ import { silentLogger } from "../cluster/log-store/log-harness.ts";
 const TIMEOUT_MS = 240_000;
 const POLL = { timeout: 60_000, interval: 750 };
 const CLIENTS = 4;
-/** As docs/security.md has them. */
+/** As docs/certificates.md has them. */
 const [CERTIFY = "", ...RENEWAL] = commandsFor("test/integration/tls/change-over.test.ts");
 
 const nodes: NodeProcess[] = [];

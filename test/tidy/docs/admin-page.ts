@@ -15,7 +15,7 @@ curl localhost:9070/stet/summary
 
 In a terminal, [\`stet\`](commands.md) does the same. Failures have a [code](errors.md).
 
-A body may have 64 KiB, and [more](limits.md#admin-api) where it holds SQL, lists or payloads. Few
+A body may have 64 KiB, and [more](maximums.md#admin-api) where it holds SQL, lists or payloads. Few
 routes have a dry run, and \`/openapi\` shows how to ask for it. Stet refuses a request that
 asks for one in any other way, or of another route, and does nothing. Below \`/stet\`, it also
 refuses a member that looks like a misspelling of one that it knows.`;
@@ -35,6 +35,11 @@ const GROUPS: readonly (readonly [title: string, ...tags: string[]])[] = [
   ["The cluster", "cluster"],
   ["Kafka", "kafka_cluster"],
   ["Subscriptions", "subscription"],
+  ["Events", "event"],
+  ["Streams", "stream"],
+  ["Change feed", "change-feed"],
+  ["Tokens, sign-in, certificates and signed links", "access"],
+  ["Audit log", "audit"],
   ["Import from Restate", "import"],
 ];
 
@@ -44,9 +49,9 @@ const PUBLIC_ROUTES = ALL_ROUTES.filter(({ path }) => !path.startsWith("/interna
 /** Every request that the admin API answers. */
 export function adminPage(): string {
   const known = GROUPS.flatMap(([, ...tags]) => tags);
-  const others = PUBLIC_ROUTES.map(({ tag }) => tag).filter((tag) => !known.includes(tag));
-  const all = others.length === 0 ? GROUPS : [...GROUPS, ["Others", ...others] as const];
-  const groups = all.map(([title, ...tags]) => {
+  const unknown = PUBLIC_ROUTES.find(({ tag }) => !known.includes(tag));
+  if (unknown !== undefined) throw new Error(`Add the tag "${unknown.tag}" to GROUPS`);
+  const groups = GROUPS.map(([title, ...tags]) => {
     const routes = PUBLIC_ROUTES.filter(({ tag }) => tags.includes(tag));
     const rows = routes.map(({ method, path, operation }) => [
       `\`${method} ${path}\``,

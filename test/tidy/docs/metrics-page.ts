@@ -24,10 +24,10 @@ Metrics that Restate has as well have the same names and meanings, so its dashbo
 the others begin with \`stet_\`.
 [\`deploy/monitoring\`](../deploy/monitoring) has alerts and dashboards.
 
-- In a protected cluster, a scraper needs a [certificate](security.md#certificates-of-tools). Create
+- In a protected cluster, a scraper needs a [certificate](certificates.md#certificates-of-tools). Create
   it with \`stet access certificate prometheus --role metrics\`. Prometheus takes it with
   \`scheme: https\` and \`tls_config\` in its \`scrape_config\`.
-- With \`metrics-require-token = true\`, a scraper needs a [token](security.md#tokens) of the role
+- With \`metrics-require-token = true\`, a scraper needs a [token](tokens.md) of the role
   \`metrics\` instead. Prometheus sends it with \`authorization: {credentials: stet_…}\` in its
   \`scrape_config\`.
 - All metrics except those of the storage engine have the labels \`cluster_name\` and \`node_name\`.

@@ -8,7 +8,7 @@ import { adminPage } from "./admin-page.ts";
 import { commandsPage } from "./commands-page.ts";
 import { configurationPage } from "./configuration-page.ts";
 import { errorsPage } from "./errors-page.ts";
-import { limitsPage } from "./limits-page.ts";
+import { maximumsPage } from "./maximums-page.ts";
 import { metricsPage } from "./metrics-page.ts";
 import { sqlPage } from "./sql-page.ts";
 
@@ -17,7 +17,7 @@ test.each([
   ["commands.md", commandsPage],
   ["configuration.md", configurationPage],
   ["errors.md", errorsPage],
-  ["limits.md", limitsPage],
+  ["maximums.md", maximumsPage],
   ["metrics.md", metricsPage],
   ["sql.md", sqlPage],
 ])("docs/%s is fresh", (name, print) => {

@@ -26,7 +26,7 @@ export function dialInsOf({ request, format, environment }: DialInCall): DialInS
   const { headers, connection } = request.exchange;
   const { dialIns } = environment;
   if (dialIns === undefined) {
-    throw new IngressError("FEATURE_DISABLED", "handlers may not dial in here; see docs/grpc.md");
+    throw new IngressError("FEATURE_DISABLED", "handlers may not dial in; see docs/connect.md");
   }
   if (format.isWeb) throw new IngressError("NOT_SUPPORTED", "handlers dial in with gRPC itself");
   // Else a page in a browser beside a node could take its calls.

@@ -5,11 +5,11 @@ import { fileSchema } from "#platform/config/schema";
 import { ROOT } from "../source-files.ts";
 import { table } from "./markdown.ts";
 
-const INTRODUCTION = `# Limits
+const INTRODUCTION = `# Maximum sizes and counts
 
-Limits keep one caller, handler or query from using up a node. Stet refuses what exceeds a limit at
-once, with a [code](errors.md). Limits with a link are defaults that you can change. To set rate
-limits of your own, see [flow control](flow-control.md).`;
+These maximums keep one caller, handler or query from using up a node. Stet refuses what exceeds one
+at once, with a [code](errors.md). Those with a link are defaults that you can change. To set limits
+of your own on concurrency, rates and budgets, see [flow control](flow-control.md).`;
 
 /** A setting by its key, or a constant by its file and name. */
 type Source = string | readonly [file: string, name: string];
@@ -505,7 +505,7 @@ const OBJECT_LISTS: readonly Limit[] = [
 const DEFAULTS = fileSchema.encode(inherit(fileSchema.parse({}), { hostName: "the host name" }));
 
 /** What there may be at most, with what happens beyond. */
-export function limitsPage(): string {
+export function maximumsPage(): string {
   const print = (title: string, limits: readonly Limit[]): string => {
     const rows = limits.map(([what, source, beyond]) => [
       what,
