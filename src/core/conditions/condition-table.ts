@@ -291,8 +291,8 @@ export const CONDITION_KINDS = {
     component: "log",
     severity: "warning",
     meaning:
-      "The node stays with its data, which an earlier version of the package created with its " +
-      "own defaults instead of your settings",
+      "The node stays with its data, which is where the defaults of its package put it " +
+      "instead of where your settings say",
     action:
       "Stop the node, move all files from the base-dir that it uses to yours, and start it: a " +
       "container may lose that folder when it is replaced. You cannot change node-name and " +

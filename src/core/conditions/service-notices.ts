@@ -5,7 +5,7 @@ export const SERVICE_NOTICES = {
   METADATA_IGNORED: {
     component: "partition",
     severity: "notice",
-    meaning: "A service that an earlier version registered has wrong metadata",
+    meaning: "A service that is already registered has wrong metadata",
     action: 'Correct it and register the service again, or replace it with "stet services config"',
   },
   METADATA_UNKNOWN: {

@@ -12,7 +12,7 @@ import type { StoredService } from "./schema-document.ts";
 import { declaredScopeRule, SCOPE_METADATA } from "./scope-rule.ts";
 import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
 
-const KNOWN_NAMES: readonly string[] = [
+export const KNOWN_NAMES: readonly string[] = [
   ...FLOW_METADATA.map((field) => `stet.${field}`),
   ...Object.values(OBJECT_METADATA),
   SCOPE_METADATA,

@@ -112,6 +112,34 @@ test("the chat keeps two customers apart, lists their open conversations, and fo
   ]);
 });
 
+test("a signup runs once, expires after a day, and can run again after its retention", async () => {
+  await using server = await TestServer.start({
+    ...imported.get("signup.ts"),
+    logger: () => undefined,
+  });
+  const ask = async (path: string, input?: string) => {
+    const headers = { "content-type": "application/json" };
+    const post = input === undefined ? {} : { method: "POST", headers, body: `"${input}"` };
+    const response = await fetch(`${server.baseUrl()}/${path}`, post);
+    return response.ok ? response.json() : response.status;
+  };
+  const start = () => ask("Signup/ada/run/send", "ada@example.com");
+  const look = () =>
+    Promise.all([ask("Signup/ada/status"), ask("restate/workflow/Signup/ada/output")]);
+
+  await start();
+  await server.time.advance("23h");
+  expect(await look()).toEqual(["waiting", 470]);
+  expect(await ask("Signup/ada/run", "ada@example.com")).toBe(409);
+
+  await server.time.advance("24h");
+  expect(await look()).toEqual(["expired", false]);
+
+  await server.time.advance("2h");
+  expect(await look()).toEqual([null, 404]);
+  expect(await start()).toMatchObject({ status: "Accepted" });
+});
+
 async function expectRefund(node: ShownNode): Promise<void> {
   const headers = { accept: "application/json", "content-type": "application/json" };
   const query = async (condition: string): Promise<readonly { readonly status: string }[]> => {

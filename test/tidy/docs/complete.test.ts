@@ -1,0 +1,28 @@
+// Pages that people write by hand agree with the files and names that they list.
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { KNOWN_NAMES } from "#runtime/schema/metadata-warnings";
+import { ROOT } from "../source-files.ts";
+
+const read = (path: string): string => readFileSync(join(ROOT, "docs", path), "utf8");
+
+const pages = readdirSync(join(ROOT, "docs")).filter((name) => name.endsWith(".md"));
+
+test("the page on metadata lists exactly the names that registration knows", () => {
+  const listed = [...read("metadata.md").matchAll(/^\| `(stet\.[^`]+)` \|/gm)];
+
+  expect(listed.map(([, name]) => name).toSorted()).toEqual(KNOWN_NAMES.toSorted());
+});
+
+test("the page on workflows prints the example that the integration tests run", () => {
+  const printed = /^```ts\n(.*?)^```$/ms.exec(read("workflows.md"))?.[1];
+
+  expect(printed).toBe(read("examples/signup.ts"));
+});
+
+test("the index of the manual links to every page", () => {
+  const index = read("README.md");
+
+  expect(pages.filter((name) => !index.includes(`](${name})`))).toEqual(["README.md"]);
+});
