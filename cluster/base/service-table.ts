@@ -21,8 +21,8 @@ const FOR_TOOLS = {
     "Let nodes write the newest format that all of them know",
   ),
   "cluster.upgradePlan": read("cluster", "Show what finishing the upgrade does to services"),
-  "cluster.release": change("cluster", "Start a cluster that was restored paused"),
-  "cluster.releaseServices": change("cluster", "Start some services of a paused cluster"),
+  "cluster.release": change("cluster", "Resume a cluster that was restored paused"),
+  "cluster.releaseServices": change("cluster", "Resume some services of a paused cluster"),
   "cluster.held": read("cluster", "Show which services a paused cluster runs, and which it holds"),
   "cluster.restored": read(
     "snapshots",

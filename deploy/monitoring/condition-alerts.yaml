@@ -231,7 +231,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node_name }}: The node stays with its data, which an earlier version of the package created with its own defaults instead of your settings"
+          summary: "{{ $labels.node_name }}: The node stays with its data, which is where the defaults of its package put it instead of where your settings say"
           description: "Stop the node, move all files from the base-dir that it uses to yours, and start it: a container may lose that folder when it is replaced. You cannot change node-name and cluster-name: remove your settings of those"
       - alert: StetPortsOpen
         expr: max by (cluster_name, node_name) (stet_condition{code="PORTS_OPEN"}) > 0
@@ -301,8 +301,8 @@ groups:
         for: 1h
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.node_name }}: The cluster is paused since it was restored or imported, and runs only released services"
-          description: 'Check which invocations would continue, then let the cluster work with "stet cluster release", or some services with "stet cluster release SERVICE..."'
+          summary: "{{ $labels.node_name }}: The cluster is paused since it was restored or imported, and runs only resumed services"
+          description: 'Check which invocations would continue, then let the cluster work with "stet cluster resume", or some services with "stet cluster resume SERVICE..."'
       - alert: StetChangeFeedStalled
         expr: max by (cluster_name, node_name) (stet_condition{code="CHANGE_FEED_STALLED"}) > 0
         for: 5m

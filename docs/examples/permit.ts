@@ -23,7 +23,7 @@ const sms = restate.service({
       const parameter = { limit: `sms/${user}` };
       const permit = await context.genericCall({ ...limits, method: "acquire", parameter });
       const receipt = await context.run("send text", () => sendText(user));
-      // If the step fails for good, the end of the invocation releases the permit.
+      // If the step fails for good, the end of the invocation frees the permit.
       context.genericSend({ ...limits, method: "release", parameter: { permit } });
       return receipt;
     },

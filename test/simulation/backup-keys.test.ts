@@ -287,7 +287,7 @@ describe("a node that starts from a disk of before a destruction", () => {
 describe("a restored cluster", () => {
   test("keeps up the keys of the folders that it has inherited, also after a resize", async () => {
     const second = await replace(await backedUp(), 2);
-    await expect(destroy(second)).rejects.toThrow('after "stet cluster release"');
+    await expect(destroy(second)).rejects.toThrow('after "stet cluster resume"');
     await release(second);
     await second.backUp({ name: "second" });
     // The backup of the first cluster once more: the second one was a mistake.

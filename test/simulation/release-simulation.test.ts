@@ -75,7 +75,7 @@ test("operators and callers are told what is held, and what to do", async () => 
   });
 
   expect(await drill.ask("admin", RELEASE, { services: ["Bank", "progam"] })).toMatchObject(
-    refusal(404, '"progam", so nothing was released. Did you mean Program?'),
+    refusal(404, '"progam", so nothing was resumed. Did you mean Program?'),
   );
   expect(await drill.ask("admin", RELEASE, { services: ["Shop"] })).toMatchObject(
     refusal(404, "Registered: Account, Bank, "),
@@ -93,12 +93,12 @@ test("operators and callers are told what is held, and what to do", async () => 
   const pause = { released: ["Flow", "Program"], held: ["Account", "Bank", "Ledger", "Resolver"] };
   expect(released).toEqual({ status: 200, body: { wasPaused: true, pause } });
   expect((await drill.ask("admin", "GET /stet/cluster")).body.pause).toEqual(pause);
-  const held = refusal(503, '"stet cluster release Bank"');
+  const held = refusal(503, '"stet cluster resume Bank"');
   expect(await drill.ask("ingress", "POST /Bank/transfer", { name: "x" })).toMatchObject(held);
   expect(await attach("Bank")).toMatchObject(held);
   expect(await attach("Program")).toEqual({ status: 200, body: "done" });
   for (const { problems } of drill.cluster.servers) {
-    expect(problems).toContainEqual(expect.stringContaining("released so far: Flow, Program"));
+    expect(problems).toContainEqual(expect.stringContaining("resumed so far: Flow, Program"));
   }
 
   await drill.ask("admin", "POST /stet/cluster/cluster.release", {});

@@ -26,7 +26,7 @@ async def deliver(context: Context, user: str) -> str:
     wanted = json.dumps({"limit": f"sms/{user}"}).encode()
     permit = json.loads(await context.generic_call("stet.limits", "acquire", wanted))
     receipt = await context.run_typed("send text", send_text, user=user)
-    # If the step fails for good, the end of the invocation releases the permit.
+    # If the step fails for good, the end of the invocation frees the permit.
     context.generic_send("stet.limits", "release", json.dumps({"permit": permit}).encode())
     return receipt
 

@@ -57,7 +57,7 @@ export async function checkCopies(
     if (folder.owner?.clusterFingerprint === origin.clusterFingerprint) check(folder);
   }
   if (replaced?.catalog?.clusterName === origin.clusterName) {
-    copies.set(replaced.location, 'the cluster takes them over after "stet cluster release"');
+    copies.set(replaced.location, 'the cluster takes them over after "stet cluster resume"');
   }
   return copies;
 }

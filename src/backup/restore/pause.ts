@@ -74,7 +74,7 @@ export class ClusterPause {
     const details = [
       ...(reason === "original-works" ? ["the original still works"] : []),
       ...(progress === undefined ? [] : [`the import is ${progress.stage}`]),
-      ...(released.length === 0 ? [] : [`released so far: ${listNames(released)}`]),
+      ...(released.length === 0 ? [] : [`resumed so far: ${listNames(released)}`]),
     ];
     return [details.length === 0 ? {} : { detail: details.join("; ") }];
   }
@@ -113,7 +113,7 @@ export function registerRelease(
   });
   calls.register(RELEASE_SERVICE, async (payload) => {
     if (decodeJson<{ services?: unknown } | null>(payload)?.services !== undefined) {
-      const text = `This releases the whole cluster. Send "services" to ${RELEASE_SOME_SERVICE}`;
+      const text = `This resumes the whole cluster. Send "services" to ${RELEASE_SOME_SERVICE}`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
     const { wasPaused } = await release(metadata, () => undefined);
@@ -134,7 +134,7 @@ export function registerRelease(
 /** @throws ServerError `IMPORT_UNFINISHED` */
 function release(metadata: Metadata, change: (present: PauseRecord) => PauseRecord | undefined) {
   return changePause(metadata, (present) => {
-    requireComplete(present, "released");
+    requireComplete(present, "resumed");
     return present && change(present);
   });
 }
@@ -145,7 +145,7 @@ export async function requireRestorable(metadata: Metadata): Promise<void> {
   requireComplete(document && recordOf(document.contents), "saved");
 }
 
-function requireComplete(pause: PauseRecord | undefined, action: "released" | "saved"): void {
+function requireComplete(pause: PauseRecord | undefined, action: "resumed" | "saved"): void {
   const stage = pause?.import?.stage ?? "complete";
   if (stage === "complete") return;
   const why = stage === "copying" ? "is not complete" : "was undone, and Restate runs its calls";
@@ -173,7 +173,7 @@ export async function changePause(
       : metadata.put(PAUSE_DOCUMENT, encodeJson(record), version));
     if (isWritten) return { wasPaused, record };
     if (tries >= TRIES_MAX) {
-      throw new ServerError("REGISTRY_BUSY", "Others are releasing services too: try again");
+      throw new ServerError("REGISTRY_BUSY", "Others are resuming services too: try again");
     }
   }
 }
@@ -189,7 +189,7 @@ function checkNames(names: unknown, schema: SchemaView): readonly string[] {
   const meant = suggestKey(unknown, known);
   const advice = meant === undefined ? `Registered: ${listNames(known)}` : `Did you mean ${meant}?`;
   const name = JSON.stringify(shortenText(unknown, NAME_LENGTH_MAX));
-  const text = `There is no service ${name}, so nothing was released. ${advice}`;
+  const text = `There is no service ${name}, so nothing was resumed. ${advice}`;
   throw new ServerError("SERVICE_NOT_FOUND", text);
 }
 

@@ -93,7 +93,7 @@ export function certificateCommand(): Command {
     });
     // A node of an earlier release ignores the roles. Without its key, that certificate is useless.
     if (roles !== undefined && created.roles === undefined) {
-      const text = "The node runs a release whose certificates have no roles. No file was written";
+      const text = "The node runs a version whose certificates have no roles. No file was written";
       throw new OperatorError("UPGRADE_UNFINISHED", text);
     }
     writeFileSync(files.key, key, { mode: 0o600, flag: "wx" });

@@ -67,7 +67,7 @@ and makes no backups. Without an argument, this command lets it write there agai
 stops, and the archive continues from a new backup. Never run it on a staging copy.
 
 With a fingerprint, a restored cluster inherits the folder of the cluster that it replaces. It does
-that by itself if that cluster had stopped when this one was released.
+that by itself if that cluster had stopped when this one was resumed.
 
 From then on, the backups in the folder have the keys and tokens of this cluster, and its retention
 removes them.`;

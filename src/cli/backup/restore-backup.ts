@@ -43,7 +43,7 @@ export function restoreCommand(): Command {
   const command = withConfirmation(
     choosingCommand("restore", "start a new cluster from a backup, as of any moment"),
   )
-    .option("--paused", 'run nothing until "stet cluster release"')
+    .option("--paused", 'run nothing until "stet cluster resume"')
     .option("--replace", "replace a lost cluster: use the configured folder, ports and destination")
     .option(
       "--base-dir <path>",
@@ -182,7 +182,7 @@ function describeNext({ replace }: RestoreOptions, node: ReadyNode): string {
   const admin = addresses.admin.replace(/\/$/, "");
   const query = "SELECT status, count(*) FROM sys_invocation GROUP BY status";
   const release = [
-    `  Let it work    stet cluster release --admin ${admin}`,
+    `  Let it work    stet cluster resume --admin ${admin}`,
     "                 From then on it calls the same deployments and systems as the original.",
   ];
   return [

@@ -53,14 +53,18 @@ export function layOutHelp(program: Command, print: (text: string) => void): voi
 /** The examples of a command; a group shows the first ones of two of its commands. */
 export function examplesOf(command: Command): readonly string[] {
   const all = `${ADMIN_EXAMPLES}${OPERATOR_EXAMPLES}`.split("\n");
-  const path = pathOf(command);
-  const below = all.filter((line) => `${line} `.startsWith(`${path} `));
-  const innerOf = (line: string) =>
-    command.commands.find((each) => `${line} `.startsWith(`${path} ${each.name()} `));
+  const below = all.filter((line) => isExampleOf(command, line));
+  const innerOf = (line: string) => command.commands.find((each) => isExampleOf(each, line));
   const own = below.filter((line) => innerOf(line) === undefined);
   if (own.length > 0) return own;
   const other = below.find((line) => innerOf(line) !== innerOf(below[0] ?? "")) ?? below[1];
   return [below[0], other].filter((line) => line !== undefined);
+}
+
+function isExampleOf(command: Command, line: string): boolean {
+  const above = command.parent === null ? "" : `${pathOf(command.parent)} `;
+  const names = [command.name(), ...command.aliases()];
+  return names.some((name) => `${line} `.startsWith(`${above}${name} `));
 }
 
 function formatHelp(command: Command, helper: Help): string {

@@ -8,8 +8,8 @@ stet cluster provision --address http://stet-1:5122 --replication 2
 stet cluster provision --address http://stet-1:5122 -n 48 --dry-run
 stet cluster health
 stet cluster health --admin http://stet-1:9070 --json
-stet cluster release Inventory Cart
-stet cluster release --dry-run
+stet cluster resume Inventory Cart
+stet cluster resume --dry-run
 stet cluster finish-upgrade --dry-run
 stet cluster finish-upgrade
 stet cluster finish-upgrade --yes

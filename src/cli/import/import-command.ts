@@ -31,11 +31,11 @@ export function importCommand(): Command {
     .option("--drain-timeout <duration>", "how long attempts that work may take to end", "15m")
     .option("--interrupt", "after that time, cut them off; their present step runs again")
     .option("--accept-losses", "go on although something cannot move")
-    .option("--undo", "let Restate work again, and keep this cluster from being released")
-    .option("--force", "with --undo: also if this cluster is gone, or has been released")
+    .option("--undo", "let Restate work again, and keep this cluster from being resumed")
+    .option("--force", "with --undo: also if this cluster is gone, or has been resumed")
     .addHelpText(
       "after",
-      '\nThe cluster stays paused until "stet cluster release". After an interruption, repeat\n' +
+      '\nThe cluster stays paused until "stet cluster resume". After an interruption, repeat\n' +
         "the command. A dry run exits with 1 if something prevents the import.",
     );
   return runs<ImportOptions>(withRequestTimeout(command, "2m"), async (run) => {

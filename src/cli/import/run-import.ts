@@ -138,15 +138,15 @@ async function stop({ run, source, file: planned }: Move, standIn: StandIn) {
 
 async function undo(move: Move): Promise<ExitCode> {
   const { run, source, file } = move;
-  const text = `Restate at ${source.url} will work again, and this cluster can never be released`;
+  const text = `Restate at ${source.url} will work again, and this cluster can never be resumed`;
   if (!(await run.agreeTo({ undo: file.id }, () => text, "Undo the import?"))) return 0;
   const request = { method: "PUT", body: { stage: "abandoned" } } as const;
   await run.client.call(`${IMPORT_PATH}/${file.id}`, request).catch((error) => {
     if (run.options.force || !file.hasChangedSource) return;
     const text = `The cluster may run the same invocations: ${errorMessage(error)}`;
     const advice =
-      "Stop the cluster for good, and add --force. Restate repeats what it has run since its " +
-      "release, and knows nothing of the calls that it has accepted";
+      "Stop the cluster for good, and add --force. Restate repeats what it has run since it " +
+      "was resumed, and knows nothing of the calls that it has accepted";
     throw new OperatorError("IMPORT_REFUSED", text, { advice });
   });
   if (file.hasChangedSource) await restartSource(move);
@@ -192,8 +192,8 @@ function printResult(
     "The import is complete. Restate stands still, and the cluster is paused. Next:",
     "  1. Shut Restate down, and keep its data: it still accepts results of awakeables.",
     "  2. Send clients and callbacks to Stet.",
-    '  3. Run "stet cluster release".',
-    `To go back before the release, repeat this command with --undo. It needs ${run.options.file}.`,
+    '  3. Run "stet cluster resume".',
+    `To go back before you resume, repeat this command with --undo. It needs ${run.options.file}.`,
   ].join("\n");
 }
 

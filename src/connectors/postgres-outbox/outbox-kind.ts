@@ -56,6 +56,6 @@ export function outboxKind(options: OutboxOptions): SourceKind {
 }
 
 function tooEarly(what: string): ServerError {
-  const text = `${what} need all nodes on this release: run "stet cluster finish-upgrade"`;
+  const text = `${what} need all nodes on this version: run "stet cluster finish-upgrade"`;
   return new ServerError("UPGRADE_UNFINISHED", text);
 }

@@ -82,7 +82,7 @@ export class SubscriptionService {
     const { registry, clock, random, format, kindOf, schema } = this.#options;
     if (!allows(format(), "subscriptions")) {
       const text =
-        'Subscriptions need all nodes on this release: run "stet cluster finish-upgrade"';
+        'Subscriptions need all nodes on this version: run "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
     const createdAtMs = clock.nowMs();

@@ -14,8 +14,8 @@ export function listNames(names: readonly string[], max = NAMED_MAX): string {
 /** A line each: what runs, what is held, and what ends the pause. */
 export function describePause({ released, held }: PauseView): readonly string[] {
   return [
-    `Released services: ${listNames(released)}`,
+    `Resumed services: ${listNames(released)}`,
     `Held services: ${listNames(held)}`,
-    'Events, the change feed and automatic backups wait for "stet cluster release" without names.',
+    'Events, the change feed and automatic backups wait for "stet cluster resume" without names.',
   ];
 }

@@ -388,10 +388,10 @@ export const CONDITION_KINDS = {
     component: "cluster",
     severity: "critical",
     meaning:
-      "The cluster is paused since it was restored or imported, and runs only released services",
+      "The cluster is paused since it was restored or imported, and runs only resumed services",
     action:
       'Check which invocations would continue, then let the cluster work with "stet cluster ' +
-      'release", or some services with "stet cluster release SERVICE..."',
+      'resume", or some services with "stet cluster resume SERVICE..."',
     alertAfter: "1h",
   },
   CHANGE_FEED_STALLED: {

@@ -31,9 +31,8 @@ export const NODE_ERRORS = defineErrors({
   },
   CLUSTER_PAUSED: {
     status: 503,
-    meaning:
-      "The cluster is paused after a restore or import, and this service is not released yet",
-    advice: 'Check the data, then run "stet cluster release", or name the service there',
+    meaning: "The cluster is paused after a restore or import, and this service is not resumed yet",
+    advice: 'Check the data, then run "stet cluster resume", or name the service there',
   },
   IMPORT_REFUSED: {
     status: 409,
@@ -42,8 +41,7 @@ export const NODE_ERRORS = defineErrors({
   },
   IMPORT_UNFINISHED: {
     status: 409,
-    meaning:
-      "The cluster cannot be released or backed up: its import is not complete or was undone",
+    meaning: "The cluster cannot be resumed or backed up: its import is not complete or was undone",
     advice: 'Repeat "stet import" until it succeeds. After "--undo", start with an empty cluster',
   },
   IMPORT_SOURCE_CHANGED: {

@@ -111,7 +111,7 @@ export const snapshotsSection = z
       .default("off")
       .describe(
         "Data for a new cluster that this node creates. off: none. paused: a backup, or the " +
-          'latest snapshots; the cluster runs nothing before "stet cluster release". ' +
+          'latest snapshots; the cluster runs nothing before "stet cluster resume". ' +
           "new-cluster: the same, but it works at once, unless the previous one still does. " +
           "forced, forced-paused: the same, also if snapshots come from several clusters or some " +
           "are missing.",

@@ -43,7 +43,7 @@ export function readPermitRequest(call: CallRequest, mode: PermitMode): ReadPerm
   // A send hears of no refusal, so it frees the slot of its permit also if the rest is wrong.
   if (typeof found !== "string" && mode === "send") {
     const { permit, problem } = found;
-    const unheard = `Its release has freed the slot, but the permit keeps its cost: ${problem}`;
+    const unheard = `The slot is freed, but the permit keeps its cost: ${problem}`;
     return { request: { kind: "release", permit, used: [] }, unheard };
   }
   const problem = typeof found === "string" ? found : found.problem;

@@ -56,7 +56,7 @@ async function ask(
     return { name, trust: decodeJson<NodeTrust>(answer) };
   } catch (error) {
     const { code, message } = error as Error & { readonly code?: string };
-    const unknown = "is starting, has no certificate, or runs an earlier release";
+    const unknown = "is starting, has no certificate, or runs an earlier version";
     return { name, trust: code === "SERVICE_UNKNOWN" ? unknown : `does not answer: ${message}` };
   }
 }

@@ -44,7 +44,7 @@ errors go to the standard error, errors as JSON too.
 
 Commands that change something ask first, unless the change is easy to undo, as with
 \`nodes drain\`. \`--yes\` skips the question; every command accepts it. The variable \`CI\` skips
-it as well, except for commands for nodes and their data. Without a terminal, \`cluster release\`,
+it as well, except for commands for nodes and their data. Without a terminal, \`cluster resume\`,
 \`cluster finish-upgrade\` and \`schedules\` continue without asking, except \`schedules delete\`;
 the others end. \`--dry-run\` only shows what would happen, where a command has it.
 

@@ -15,7 +15,7 @@ Set values in the configuration file (\`--config-file\`, or the variable \`STET_
 variables, or with flags of \`stet server\`. A variable overrides the file, and a flag overrides
 both. \`stet server --dump-config\` prints the effective values. Restart the node after a change. A
 node with an unknown key does not start, and names the key that you probably meant.
-[Keys of earlier releases of Restate](differences.md#settings) are accepted with a warning.
+[Keys of earlier versions of Restate](differences.md#settings) are accepted with a warning.
 
 The file is TOML. The part of a key before its last dot is the section:
 

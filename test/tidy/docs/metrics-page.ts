@@ -24,8 +24,8 @@ Metrics that Restate has as well have the same names and meanings, so its dashbo
 the others begin with \`stet_\`.
 [\`deploy/monitoring\`](../deploy/monitoring) has alerts and dashboards.
 
-- In a protected cluster, a scraper needs a [certificate](certificates.md#certificates-of-tools). Create
-  it with \`stet access certificate prometheus --role metrics\`. Prometheus takes it with
+- In a protected cluster, a scraper needs a [certificate](certificates.md#certificates-of-tools).
+  Create it with \`stet access certificate prometheus --role metrics\`. Prometheus takes it with
   \`scheme: https\` and \`tls_config\` in its \`scrape_config\`.
 - With \`metrics-require-token = true\`, a scraper needs a [token](tokens.md) of the role
   \`metrics\` instead. Prometheus sends it with \`authorization: {credentials: stet_…}\` in its

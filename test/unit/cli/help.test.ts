@@ -38,6 +38,16 @@ function wordsOf(line: string): string[] {
 const { program, ran, written, noted } = idleProgram();
 const PATHS = commandsOf(program).map((path) => ({ path, name: path.join(" ") }));
 
+function find(path: readonly string[]): Command {
+  return path.reduce((at, name) => at.commands.find((each) => each.name() === name) ?? at, program);
+}
+
+/** The same path with each other name of its last command. */
+function aliasesOf(path: readonly string[]): readonly string[] {
+  const aliases = find(path).aliases();
+  return aliases.map((alias) => [...path.slice(0, -1), alias].join(" "));
+}
+
 beforeEach(() => void written.splice(0));
 
 describe.each(PATHS)("stet $name", ({ path, name }) => {
@@ -56,14 +66,13 @@ describe.each(PATHS)("stet $name", ({ path, name }) => {
     expect(usage).toMatch(/^Usage: stet/);
     expect(paragraphs.at(-1)).toMatch(/^General options:\n.*--help/s);
     expect(paragraphs.slice(2, -1).join("\n")).not.toMatch(/^Examples?:|^ {2}--admin /m);
-    expect(lines.filter((line) => !line.startsWith(`  stet ${name}`))).toEqual([]);
+    const starts = [name, ...aliasesOf(path)].map((each) => `  stet ${each}`);
+    expect(lines.filter((line) => !starts.some((start) => line.startsWith(start)))).toEqual([]);
   });
 });
 
 test("every example is accepted by its command", async () => {
-  const find = (command: Command, path: readonly string[]): Command =>
-    path.reduce((at, name) => at.commands.find((each) => each.name() === name) ?? at, command);
-  const examples = new Set(PATHS.flatMap(({ path }) => examplesOf(find(program, path))));
+  const examples = new Set(PATHS.flatMap(({ path }) => examplesOf(find(path))));
   const refused: string[] = [];
 
   for (const example of examples) {

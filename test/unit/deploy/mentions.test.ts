@@ -68,7 +68,7 @@ function problemOf(words: readonly string[]): string | undefined {
       if (!isKnown) return `${command.name()} has no ${flag}`;
       continue;
     }
-    const next = command.commands.find((candidate) => candidate.name() === word);
+    const next = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
     if (next !== undefined) command = next;
     else if (command.registeredArguments.length > 0) return undefined;
     else if (command.commands.length > 0) return `${command.name()} has no ${word}`;

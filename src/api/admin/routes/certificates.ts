@@ -116,7 +116,7 @@ const createCertificate = route({
     if (roles !== undefined && !allows(services.format(), "certificate-roles")) {
       const text =
         'Certificates can have roles after "stet cluster finish-upgrade": until then, a node of ' +
-        "the release before would take them for an admin's";
+        "the version before would take them for an admin's";
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
     const certificate = await services.certificates.certifyTool(name, request, roles ?? []);

@@ -146,8 +146,8 @@ function describeQueue(
   if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
   if (wait?.kind === "group") return describeGroupWait(wait, id, nowMs);
   if (wait?.kind === "release") {
-    const end = plain(": the cluster is paused until an operator releases that.");
-    return [strong("Waits for the release of its service"), end];
+    const end = plain(": the cluster is paused until an operator resumes that.");
+    return [strong("Waits for its service to be resumed"), end];
   }
   if (wait?.kind === "queue") {
     const end = plain(": it goes on when an operator resumes that.");
@@ -178,7 +178,7 @@ function doing(invocation: DescribedInvocation, nowMs: number): Parts {
   if (invocation.state === "queued" && first?.kind === "queue") {
     return [plain("waits until its queue is resumed")];
   }
-  if (first?.kind === "release") return [plain("waits for the release of its service")];
+  if (first?.kind === "release") return [plain("waits for its service to be resumed")];
   if (first?.kind === "limit") return [plain("waits for "), ...nameOfLimit(first)];
   if (invocation.state !== "waiting" || first === undefined) return [plain("is running")];
   if (first.kind === "timer")

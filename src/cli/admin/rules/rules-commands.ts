@@ -92,7 +92,7 @@ function setCommand(): Command {
     const { rules, isOldServer } = await readRules(run.client, pattern);
     const [old] = rules;
     if (isOldServer && changeFlowSettings(undefined, changes) !== undefined) {
-      const text = "This server is of an earlier release, whose rules have only a concurrency";
+      const text = "This server is of an earlier version, whose rules have only a concurrency";
       throw new OperatorError("UPGRADE_UNFINISHED", text);
     }
     if (old !== undefined && disabled === true) {

@@ -119,7 +119,7 @@ async function applyChanges(
   );
   if (ignored.length > 0) {
     const names = ignored.map(({ name }) => name).join(", ");
-    const text = `This server is of an earlier release, and has ignored ${names}`;
+    const text = `This server is of an earlier version, and has ignored ${names}`;
     throw new OperatorError("UPGRADE_UNFINISHED", text);
   }
   run.report(changed, `${service.name} is changed`);

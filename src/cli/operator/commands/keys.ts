@@ -141,7 +141,7 @@ function describeDestroyed(
     ...(pendingNodes.length === 0
       ? []
       : [
-          `These nodes do not answer, or run an earlier release: ${pendingNodes.join(", ")}. ` +
+          `These nodes do not answer, or run an earlier version: ${pendingNodes.join(", ")}. ` +
             "They forget the key and its data when they are back, or upgraded.",
         ]),
     file === undefined ? receipt : `The receipt is in ${file}, signed in ${file}.sig.`,

@@ -16,16 +16,16 @@ const PAUSE_MS = 500;
 
 const EXPLANATION = `
 With names, only these services start: they take calls, and run their invocations, timers, schedules
-and subscriptions. Their calls to other services wait until those are released. A release cannot be
+and subscriptions. Their calls to other services wait until those are resumed. This cannot be
 undone. Without names, the pause ends for everything, also for events, the change feed and automatic
 backups:
 
-  stet cluster release Inventory Cart
-  stet cluster release
+  stet cluster resume Inventory Cart
+  stet cluster resume
 
 Snapshots of partitions are of different moments. A call that counts as delivered in one of them
 and has not arrived in another is lost: its caller would wait for ever. List these callers before or
-after the release, and cancel them; "stet invocations restart-as-new" then runs one of them again:
+after you resume, and cancel them; "stet invocations restart-as-new" then runs one of them again:
 
   stet invocations list waits:lost
   stet invocations cancel waits:lost`;
@@ -34,10 +34,11 @@ export function releaseCommand(): Command {
   const command = withConfirmation(
     operatorCommand(
       "release",
-      "start a cluster that is paused after a restore or import: its invocations continue",
+      "resume a cluster that is paused after a restore or import: its invocations continue",
     ),
   )
-    .argument("[services...]", "release only these services")
+    .alias("resume")
+    .argument("[services...]", "resume only these services")
     .option("--dry-run", "only show which services are held, and what the restore has lost")
     .addHelpText("after", EXPLANATION);
   return runs<{ readonly dryRun?: true }>(command, async (run) => {
@@ -92,7 +93,7 @@ async function findLost(run: Run): Promise<RestoreReply | undefined> {
 }
 
 function outcomeOf({ wasPaused, pause }: ReleaseReply): string {
-  if (pause !== undefined) return "The released services work now; the cluster stays paused.";
+  if (pause !== undefined) return "The resumed services work now; the cluster stays paused.";
   return wasPaused ? "The cluster works now." : "The cluster was not paused: nothing to do.";
 }
 

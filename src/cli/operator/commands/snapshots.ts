@@ -59,7 +59,7 @@ function restoreCommand(): Command {
           'Start one node with an empty data directory, "worker.snapshots.restore" = "paused", ' +
           'and "worker.snapshots.restore-from" = where the snapshots are; they are only read. ' +
           "Let it create the cluster, and the others join. It can be looked at, and runs " +
-          'nothing, until "stet cluster release". For a backup, use "stet backup restore"',
+          'nothing, until "stet cluster resume". For a backup, use "stet backup restore"',
       },
     );
   });

@@ -49,8 +49,8 @@ export function PauseNotice({ cluster }: { readonly cluster: ClusterOverview | u
   return (
     <section class="notice users" aria-label="Paused cluster">
       <p>
-        <b>This cluster was restored and is paused.</b> Start services with{" "}
-        <code>stet cluster release SERVICE...</code>
+        <b>This cluster was restored and is paused.</b> Resume services with{" "}
+        <code>stet cluster resume SERVICE...</code>
       </p>
       {describePause(cluster.pause).map((line) => (
         <p key={line} class="soft">
@@ -71,7 +71,7 @@ export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterOv
   }
   if (pause !== undefined) {
     const { held, released } = pause;
-    const rest = `: ${counted(held.length, "service")} held, ${released.length} released.`;
+    const rest = `: ${counted(held.length, "service")} held, ${released.length} resumed.`;
     return { strong: "The cluster is paused", rest, tone: "failing" };
   }
   if (down.length > 0) {

@@ -25,9 +25,9 @@ export function refusalOf(
 export function pausedRefusal(partitionId: number, service: string | undefined): ServerError {
   const advice =
     service === undefined
-      ? 'and takes no calls. Release it with "stet cluster release"'
-      : `and holds the service ${service}. Release it with "stet cluster release ${service}", ` +
-        'or the whole cluster with "stet cluster release"';
+      ? 'and takes no calls. Resume it with "stet cluster resume"'
+      : `and holds the service ${service}. Resume it with "stet cluster resume ${service}", ` +
+        'or the whole cluster with "stet cluster resume"';
   return new ServerError(
     "CLUSTER_PAUSED",
     `[CLUSTER_PAUSED] The cluster is paused since it was restored or imported, ${advice}`,

@@ -108,7 +108,7 @@ interface Call {
   readonly attempt: InvokerStatus | undefined;
 }
 
-const HELD: Activity = { doing: "waits for the release of its service" };
+const HELD: Activity = { doing: "waits for its service to be resumed" };
 const RUNS: Activity = { doing: "runs", moves: true };
 
 function activityOf(call: Call): Activity {

@@ -226,7 +226,7 @@ function doubtful(partitionId: number, refusal: ServerError): ServerError {
 function unavailable({ partitionId, patienceMs }: Omit<LeaderTask<unknown>, "codec">): ServerError {
   // A leader that does not know a question says that it does not lead.
   const other =
-    patienceMs === undefined ? "" : ", or one of an earlier release that cannot answer this";
+    patienceMs === undefined ? "" : ", or one of an earlier version that cannot answer this";
   const text = `Partition ${partitionId} has no leader${other}`;
   return new ServerError("PARTITION_UNAVAILABLE", text, { details: { partitionId } });
 }

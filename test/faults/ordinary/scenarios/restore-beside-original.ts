@@ -47,7 +47,7 @@ export const scenario: Scenario = {
     const isRefused = refused.status === 503 && refused.text.includes("CLUSTER_PAUSED");
     stage.check("the test machine says that it is paused", isRefused, refused.text);
     const health = await runStet(machine, "cluster", "health");
-    const isSaid = health.exitCode !== 0 && health.text.includes("stet cluster release");
+    const isSaid = health.exitCode !== 0 && health.text.includes("stet cluster resume");
     stage.check("its health says so too, and what to do", isSaid, health.text);
     while (mails === 0) await sleep(POLL_MS);
     await sleep(GRACE_MS);

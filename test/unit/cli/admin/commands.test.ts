@@ -259,7 +259,7 @@ test("a server that would ignore a rate is not sent one, and `rules e` still ena
     "PUT /limits/rules": {},
   });
 
-  expect((await run("rules set a --rate 5/1s")).noted).toContain("earlier release");
+  expect((await run("rules set a --rate 5/1s")).noted).toContain("earlier version");
   await run("rules e a");
 
   const writes = asked.filter(({ line }) => line.startsWith("PUT"));
@@ -283,7 +283,7 @@ test("a server that ignores a setting has not changed it", async () => {
 
   const { noted, exitCode } = await run("services config patch Account --rate 5/1s -y");
 
-  expect(noted).toContain("earlier release, and has ignored rate");
+  expect(noted).toContain("earlier version, and has ignored rate");
   expect(exitCode).not.toBe(0);
   expect((await run("services config patch Account --cost= -y")).exitCode).toBe(0);
 });

@@ -561,7 +561,7 @@ test("snapshots end with 2 where nodes have no object store", async () => {
   expect(noted).toContain("exports no snapshots");
   const restore = await runCommand("snapshots restore");
   expect(restore).toMatchObject({ exitCode: 2, calls: [] });
-  expect(restore.noted).toContain('until "stet cluster release"');
+  expect(restore.noted).toContain('until "stet cluster resume"');
   expect(await runCommand("snapshots create 1,2 --min-lsn 7", { answers: create })).toMatchObject({
     exitCode: 0,
     calls: [{ request: { partitionIds: [1, 2], minIndex: 7 }, timeoutMs: 600_000 }],

@@ -16,6 +16,7 @@ test.each([
 
 test.each([
   ["cluster release", "cluster.release", { wasPaused: true }],
+  ["cluster resume", "cluster.release", { wasPaused: true }],
   ["cluster finish-upgrade", "cluster.finishUpgrade", { format: 5, previousFormat: 4 }],
 ])("%s asks where somebody is, and acts at once in scripts", async (words, service, reply) => {
   const answers = { [service]: () => reply };
@@ -109,7 +110,7 @@ test("names release only those services, and the answer says what is still held"
   expect(calls.filter(({ service }) => service.startsWith("cluster.release"))).toMatchObject([
     { service: "cluster.releaseServices", request: { services: ["Cart", "Stock"] } },
   ]);
-  expect(printed).toContain("Released services: Cart, Stock\nHeld services: Mail");
+  expect(printed).toContain("Resumed services: Cart, Stock\nHeld services: Mail");
 });
 
 test("every command for a cluster takes --yes", () => {

@@ -103,7 +103,7 @@ describe("from outside", () => {
     for (const nodeId of [1, 2, 3]) {
       await expect(ask(nodeId, held, asked)).rejects.toMatchObject({
         code: "CLUSTER_PAUSED",
-        message: expect.stringContaining("stet cluster release"),
+        message: expect.stringContaining("stet cluster resume"),
       });
     }
   });

@@ -29,7 +29,7 @@ impl Sms {
         let wanted = Json(HashMap::from([("limit", format!("sms/{user}"))]));
         let permit = ctx.request::<_, String>(acquire, wanted).call().await?;
         let receipt = ctx.run(|| async { send_text(&user) }).name("send text").await?;
-        // If the step fails for good, the end of the invocation releases the permit.
+        // If the step fails for good, the end of the invocation frees the permit.
         let release = RequestTarget::service("stet.limits", "release");
         ctx.request::<_, ()>(release, Json(HashMap::from([("permit", permit)]))).send();
         Ok(receipt)

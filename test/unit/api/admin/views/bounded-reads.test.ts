@@ -69,7 +69,7 @@ test("lists and samples do without a leader that does not know the question", as
   expect((await sampleOf(HANDLER, services)).map(({ id }) => id)).toEqual(known);
   await expect(
     ask(services.inspection, "console.timers", { partitionId: 1, fromMs: 0, minutes: 1 }),
-  ).rejects.toThrow("an earlier release");
+  ).rejects.toThrow("an earlier version");
   expect(cluster.waiting).not.toContain(1);
 });
 

@@ -37,7 +37,7 @@ private fun limits(handler: String, parameter: Map<String, String>) =
 private val deliver = HandlerRunner.of(KotlinSerializationSerdeFactory()) { context: Context, user: String ->
   val permit = context.call(limits("acquire", mapOf("limit" to "sms/$user"))).await()
   val receipt = context.runBlock("send text") { sendText(user) }
-  // If the step fails for good, the end of the invocation releases the permit.
+  // If the step fails for good, the end of the invocation frees the permit.
   context.send(limits("release", mapOf("permit" to permit)))
   receipt
 }

@@ -38,7 +38,7 @@ public class Permit {
   public String deliver(Context context, String user) {
     String permit = context.call(limits("acquire", Map.of("limit", "sms/" + user))).await();
     String receipt = context.run("send text", String.class, () -> sendText(user));
-    // If the step fails for good, the end of the invocation releases the permit.
+    // If the step fails for good, the end of the invocation frees the permit.
     context.send(limits("release", Map.of("permit", permit)));
     return receipt;
   }
