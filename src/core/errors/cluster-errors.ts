@@ -52,7 +52,7 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
     meaning: "The node does not answer this request for this kind of caller, or for its role",
     advice:
       'Use the "stet" commands, with a certificate that the node accepts and whose role allows ' +
-      'the request: see docs/certificates.md',
+      "the request: see docs/certificates.md",
   },
 
   NOT_PROVISIONED: {
