@@ -22,7 +22,7 @@ whole table.
 
 An index answers queries on the tables of invocations: counting a million takes milliseconds. Each
 node builds its own, in the folder \`sql\` of its data directory; it takes
-[CPU, memory and disk](performance.md#the-index).
+[CPU, memory and disk](performance.md#cpu-memory-and-disk).
 The first query or list builds the index. Queries wait meanwhile, and \`stet sql\` shows the
 progress. Calls come first: beside a busy node, building rests three quarters of the time.
 After a restart or a crash, the node resumes from the saved part. It deletes the index
@@ -32,7 +32,7 @@ after a week without queries. With
 keeps it.
 
 Name an invocation in queries of \`sys_journal\` and \`sys_step\` where you can: reading all
-journals takes [longer than in Restate](performance.md#journals). A node that
+journals takes [longer than in Restate](performance.md#queries). A node that
 has its index keeps what it has read for ten minutes, and later queries read only the journals that
 have changed, unless more than one in twenty has. That does not apply to columns with payloads,
 tokens with limits, encrypted clusters, or queries that only select rows. Conditions on \`index\`
@@ -55,7 +55,7 @@ Between queries, the index keeps no more than
 [its own budget](configuration.md#adminquery-engineindex-memory-size) in memory, and the rest on
 disk. After 30 seconds without use, it keeps a third of the budget. The budget does not cover
 the process itself, nor what it needs while it builds the index or writes its file; see
-[the figures](performance.md#memory-of-the-query-process).
+[the figures](performance.md#cpu-memory-and-disk).
 
 The dialect is that of Restate, which is Apache DataFusion's, with the same functions, types and
 column names. Stet refuses features that it lacks, such as structures and maps, and names them. Days
