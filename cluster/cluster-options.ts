@@ -17,43 +17,50 @@ import type { StateMachine } from "./multiraft/state-machine.ts";
 import type { ReplicaReport } from "./placement/node-report.ts";
 import type { Replication } from "./placement/replication.ts";
 
-/** What a node takes from the operating system besides clocks; simulations bring their own. */
+/** A node's access to the disk and the event loop. Simulations supply their own implementation. */
 export interface NodePlatform {
-  /** Replaces the files at the top of the data directory. */
+  /** Accesses the files at the top of the data directory, in place of the real file system. */
   readonly files: DirectoryFiles;
   readonly logDisk: LogDisk;
   readonly snapshotDisk: LogDisk;
-  /** Runs a function in the next turn of the event loop, after pending input was handled. */
+  /** Runs a function in the next turn of the event loop, after pending I/O has been handled. */
   readonly defer: (run: () => void) => void;
 }
 
 /** The state of one partition that a new cluster starts with. */
 export interface PartitionSeed {
   readonly partitionId: number;
-  /** Log index that the image is of: the new log continues behind it. */
+  /** Log index at which the image was taken. The new log continues after it. */
   readonly index: number;
-  /** Term of that record, or a later one: the new cluster's terms are above it. */
+  /** Term of the record at `index`, or a later term. The new cluster's terms are higher. */
   readonly term: number;
-  /** The image, as the state machine has made it; read once. */
+  /** Streams the image, in the format that the state machine wrote. It is read only once. */
   chunks(): AsyncIterable<Uint8Array>;
-  /** Asked for when reading has failed: another image to take instead; `undefined` for none. */
+  /** Called when reading the image has failed. Returns another image to try, or `undefined`. */
   replacement?(error: unknown): Promise<PartitionSeed | undefined>;
 }
 
-/** What a new cluster starts with instead of nothing. */
+/** The initial data of a new cluster that does not start empty, such as a restored backup. */
 export interface ClusterSeed {
-  /** Says what it is a copy of: nodes that are given the same one belong into one cluster. */
+  /**
+   * Identifies the source of the data. Nodes that are given the same origin belong to one cluster.
+   */
   readonly origin: string;
-  /** What the cluster that it is a copy of has started from; that may be the one to join. */
+  /**
+   * The origin that the source cluster itself started from. A node also joins a running cluster
+   * that has this origin.
+   */
   readonly formerOrigin?: string | undefined;
   readonly partitionCount: number;
-  /** Documents of the product; asked for when all images have been read. */
+  /**
+   * The product's metadata documents. The cluster reads this field after it has read all images.
+   */
   readonly documents: readonly { readonly name: string; readonly contents: Uint8Array }[];
   /** Partitions that are left out start empty. */
   readonly partitions: readonly PartitionSeed[];
 }
 
-/** How a node gets a seed into its engine. */
+/** Finds the seed of a new cluster, and writes its images into a node's engine. */
 export interface SeedSource {
   find(): Promise<ClusterSeed>;
   /** Replaces the tables of a partition by its image, durably. No state machine runs yet. */
@@ -61,127 +68,147 @@ export interface SeedSource {
 }
 
 export interface ClusterLogOptions {
-  /** Bytes of one segment file; default 64 MiB. */
+  /** Size of one segment file in bytes; default 64 MiB. */
   readonly segmentBytes?: number;
   /** Payload bytes per group that may wait for disk or for its state machine; default 32 MiB. */
   readonly pendingBytesMax?: number;
 }
 
-/** Times of a cluster; the defaults suit nodes in one region. */
+/** Timeouts and intervals of a cluster. The defaults suit nodes in one region. */
 export interface ClusterTiming {
-  /** Milliseconds per tick of all groups. */
+  /** Length of a Raft tick in milliseconds, for all groups. */
   readonly tickMs: number;
-  /** Silent ticks before a follower campaigns; drawn from [n, 2n). */
+  /** Ticks without contact from the leader before a follower campaigns; randomized in [n, 2n). */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** A node that is dead for so long has its replicas replaced; default ten minutes. */
+  /** Time after which the replicas of a dead node are replaced; default ten minutes. */
   readonly replicaDeadAfterMs: number;
-  /** A node that came back gets no leaders for so long; default one minute. */
+  /** Time for which a node that has returned is given no leaders; default one minute. */
   readonly returnCooldownMs: number;
-  /** Milliseconds between two rounds that spread leaders; zero turns that off. */
+  /** Milliseconds between two rounds of leader balancing; zero turns balancing off. */
   readonly leaderBalanceIntervalMs: number;
-  /** How long the first partition table waits for the nodes that are expected; default 5 s. */
+  /** Time to wait for the expected nodes before creating the first partition table; default 5 s. */
   readonly provisionWaitMs: number;
-  /** Milliseconds between two looks at the whole cluster. */
+  /** Milliseconds between two rounds of the placement controller. */
   readonly roundMs: number;
-  /** How long a node that finds its name taken waits for the other one to go; default 10 s. */
+  /**
+   * Time that a node whose name is taken waits for the node with that name to die; default 10 s.
+   */
   readonly nameTakenMs: number;
-  /** Silence after which a node that is told to create a cluster takes a seed to have none. */
+  /**
+   * With `autoProvision`, the time that a seed node must be down before this node assumes that the
+   * seed has no cluster.
+   */
   readonly seedSilenceMs: number;
   /**
-   * Starting fails after this, when no cluster takes the node in; default five minutes. Nodes that
-   * choose who creates the cluster do so without those that are silent for a fifth of it.
+   * Startup fails if no cluster admits the node within this time; default five minutes. Nodes that
+   * choose the cluster's founder leave out nodes that are silent for a fifth of this time.
    */
   readonly initializationMs: number;
 }
 
-/** How far a node has come; `awaiting-provisioning` until there is a cluster to belong to. */
+/** A node's startup progress. It is `awaiting-provisioning` until a cluster exists to join. */
 export type StartPhase = "awaiting-provisioning" | "joining" | "starting" | "running";
 
 export interface ClusterOptions {
-  /** Created when it is missing; holds marker, lock, log and (with an engine factory) the store. */
+  /**
+   * Created if it is missing. It holds the marker file, the lock, the log and (with an engine
+   * factory) the store.
+   */
   readonly dataDirectory: string;
   readonly nodeName: string;
   readonly clusterName: string;
-  /** Where other nodes reach this one, as `host:port` or URL; left out, it has no others. */
+  /**
+   * Address at which other nodes reach this node, as `host:port` or URL. Without it, the node has
+   * no peers.
+   */
   readonly advertisedAddress?: string | undefined;
-  /** Addresses of some nodes of the cluster; its own may be among them. */
+  /** Addresses of some nodes of the cluster. They may include this node's own address. */
   readonly seedAddresses?: readonly string[];
   /**
-   * Whether to create a cluster when no seed belongs to one. When nothing is said, the nodes that
-   * know each other wait for all of them, and choose one that does.
+   * Whether to create a cluster when no seed node belongs to one. If unset, the nodes that know of
+   * each other wait until all have responded, and choose one node to create it.
    */
   readonly autoProvision?: boolean | undefined;
-  /** The node id to insist on; refused when it is or was another directory's. */
+  /**
+   * The id that this node must get. Refused if it belongs or belonged to another data directory.
+   */
   readonly forceNodeId?: number | undefined;
   /** Names of the components that run here; replicas need `worker` and `log-server`. */
   readonly roles?: readonly string[];
   /** Failure domain, as region or region.zone. */
   readonly location?: string | undefined;
-  /** Name of the first node of this machine; left out for a node that has its machine to itself. */
+  /** Name of the first node on this machine. Left out if this node is alone on its machine. */
   readonly machine?: string | undefined;
   /** Partitions to create with the cluster; default 12, ignored afterwards. */
   readonly partitionCount?: number;
-  /** Copies of a new cluster; ignored afterwards. */
+  /** Replication of a new cluster; ignored once the cluster exists. */
   readonly defaultReplication?: Replication;
   /**
-   * Last resort after a majority of the metadata group is lost for good: this node goes on as its
-   * only member, and the nodes named here are given up. To be set for one start of one node, the
-   * one with the longest log.
+   * Last resort after a majority of the metadata group is permanently lost: this node continues as
+   * the group's only member, and `lostNodes` are given up. Set it for a single start of the node
+   * with the longest log.
    */
   readonly recoverMetadata?: { readonly lostNodes: readonly number[] } | undefined;
   /**
-   * What a cluster that is created here starts with. Asked for once, by a node without a cluster;
-   * a node that finds a cluster to join does not start then.
+   * Initial data for a cluster that this node creates. Only a node without a cluster reads it,
+   * once. If that node then finds a cluster that was not created from this seed, it does not start.
    */
   readonly seed?: SeedSource;
-  /** The open engine, which the caller closes after the cluster; or a factory by directory. */
+  /**
+   * An open engine, which the caller closes after the cluster, or a factory that opens an engine in
+   * a directory.
+   */
   readonly engine: KeyValueEngine | ((directory: string) => Promise<KeyValueEngine>);
-  /** Deletes the files of an engine of that factory, before it is opened. */
+  /**
+   * Deletes the files of an engine that the `engine` factory created. Called before it is opened.
+   */
   removeEngine?(directory: string): void;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly logger: Logger;
-  /** Where the node says what is wrong; other nodes and operators read it from there. */
+  /** The node reports its problems here. Other nodes and operators read them from here. */
   readonly conditions?: Conditions;
-  /** True until the program around this node serves its clients: operators are told. */
+  /**
+   * Returns true until the embedding program serves its clients. Operators see this in the status.
+   */
   readonly isStarting?: () => boolean;
-  /** Fields that the program around this node adds to the answer of `cluster.status`. */
+  /** Returns fields that the embedding program adds to the response of `cluster.status`. */
   readonly describeProgram?: () => Promise<object>;
   /** Documents that `metadata.get` refuses to show. */
   readonly secretDocuments?: readonly string[];
   /**
-   * Asked again and again at the leader of a partition that is to lose a replica. New replicas
-   * start from a snapshot, so the one that leaves may have the only copy of earlier entries.
-   *
-   * @param change stays the same as long as the same change waits
+   * Returns whether a partition may drop a replica now. Polled at the partition's leader while such
+   * a change is pending. New replicas start from a snapshot, so the leaving replica may have the
+   * only copy of earlier entries.
+   * @param change identifies the pending change: it stays the same while that change waits
    */
   readonly mayShrink?: (partitionId: number, change: string) => boolean;
   readonly log?: ClusterLogOptions;
   readonly timing?: Partial<ClusterTiming>;
-  /** Ends a start that waits for a cluster; it then fails with `CLUSTER_CLOSED`. */
+  /** Aborts a start that is waiting for a cluster. The start then fails with `CLUSTER_CLOSED`. */
   readonly signal?: AbortSignal;
-  /** Replaces disks and event loop. */
+  /** Replaces the real disks and event loop, for simulations. */
   readonly platform?: NodePlatform;
-  /** Limits of the groups, beyond what `log` and `timing` say; for tests. */
+  /** Overrides limits of the Raft groups that `log` and `timing` do not cover; for tests. */
   readonly groupLimits?: Partial<ReplicaLimits>;
   /** Protects connections between nodes; without it, they are plain text. */
   readonly security?: LinkSecurity | undefined;
-  /** Share of the time in which this node has work to do; other nodes are told. */
+  /** Returns the share of time in which this node is busy. The node sends it to its peers. */
   readonly busyShare?: () => number;
-  /** Makes the connections between nodes; the default speaks gRPC, and loads it when needed. */
+  /**
+   * Creates the transport between nodes. The default uses gRPC, and loads the library on demand.
+   */
   createTransport?(options: NodeTransportOptions): Promise<NodeTransport>;
   /** Called as soon as connections of other nodes may be handed to the transport. */
   onTransport?(transport: NodeTransport): void;
-  /** Called when the start comes forward. */
+  /** Called when startup enters a new phase. */
   onPhase?(phase: StartPhase): void;
   /**
-   * Makes the state machine of a partition; its `appliedIndex` is read right after.
-   *
-   * Called again for a partition whose replica left this node and came back.
-   *
-   * @param started what is running by then: engine, partition table, metadata
+   * Creates the state machine of a partition. The cluster reads its `appliedIndex` right
+   * afterwards. Called again for a partition whose replica left this node and came back.
+   * @param started the components that are running by then: engine, partition table, metadata
    */
   createStateMachine(
     partitionId: number,
@@ -194,24 +221,27 @@ export interface ClusterOptions {
    * Called after its replica has left this node, and before a new one starts; repeatable.
    */
   dropStateMachine?(partitionId: number): Promise<void>;
-  /** Where the groups report what they measure. */
+  /** The metrics that the Raft groups record. */
   readonly metrics: RaftMetrics;
   /** Called after each write of the log, for measurements: bytes, and time until durable. */
   onLogWritten?(batch: { readonly bytes: number; readonly durationMs: number }): void;
-  /** Called once when the node cannot go on (failed fsync, lost directory): stop the process. */
+  /**
+   * Called once when the node cannot continue (failed fsync, lost directory). It must stop the
+   * process.
+   */
   onFatal(error: Error): void;
 }
 
-/** What state machines may use before the whole cluster has started. */
+/** The parts of `Cluster` that state machines may use before startup has finished. */
 export type StartedParts = Pick<
   Cluster,
   "engine" | "table" | "watchTable" | "metadata" | "membership" | "calls" | "format"
 >;
 
-/** How the shared log of this node is doing. */
+/** Health of the log that all groups of this node share. */
 export type StorageState = "ready" | "disk-full" | "failed";
 
-/** Totals since the process started, over all groups of this node, and what waits now. */
+/** Totals over all groups of this node since the process started, and the current backlog. */
 export interface ClusterStatistics {
   readonly proposedRecords: number;
   readonly proposedBytes: number;
@@ -235,29 +265,33 @@ export interface Cluster {
   readonly calls: NodeCalls;
   readonly transport: NodeTransport;
   readonly engine: KeyValueEngine;
-  /** State of the disk below the log; proposals are refused unless `ready`. */
+  /** State of the log's disk. Proposals are refused unless it is `ready`. */
   readonly storageState: StorageState;
-  /** Stored format in which records may be written: all nodes read it. */
+  /** The storage format version in which records may be written. All nodes can read it. */
   readonly format: number;
   statistics(): ClusterStatistics;
-  /** Where the replicas of this node stand, that of the metadata group first. */
+  /** Returns the Raft status of this node's replicas, starting with the metadata group. */
   groups(): readonly ReplicaStatus[];
   /** Logs of the partitions that have a replica here now, by ascending id. */
   partitions(): readonly PartitionLog[];
-  /** How the replicas of this node are doing, that of the metadata group first. */
+  /** Returns the reports on this node's replicas, starting with the metadata group. */
   replicaStatus(): readonly ReplicaReport[];
   /**
-   * Hands every leadership of this node to another one; resolves when it is done or no other node
-   * can take them, at the latest after `deadlineMs`. New ones are not taken from then on.
+   * Transfers every leadership of this node to other nodes. Resolves when that is done, when no
+   * other node can take over, or after `deadlineMs`. The node accepts no new leaderships
+   * afterwards.
    */
   drainLeadership(deadlineMs: number): Promise<void>;
   /**
-   * Gives up this node's replica of a partition, whose state cannot be trusted: it is deleted here
-   * and fetched from the others, under a new replica id. Resolves when that is decided.
-   *
-   * @throws ClusterError `CONFLICT` when the others are too few, or already changing
+   * Discards this node's replica of a partition whose state cannot be trusted. The replica is
+   * deleted here and copied from the other replicas, under a new replica id. Resolves once that is
+   * decided.
+   * @throws ClusterError `CONFLICT` if too few other replicas exist, or the members are already
+   *   changing
    */
   rebuildReplica(partitionId: number): Promise<void>;
-  /** Stops accepting, makes what was accepted durable, closes everything it opened. */
+  /**
+   * Stops accepting proposals, makes accepted ones durable, and closes everything that it opened.
+   */
   close(): Promise<void>;
 }

@@ -1,8 +1,8 @@
 /**
- * A replicated, partitioned log with placed leaders: turns some nodes into one.
+ * A replicated, partitioned log that places replicas and leaders on the nodes of a cluster.
  *
- * Knows bytes, terms, indexes and nodes; what an entry means is the product's affair. The caller
- * implements `StateMachine`, keeps its keys in the engine below first byte `0xff`, and stops the
+ * It deals in bytes, terms, indexes and nodes; only the product interprets entries. The caller
+ * implements `StateMachine`, uses only engine keys whose first byte is below `0xff`, and stops the
  * process when `onFatal` is called.
  */
 

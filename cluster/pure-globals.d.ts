@@ -1,5 +1,5 @@
-// The few globals that pure folders may use beside the language itself: they compute, and touch
-// neither time nor the outside. Everything else of the platform is unknown there, by intention.
+// The few globals that pure folders may use in addition to the language itself. They only compute,
+// and use neither time nor I/O. All other platform globals are deliberately undeclared there.
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;

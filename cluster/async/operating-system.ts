@@ -1,6 +1,6 @@
 /**
- * What differs between operating systems. No other file asks which one it runs on, or reads
- * `/proc`. The launcher, which chooses the Node that runs this code, is the exception.
+ * Everything that differs between operating systems. No other file checks the operating system or
+ * reads `/proc`, except the launcher, which chooses the Node binary that runs this code.
  */
 import { execFileSync } from "node:child_process";
 import { constants, openSync, readFileSync, writeFileSync } from "node:fs";
@@ -8,34 +8,44 @@ import { type } from "node:os";
 import process from "node:process";
 
 export interface OperatingSystem {
-  /** Why no node can run here; undefined if one can. */
+  /** The reason why a node cannot run on this system, or undefined if it can. */
   readonly refusal: string | undefined;
-  /** Whether `O_DSYNC` also empties the cache of the drive. Otherwise only `fdatasync` does. */
+  /** Whether `O_DSYNC` also flushes the drive's cache. Otherwise only `fdatasync` does. */
   readonly syncsWithWrite: boolean;
   /** Whether processes can share a port, and its connections (`SO_REUSEPORT`). */
   readonly sharesPorts: boolean;
-  /** Whether one watch covers a folder with all below it. */
+  /** Whether a single file watcher covers a folder recursively. */
   readonly watchesTrees: boolean;
   /** Whether the trusted certificates are in files, and not in a keychain. */
   readonly hasCertificateFiles: boolean;
-  /** The longest path of a Unix socket, without the zero at its end. */
+  /** The longest path of a Unix socket in bytes, without the terminating zero. */
   readonly socketPathBytesMax: number;
-  /** Has an entry for each open file of this process. */
+  /** A folder that has an entry for each open file of this process. */
   readonly openFilesFolder: string;
-  /** Undefined if there is no limit, or the system does not tell. */
+  /** Returns the limit of open files, or undefined if there is none or it is unknown. */
   openFilesMax(): number | undefined;
   /** The limit of this process's container; undefined if there is none. */
   memoryLimitBytes(): number | undefined;
-  /** Undefined if the process has ended, or the system does not tell cheaply. */
+  /**
+   * Returns a process's resident memory, or undefined if the process has ended or the system has no
+   * cheap way to read it.
+   */
   residentBytesOf(processId: number): number | undefined;
-  /** Differs with each start of the machine; empty where `startOf` does so itself. */
+  /**
+   * Returns an id that changes with each boot. It is empty on systems where `startOf` already
+   * differs between boots.
+   */
   bootId(): string;
   /**
-   * Tells a process from a later one with its id. Empty if it has ended, even if its parent has not
-   * noticed yet; undefined if the system does not tell.
+   * Returns a process's start time, which distinguishes it from a later process with the same id.
+   * The result is empty if the process has ended (even as a zombie), and undefined if it is
+   * unknown.
    */
   startOf(processId: number): string | undefined;
-  /** A second descriptor for a pipe or terminal, whose writes never wait; undefined if none. */
+  /**
+   * Opens a second, non-blocking descriptor for a pipe or terminal. Returns undefined if that is
+   * not possible.
+   */
   reopenWithoutWaiting(descriptor: number): number | undefined;
   /** Asks the system to kill this process first when memory runs out. */
   volunteerForKill(): void;
@@ -43,11 +53,11 @@ export interface OperatingSystem {
   hideMemoryFromDumps(): void;
 }
 
-/** Of the fields that follow the name in `/proc/PID/stat`. */
+/** Index of the start time among the fields that follow the name in `/proc/PID/stat`. */
 const START_TIME_FIELD = 19;
 const PROGRAM_MS_MAX = 10_000;
 
-/** Also works where `/proc` is not mounted, and then knows less. */
+/** Linux. Without a mounted `/proc` it still works, but provides less information. */
 export const LINUX: OperatingSystem = {
   refusal: undefined,
   syncsWithWrite: true,
@@ -58,7 +68,7 @@ export const LINUX: OperatingSystem = {
   openFilesFolder: "/proc/self/fd",
   openFilesMax: () => parseOpenFilesMax(readText("/proc/self/limits")),
   memoryLimitBytes() {
-    // Without a limit this is 0, or more than there can be.
+    // Without a limit, this is 0 or an impossibly large number.
     const limit = process.constrainedMemory();
     return limit > 0 && limit < Number.MAX_SAFE_INTEGER ? limit : undefined;
   },
@@ -83,7 +93,7 @@ export const LINUX: OperatingSystem = {
 
 let shellFilesMax: number | undefined;
 
-/** Made for macOS. It asks `ps` and `sh`, which other kinds of Unix have as well. */
+/** Written for macOS. It runs `ps` and `sh`, which other kinds of Unix have as well. */
 export const OTHER_UNIX: OperatingSystem = {
   refusal: undefined,
   syncsWithWrite: false,
@@ -119,17 +129,23 @@ const WINDOWS: OperatingSystem = {
   refusal: "A node of Stet does not run on Windows itself. Install and start it in WSL 2",
 };
 
-/** By the kernel's name, which a test can replace while native packages still find their files. */
+/**
+ * The current system. It is selected by the kernel's name, which a test can replace while native
+ * packages still find their files.
+ */
 export const operatingSystem: OperatingSystem =
   { Linux: LINUX, Windows_NT: WINDOWS }[type()] ?? OTHER_UNIX;
 
-/** The soft limit of open files in what `/proc/self/limits` prints. */
+/** Parses the soft limit of open files from the contents of `/proc/self/limits`. */
 export function parseOpenFilesMax(limits: string): number | undefined {
   const match = /^Max open files\s+(\d+)\s/m.exec(limits);
   return match === null ? undefined : Number(match[1]);
 }
 
-/** Prints the same whatever language and time zone the user has. */
+/**
+ * Runs a program with a fixed locale and time zone, so that its output does not depend on the
+ * user's.
+ */
 function run(program: string, ...parameters: readonly string[]): string {
   return execFileSync(program, parameters, {
     env: { LC_ALL: "C", TZ: "UTC" },
@@ -147,7 +163,7 @@ function exists(processId: number): boolean {
   }
 }
 
-/** Empty if the file cannot be read. */
+/** Returns a file's contents, or an empty string if it cannot be read. */
 function readText(path: string): string {
   return attempt(() => readFileSync(path, "latin1")) ?? "";
 }

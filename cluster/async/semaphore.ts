@@ -7,7 +7,7 @@ export class Semaphore {
     this.#freeCount = count;
   }
 
-  /** Runs a step while it holds a place. The step never starts before this call has returned. */
+  /** Runs a step while holding a slot. The step never starts before this call has returned. */
   async run<T>(step: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
     const release = await this.acquire(signal);
     try {
@@ -18,7 +18,7 @@ export class Semaphore {
   }
 
   /**
-   * Waits for a place, and resolves with the function that releases it. Only the first call of that
+   * Waits for a slot, and resolves with the function that frees it. Only the first call of that
    * function counts. If the signal is aborted first, the call rejects with its reason.
    */
   async acquire(signal?: AbortSignal): Promise<() => void> {

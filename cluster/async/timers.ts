@@ -2,7 +2,7 @@
 import type { Scheduler } from "#base/clock";
 import { withLongDelays } from "#base/long-timer";
 
-/** Its timers keep the process alive until they fire or are cancelled. */
+/** A scheduler whose timers keep the process alive until they fire or are cancelled. */
 export const systemScheduler: Scheduler = withLongDelays({
   after(delayMs, run) {
     const timer = setTimeout(run, delayMs);
@@ -10,7 +10,9 @@ export const systemScheduler: Scheduler = withLongDelays({
   },
 });
 
-/** Its timers do not keep the process alive. Use it for work that may be left undone. */
+/**
+ * A scheduler whose timers do not keep the process alive. Use it for work that may be left undone.
+ */
 export const backgroundScheduler: Scheduler = withLongDelays({
   after(delayMs, run) {
     const timer = setTimeout(run, delayMs).unref();

@@ -1,9 +1,12 @@
-/** Something that is waited for, and tells once when the last one stops waiting. */
+/** Pending work that notifies its owner, once, when the last waiter stops waiting for it. */
 export class Abandonable {
   #callback: (() => void) | undefined;
   #isAbandoned = false;
 
-  /** Runs the callback once when it is abandoned, at once if it is. Replaces an earlier one. */
+  /**
+   * Sets the callback, replacing an earlier one. It runs once on abandonment, or immediately if
+   * that has already happened.
+   */
   onAbandoned(callback: () => void): void {
     this.#callback = callback;
     if (this.#isAbandoned) this.#run();

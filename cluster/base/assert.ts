@@ -1,13 +1,12 @@
-/** A broken invariant: a defect in Stet, never a condition of the outside world. */
+/** Reports a broken invariant. That is always a bug in Stet, never caused by the outside world. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
 
 /**
- * Stops the component when an invariant does not hold; stays on in production.
- *
+ * Throws, which stops the component, if an invariant does not hold. It stays enabled in production.
  * @param condition what must be true
- * @param message   the invariant, stated positively
+ * @param message the invariant, stated positively
  */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(`Broken invariant: ${message}`);

@@ -1,14 +1,14 @@
-/** One array that outlives its neighbours keeps this much memory. */
+/** Size of a pool. One array that outlives the others in its pool keeps this much memory alive. */
 const POOL_BYTES = 8 * 1024;
-/** Longer arrays get memory of their own. */
+/** Arrays longer than this are allocated separately, not from the pool. */
 export const BRIEF_BYTES_MAX = POOL_BYTES / 4;
 
 let pool = new ArrayBuffer(0);
 let taken = 0;
 
 /**
- * Returns zeroed bytes for a message that is sent and dropped soon. Small ones share their memory,
- * since an array of more than 64 bytes with its own memory costs several times as much to make.
+ * Returns zeroed bytes for a short-lived message. Small arrays share a pooled buffer, since
+ * allocating a separate array of more than 64 bytes costs several times as much.
  */
 export function briefBytes(count: number): Uint8Array {
   if (count > BRIEF_BYTES_MAX) return new Uint8Array(count);

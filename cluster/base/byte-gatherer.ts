@@ -2,15 +2,15 @@
 const BLOCK_BYTES = 16 * 1024;
 
 /**
- * Gathers chunks of bytes and hands them out as one array.
+ * Collects chunks of bytes and returns them as one array.
  *
- * Large chunks are referenced. Small ones behind the first are copied together, because an object
- * for each would cost many times its bytes: memory stays within twice of what was added, however
- * small the chunks are.
+ * It keeps references to large chunks. Small chunks after the first are copied into blocks, because
+ * an object for each would cost many times its bytes. Memory use thus stays within twice the bytes
+ * added, however small the chunks are.
  */
 export class ByteGatherer {
   #parts: Uint8Array[] = [];
-  /** Where small chunks go; not among the parts yet. */
+  /** The block that small chunks are being copied into. It is not in `#parts` yet. */
   #block: Uint8Array | undefined;
   #blockLength = 0;
   #byteCount = 0;
@@ -38,7 +38,9 @@ export class ByteGatherer {
     this.#blockLength += chunk.length;
   }
 
-  /** All bytes, in order; a single chunk as it is. Starts anew. */
+  /**
+   * Returns all bytes in order, and resets the gatherer. A single chunk is returned without a copy.
+   */
   take(): Uint8Array {
     this.#endBlock();
     const parts = this.#parts;
@@ -55,7 +57,6 @@ export class ByteGatherer {
     return bytes;
   }
 
-  /** Drops what was added. */
   clear(): void {
     this.#parts = [];
     this.#block = undefined;

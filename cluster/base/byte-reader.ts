@@ -3,7 +3,10 @@ import { copyBytes, ON_HEAP_BYTES_MAX } from "./copy-bytes.ts";
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const SHORT_STRING_LENGTH = 48;
 
-/** Bytes or JSON that do not follow their format: damage, a newer one, or a fault of the peer. */
+/**
+ * Thrown for bytes or JSON that violate their format, because of damage, a newer format or a faulty
+ * peer.
+ */
 export class WireFormatError extends Error {
   override readonly name = "WireFormatError";
 }
@@ -17,7 +20,7 @@ export function decodeUtf8(bytes: Uint8Array): string {
   }
 }
 
-/** What an object in a list costs of `itemsMax`, beside a number or a text, which costs one. */
+/** The count that an object in a list adds toward `itemsMax`. A number or a string adds one. */
 const OBJECT_COST = 10;
 
 /** Reads protobuf from a buffer that it does not copy. All methods throw `WireFormatError`. */
@@ -29,8 +32,9 @@ export class ByteReader {
   #itemCost = 0;
 
   /**
-   * @param itemsMax numbers and texts that the lists of a message may hold, or a tenth as many
-   *   objects: two bytes become a hundred in memory. What is stored was counted when it came.
+   * @param itemsMax the most numbers and strings that a message's lists may hold, or a tenth as
+   *   many objects, since two bytes can decode to a hundred in memory. Stored data needs no limit:
+   *   it was checked when it was received.
    */
   constructor(bytes: Uint8Array, itemsMax = Number.POSITIVE_INFINITY) {
     this.#bytes = bytes;
@@ -57,18 +61,18 @@ export class ByteReader {
     return outerEnd;
   }
 
-  /** Returns to the message around the one that was entered. */
+  /** Leaves a nested message, and continues in the enclosing message. */
   leave(outerEnd: number): void {
     if (this.#position !== this.#end) throw new WireFormatError("A field ends early");
     this.#end = outerEnd;
   }
 
-  /** Counts a number or a text that goes into a list. */
+  /** Counts a number or a string of a list toward `itemsMax`. */
   countItem(): void {
     if (++this.#itemCost > this.#itemsMax) this.#refuseItems();
   }
 
-  /** Counts an object that goes into a list. */
+  /** Counts an object of a list toward `itemsMax`. */
   countObject(): void {
     this.#itemCost += OBJECT_COST;
     if (this.#itemCost > this.#itemsMax) this.#refuseItems();
@@ -93,7 +97,7 @@ export class ByteReader {
     throw new WireFormatError("A varint is not a safe integer");
   }
 
-  /** Reads an unsigned varint; what is above the safe integers becomes the largest of them. */
+  /** Reads an unsigned varint, and clamps it to `Number.MAX_SAFE_INTEGER`. */
   readUint64(): number {
     return Math.min(this.#readLong(), Number.MAX_SAFE_INTEGER);
   }
@@ -138,7 +142,10 @@ export class ByteReader {
     return decodeUtf8(this.#bytes.subarray(start, end));
   }
 
-  /** Eight characters at a time: each concatenation makes an object that is flattened later. */
+  /**
+   * Decodes ASCII eight characters at a time, since each concatenation allocates an object that
+   * must be flattened later.
+   */
   #readShort(start: number, end: number): string {
     const bytes = this.#bytes;
     let text = "";
@@ -174,12 +181,12 @@ export class ByteReader {
     else throw new WireFormatError(`Unknown wire type ${wireType}`);
   }
 
-  /** What was read since the reader was at `position`; a view. */
+  /** Returns a view of the bytes that were read since the reader was at `position`. */
   readSince(position: number): Uint8Array {
     return this.#bytes.subarray(position, this.#position);
   }
 
-  /** A varint of any length; beyond the safe integers it is not exact. */
+  /** Reads a varint of up to ten bytes. Values beyond the safe integers lose precision. */
   #readLong(): number {
     const bytes = this.#bytes;
     let value = 0;

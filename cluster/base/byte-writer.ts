@@ -3,20 +3,22 @@ import { writeUtf8 } from "./utf8.ts";
 
 const encoder = new TextEncoder();
 const SHORT_STRING_LENGTH = 48;
-/** A loop copies so many bytes faster than a call of `set` does. */
+/** Up to this many bytes, a loop copies faster than a call of `set`. */
 const LOOP_BYTES_MAX = 16;
-/** Bytes of a length that is written before its content is known: values below 2^28. */
+/**
+ * Bytes reserved for a length that precedes content of unknown size. They hold values below 2^28.
+ */
 const RESERVED_LENGTH_BYTES = 4;
 const RESERVED_LENGTH_MAX = 2 ** 28 - 1;
 const LOW_BITS = 2 ** 32;
-/** Room behind a large value, so that the small ones that follow do not double the buffer. */
+/** Extra space after a large value, so that small values that follow do not double the buffer. */
 const SPARE_BYTES = 256;
 
-/** Memory that short results of `finishShared` are cut from. */
+/** Size of the chunk that short results of `finishShared` share. */
 const CHUNK_BYTES = 64 * 1024;
-/** With less than this left, the next result begins in a fresh chunk. */
+/** If less than this remains of a chunk, the next result begins in a new chunk. */
 const CHUNK_REST_MIN = 8 * 1024;
-/** Larger buffers are given away or dropped, not used again. */
+/** Buffers larger than this are handed to the caller or dropped, not reused. */
 const KEPT_BYTES_MAX = 1024 * 1024;
 
 /** Bytes that a varint takes; `value` is an unsigned safe integer. */
@@ -30,7 +32,7 @@ export function varintSize(value: number): number {
   return size;
 }
 
-/** The same for one of 64 bits that is given in halves. */
+/** Returns the encoded size of a 64-bit varint that is given as two 32-bit halves. */
 export function varint64Size(high: number, low: number): number {
   return high === 0 ? varintSize(low) : Math.ceil((64 - Math.clz32(high)) / 7);
 }
@@ -41,17 +43,19 @@ export function lengthDelimitedSize(length: number): number {
 }
 
 /**
- * Grows a byte buffer and writes protobuf primitives into it.
+ * Writes protobuf primitives into a growing buffer.
  *
- * Reused between messages: `finish` copies out exactly the bytes written and starts over, `detach`
- * hands the buffer itself over, and `finishShared` a part of it, which other results share.
+ * A writer is reused between messages. `finish` returns a copy of the written bytes, `detach`
+ * returns the buffer itself, and `finishShared` returns a part of a buffer that other results
+ * share.
  *
- * Lengths that are written before their content is known take four bytes. Where they have to be as
- * short as possible, sizes are computed first, and a writer of that size ends with `finishFull`.
+ * A length that is written before its content is known takes four bytes. If lengths must be as
+ * short as possible, the caller computes the sizes first, creates a writer of exactly that size,
+ * and ends with `finishFull`.
  */
 export class ByteWriter {
   #bytes: Uint8Array;
-  /** Where the present message begins: what is before belongs to earlier results. */
+  /** Offset at which the current message begins. The bytes before it belong to earlier results. */
   #start = 0;
   #position = 0;
 
@@ -65,14 +69,14 @@ export class ByteWriter {
     return this.#position - this.#start;
   }
 
-  /** What was written since the last `finish`, without a copy: valid until the next write. */
+  /** A view of the bytes written since the last `finish`. It is valid until the next write. */
   get written(): Uint8Array {
     return this.#bytes.subarray(this.#start, this.#position);
   }
 
   /**
-   * Drops what was written beyond `length` bytes since the last `finish`: a value that is refused
-   * halfway leaves its beginning here. Call this before each message of a writer that is reused.
+   * Truncates the current message to `length` bytes. Call this before each message of a reused
+   * writer, since an encoding that fails halfway leaves its beginning in the buffer.
    */
   cutTo(length: number): this {
     if (length < this.#position - this.#start) this.#cut(length);
@@ -88,7 +92,7 @@ export class ByteWriter {
     } else this.#writeLongVarint(value);
   }
 
-  /** A method of its own, so that V8 inlines only the short case into each codec. */
+  /** This is a separate method, so that V8 inlines only the short case into each codec. */
   #writeLongVarint(value: number): void {
     assert(value >= 0 && Number.isSafeInteger(value), "a varint is a safe unsigned integer");
     this.#reserve(varintSize(value));
@@ -143,7 +147,7 @@ export class ByteWriter {
     this.endLength(mark);
   }
 
-  /** Leaves `count` bytes to the caller, who fills the returned view at once. */
+  /** Reserves `count` bytes, and returns a view of them that the caller must fill immediately. */
   leaveRoom(count: number): Uint8Array {
     this.#reserve(count);
     this.#position += count;
@@ -182,14 +186,16 @@ export class ByteWriter {
     this.#bytes[this.#position++] = restLow;
   }
 
-  /** Leaves room for a length; pass the returned mark to `endLength` after the content. */
+  /**
+   * Reserves space for a length. Pass the returned mark to `endLength` after writing the content.
+   */
   beginLength(): number {
     this.#reserve(RESERVED_LENGTH_BYTES);
     this.#position += RESERVED_LENGTH_BYTES;
     return this.#position - this.#start;
   }
 
-  /** Fills in the length of what was written since `beginLength`. */
+  /** Fills in the length of the content written since `beginLength`. */
   endLength(mark: number): void {
     const length = this.#position - this.#start - mark;
     if (length > RESERVED_LENGTH_MAX) {
@@ -206,22 +212,25 @@ export class ByteWriter {
 
   /** Returns everything written, which the caller owns, and empties the writer. */
   finish(): Uint8Array {
-    // A buffer that one huge message made is not kept, nor copied.
+    // If a huge message has grown the buffer, hand it over instead of copying and keeping it.
     if (this.length > KEPT_BYTES_MAX) return this.detach(CHUNK_BYTES);
     const result = this.#bytes.slice(this.#start, this.#position);
     this.#position = this.#start;
     return result;
   }
 
-  /** Returns the buffer, which must be full: its size was computed. Ends the writer. */
+  /**
+   * Returns the buffer, which was created with the computed size and must be full. The writer
+   * cannot be reused.
+   */
   finishFull(): Uint8Array {
     assert(this.#position === this.#bytes.length, "an encoded message has its computed size");
     return this.#bytes;
   }
 
   /**
-   * Returns what was written without copying it, and empties the writer. Small results share their
-   * memory, so that one which is kept keeps up to 64 KiB: for what is dropped soon.
+   * Returns the written bytes without copying them, and empties the writer. Use it for short-lived
+   * results: small results share a chunk, so keeping one retains up to 64 KiB.
    */
   finishShared(): Uint8Array {
     const result = this.written;
@@ -235,9 +244,8 @@ export class ByteWriter {
   }
 
   /**
-   * Returns everything written without a copy, as a view of the buffer, and starts over in another.
-   *
-   * @param nextBytes size of the other buffer, which grows as needed
+   * Returns a view of everything written, without a copy, and continues in a new buffer.
+   * @param nextBytes initial size of the new buffer, which grows as needed
    */
   detach(nextBytes: number): Uint8Array {
     const result = this.written;
@@ -249,11 +257,14 @@ export class ByteWriter {
 
   #cut(length: number): void {
     this.#position = this.#start + length;
-    // What was refused may have been huge.
+    // The discarded message may have been huge, so do not keep its buffer.
     if (length === 0 && this.#bytes.length > KEPT_BYTES_MAX) this.detach(CHUNK_BYTES);
   }
 
-  /** A length of five bytes: what was written moves by one. Lengths have at most 35 bits. */
+  /**
+   * Writes a length that needs five bytes, moving the content by one byte. Lengths have at most 35
+   * bits.
+   */
   #endLongLength(mark: number, length: number): void {
     this.#reserve(1);
     const end = this.#start + mark;

@@ -1,14 +1,17 @@
-/** A copy of the keys is worth its cost after so many removals, and this many more for each key. */
+/**
+ * The keys are copied to a new `Map` after `removals` removals, plus `perKey` for each key. By then
+ * the copy is worth its cost.
+ */
 const RENEWAL = { removals: 32, perKey: 4 };
 
 /**
  * A map whose entries are added and removed all the time, such as the calls that are running.
  *
- * V8 gives a `Map` a new table when enough has been deleted from the old one, and the old table
- * refers to the new one. Once one table has grown old, it keeps all later ones from being
- * collected, with every value that they have held, until the next full collection: whatever passes
- * through is copied twice and then promoted. Here the tables hold numbers, and the values are in a
- * list that forgets them at once.
+ * V8 gives a `Map` a new hash table after enough deletions, and the previous table refers to the
+ * new one. Once a table is in the old generation, it keeps all later tables alive until the next
+ * full collection, with every value that they have held. So every value is copied twice and then
+ * promoted. In this class the tables hold only slot numbers, and the values are in an array that
+ * drops them immediately.
  *
  * V8 also allocates the successors of an old table in the old generation, which would fill up with
  * them. So the keys move to a new, young `Map` from time to time.
@@ -32,7 +35,7 @@ export class ChurningMap<K, V> {
     return this.#places.has(key);
   }
 
-  /** Returns the value that it replaces. */
+  /** Sets a key's value, and returns the previous value. */
   set(key: K, value: V): V | undefined {
     let place = this.#places.get(key);
     if (place === undefined) {
@@ -77,7 +80,7 @@ export class ChurningMap<K, V> {
     return [...this.#places.keys()];
   }
 
-  /** A copy of all values, in the order in which their keys came. */
+  /** Returns a copy of all values, in the order in which their keys were inserted. */
   values(): V[] {
     return Array.from(this.#places.values(), (place) => this.#values[place] as V);
   }

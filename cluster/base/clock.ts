@@ -11,7 +11,10 @@ export interface ScheduledCall {
   cancel(): void;
 }
 
-/** Runs callbacks later. Separate from `Clock`, since pure code may read time that it is given. */
+/**
+ * Runs callbacks later. It is separate from `Clock`, since pure code may read a clock but not set
+ * timers.
+ */
 export interface Scheduler {
   /** Calls `run` once, not before `delayMs` milliseconds have passed. */
   after(delayMs: number, run: () => void): ScheduledCall;

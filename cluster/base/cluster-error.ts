@@ -1,4 +1,7 @@
-/** Codes of the conditions that the platform half refuses; stable, logged, matched on. */
+/**
+ * The error codes of the cluster layer. They are stable: they are logged, and callers match on
+ * them.
+ */
 export const CLUSTER_ERROR_CODES = [
   "DATA_DIRECTORY_LOCKED",
   "DATA_DIRECTORY_MISMATCH",
@@ -35,17 +38,15 @@ export const CLUSTER_ERROR_CODES = [
 
 export type ClusterErrorCode = (typeof CLUSTER_ERROR_CODES)[number];
 
-/** What an error carries besides its message. */
 export interface ClusterErrorOptions {
-  /** Facts of the failure, for log fields. */
+  /** Details of the failure, for log fields. */
   readonly details?: Readonly<Record<string, unknown>>;
   readonly cause?: unknown;
 }
 
 /**
- * A refused input or condition of the platform half, expected in production.
- *
- * A broken invariant is not a `ClusterError`; it fails an `assert`. Match on `code`.
+ * An error of the cluster layer that is expected in production, such as a refused input. Match on
+ * `code`. A broken invariant is not a `ClusterError`: it fails an `assert`.
  */
 export class ClusterError extends Error {
   override readonly name = "ClusterError";

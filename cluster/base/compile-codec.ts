@@ -1,10 +1,10 @@
 /**
- * Makes the functions that write and read what `wire-codec.ts` declares, one pair for each type.
+ * Generates a write and a read function for each type that is declared with `wire-codec.ts`.
  *
- * A single function that loops over the fields of any message meets hundreds of shapes, and the
- * compiler of JavaScript cannot make it fast: every access looks its property up. A function of its
- * own knows its shape and what it calls. It is made at the first call, from a text that holds
- * nothing but names and numbers of the declaration.
+ * A generic function that loops over the fields of any message sees hundreds of object shapes, so
+ * V8 cannot optimize it: every access is a property lookup. A generated function sees one shape and
+ * fixed callees. It is compiled at its first call, from source text that contains only the names
+ * and numbers of the declaration.
  */
 import type { ByteReader } from "./byte-reader.ts";
 import { WireFormatError } from "./byte-reader.ts";
@@ -14,10 +14,10 @@ import type { Codec, Field } from "./wire-codec.ts";
 type Write = (writer: ByteWriter, value: unknown) => void;
 type Read = (reader: ByteReader) => unknown;
 
-/** What the text of a function refers to, by name. */
+/** The values that a generated function's source refers to, by name. */
 type Scope = Readonly<Record<string, unknown>>;
 
-/** How values are written and read that need no codec: `w` writes, `r` reads. */
+/** Source text that writes and reads primitive values. `w` is the writer, and `r` the reader. */
 const PRIMITIVES = {
   uint: { write: (value: string) => `w.writeVarint(${value});`, read: "r.readVarint()" },
   string: { write: (value: string) => `w.writeString(${value});`, read: "r.readString()" },
@@ -27,7 +27,7 @@ const PRIMITIVES = {
 /** Name of a type that is written and read without calling a codec. */
 export type Primitive = keyof typeof PRIMITIVES;
 
-/** A field of a message, and the names that its parts have in the text. */
+/** A field of a message, with the variable names of its codec and value in the generated source. */
 interface Place {
   readonly name: string;
   readonly field: Field<unknown>;
@@ -35,13 +35,15 @@ interface Place {
   readonly valueName: string;
 }
 
-/** Fields that only a newer build knows; copied with the other properties of a message. */
+/**
+ * Key of the fields that only a newer version knows. They are copied with a message's other
+ * properties.
+ */
 const UNKNOWN = Symbol("unknown fields");
 
 /**
- * Codec of a message; the order of its properties is that of the declaration.
- *
- * @param keepsUnknown writes fields again that only a newer build knows
+ * Creates the codec of a message. Decoded objects have their properties in declaration order.
+ * @param keepsUnknown whether to keep fields that only a newer version knows, and write them back
  */
 export function compileMessage<T>(
   fields: Readonly<Record<string, Field<unknown>>>,
@@ -63,7 +65,7 @@ export function compileMessage<T>(
   }));
 }
 
-/** Codec of a union: by the kind of each case its number and codec. */
+/** Creates the codec of a union from the kind, field number and codec of each case. */
 export function compileUnion<T>(
   cases: readonly (readonly [kind: string, number: number, codec: Codec<T>])[],
 ): Codec<T> {
@@ -72,14 +74,17 @@ export function compileUnion<T>(
   return compileLater(scope, () => ({ write: unionWriter(cases), read: unionReader(cases) }));
 }
 
-/** A codec whose functions are made at their first call, and called directly from then on. */
+/**
+ * Creates a codec whose functions are compiled at their first call, and called directly from then
+ * on.
+ */
 function compileLater<T>(
   scope: Scope,
   textOf: () => { readonly write: string; readonly read: string },
 ): Codec<T> {
   const make = (text: string): unknown =>
     new Function(...Object.keys(scope), `"use strict"; return ${text}`)(...Object.values(scope));
-  // A copy of the codec keeps calling these two, so they must not compile again.
+  // A copy of the codec keeps calling these two stubs, so they must compile only once.
   const write: Write = (writer, value) => {
     if (codec.write === write) codec.write = make(textOf().write) as Write;
     codec.write(writer, value);
@@ -182,7 +187,10 @@ function unionReader(cases: readonly (readonly [string, number, unknown])[]): st
   }`;
 }
 
-/** Says which fields were there: an optional one may well be missing. */
+/**
+ * Throws for a message that lacks a required field. The error lists the fields that were present,
+ * since optional fields may be missing too.
+ */
 function failIncomplete(properties: Readonly<Record<string, unknown>>): never {
   const names = Object.keys(properties);
   const found = names.filter((name) => properties[name] !== undefined);

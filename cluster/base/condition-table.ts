@@ -3,29 +3,35 @@
  * table. Codes are public, so never rename or reuse one.
  */
 
-/** What is known about one kind of trouble. */
+/** The definition of one kind of condition. */
 export interface ConditionKind {
-  /** The part of a node that it concerns. */
+  /** The component that the condition concerns. */
   readonly component: string;
   /**
-   * `critical`: the server does not serve some calls. `warning`: it does, but have a look.
-   * `notice`: it may be intended, or something is left to do; the cluster counts as healthy.
+   * `critical` means that the server does not serve some calls. `warning` means that it serves
+   * them, but needs attention. `notice` means that the state may be intended, or that a task
+   * remains; the cluster counts as healthy.
    */
   readonly severity: "critical" | "warning" | "notice";
   /**
-   * `/health` answers 503: other nodes can do what this one cannot. Not for what restarting or
-   * avoiding this node does not help, since probes do just that.
+   * Makes `/health` respond with 503, because other nodes can do what this node cannot. Set it only
+   * if restarting or avoiding this node helps, since that is how probes react.
    */
   readonly isNodeUnfit?: true;
-  /** What is wrong: a sentence without its final period, to which details may be added. */
+  /** Describes the problem, in a sentence without a final period. Details may be appended. */
   readonly meaning: string;
-  /** What to do about it: a sentence without its final period. */
+  /** Tells operators what to do, in a sentence without a final period. */
   readonly action: string;
-  /** Shorter ones are not worth a word; 0 when left out. */
+  /** The condition is reported only after it has lasted this long; default 0. */
   readonly lastsMs?: number;
-  /** For what is seen in single events: it is over when none was reported for so long. */
+  /**
+   * For conditions that are detected from single events: the condition ends after this long without
+   * a report.
+   */
   readonly holdsMs?: number;
-  /** An alert follows after so long; without it there is none. */
+  /**
+   * An alert fires once the condition has lasted this long. Without this field, there is no alert.
+   */
   readonly alertAfter?: `${number}${"s" | "m" | "h"}`;
 }
 

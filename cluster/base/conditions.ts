@@ -1,6 +1,9 @@
 import type { ClusterConditionCode, ConditionKind } from "./condition-table.ts";
 
-/** What a condition is about. Two with the same code are two when any of these differs. */
+/**
+ * The thing that a condition concerns. Conditions with the same code are distinct if any of these
+ * fields differs.
+ */
 export interface ConditionSubject {
   /** -1 for the metadata group. */
   readonly partition?: number;
@@ -8,17 +11,17 @@ export interface ConditionSubject {
   readonly deployment?: string;
   /** `Service`, or `Service/handler`. */
   readonly service?: string;
-  /** Complete name, such as `worker.snapshots.destination`. */
+  /** The setting's full name, such as `worker.snapshots.destination`. */
   readonly setting?: string;
 }
 
-/** A subject, and what is known about this case. */
+/** The subject of a condition, with details of this occurrence. */
 export interface ConditionFinding extends ConditionSubject {
   /** Completes the meaning in the table, as in "The log cannot be written any more: EIO". */
   readonly detail?: string;
 }
 
-/** Something that is wrong now, in the words of the table. */
+/** A current problem, with the texts from `CONDITION_KINDS`. */
 export interface Condition extends ConditionSubject {
   readonly code: string;
   readonly component: string;
@@ -27,27 +30,33 @@ export interface Condition extends ConditionSubject {
   readonly action: string;
   /** Milliseconds since the Unix epoch. */
   readonly sinceMs: number;
-  /** Set on the last one listed of its code when there are more. */
+  /**
+   * The number of further conditions with this code that are not listed. Set only on the last
+   * listed one.
+   */
   readonly unlistedCount?: number;
 }
 
 /**
- * Where components say that something is wrong, and that it is over. Reporting costs a lookup, and
+ * The registry in which components report problems and clear them. A report costs one lookup, and
  * may be repeated for every event: the log gets one line when a condition begins and one when it
  * ends, however often it is reported.
  */
 export interface Conditions<Code extends string = ClusterConditionCode> {
-  /** Something is wrong; said again it only replaces `detail`. */
+  /** Reports a problem. Reporting it again only replaces `detail`. */
   report(code: Code, finding?: ConditionFinding): void;
-  /** It is no longer wrong; without effect when it was not. */
+  /** Ends a condition. Does nothing if the condition is not active. */
   clear(code: Code, subject?: ConditionSubject): void;
-  /** Exactly these are wrong now: for code that regularly checks everything. */
+  /**
+   * Sets the complete list of problems with this code. Meant for code that checks everything
+   * periodically.
+   */
   replace(code: Code, findings: readonly ConditionFinding[]): void;
-  /** What is wrong now, critical ones first; of each code some. */
+  /** Returns the active conditions, critical ones first, with a limited number for each code. */
   list(): readonly Condition[];
 }
 
-/** For tools and tests: reports go nowhere. */
+/** Discards all reports. For tools and tests. */
 export const UNHEARD_CONDITIONS: Conditions<string> = {
   report: () => {},
   clear: () => {},
@@ -55,7 +64,10 @@ export const UNHEARD_CONDITIONS: Conditions<string> = {
   list: () => [],
 };
 
-/** Notices are listed apart: scripts and earlier releases take every condition for a fault. */
+/**
+ * Separates notices from other conditions, because scripts and earlier versions treat every listed
+ * condition as a fault.
+ */
 export function splitNotices(all: readonly Condition[]): {
   readonly conditions: readonly Condition[];
   readonly notices?: readonly Condition[];
@@ -65,7 +77,10 @@ export function splitNotices(all: readonly Condition[]): {
   return { conditions: all.filter((each) => !notices.includes(each)), notices };
 }
 
-/** Names what a condition is about, such as `partition 3`; empty for the whole node. */
+/**
+ * Describes the subject of a condition, such as `partition 3`. The text is empty for the whole
+ * node.
+ */
 export function describeSubject(subject: ConditionSubject): string {
   const { partition, node, deployment, service, setting } = subject;
   const parts: string[] = [];

@@ -1,10 +1,10 @@
 /**
- * V8 keeps arrays up to this size on its heap. The first view of one moves it to memory of its own,
- * which costs much more than a copy.
+ * V8 keeps typed arrays up to this size on its heap. The first view of such an array moves it off
+ * the heap, which costs much more than a copy.
  */
 export const ON_HEAP_BYTES_MAX = 64;
 
-/** A copy of a range, also if the source is a Buffer, whose `slice` would return a view. */
+/** Copies a range of bytes, even if the source is a Buffer, whose `slice` would return a view. */
 export function copyBytes(source: Uint8Array, start: number, end: number): Uint8Array {
   const copy = new Uint8Array(end - start);
   if (copy.length > ON_HEAP_BYTES_MAX) copy.set(source.subarray(start, end));

@@ -1,6 +1,6 @@
-/** Text that people saved or sent, in whatever encoding their editor chose. */
+/** Decodes text that people saved or sent, in whatever encoding their editor chose. */
 
-/** Encodings that a text can be declared to have, by the labels that are in use for them. */
+/** The supported encodings, by the labels with which a text may declare them. */
 const DECLARED = {
   "utf-8": "utf-8",
   utf8: "utf-8",
@@ -16,20 +16,20 @@ const DECLARED = {
 
 type Encoding = (typeof DECLARED)[keyof typeof DECLARED];
 
-/** The text cannot be read without a guess; the message says where, and what to do. */
+/** Thrown if a text cannot be decoded without guessing. The message says where, and what to do. */
 export class TextEncodingError extends Error {
   override readonly name = "TextEncodingError";
 }
 
-/** Characters before a damaged place that a message quotes. */
+/** Number of characters before an invalid byte that the error message quotes. */
 const CONTEXT_LENGTH = 30;
 
 /**
- * Decodes text. A byte-order mark decides, then `declared`; text without either is UTF-8, or UTF-16
- * if its first character is plainly that. The mark is no part of the result.
- *
+ * Decodes text. A byte-order mark determines the encoding, or else `declared` does. Text with
+ * neither is UTF-8, unless its first character is clearly UTF-16. The result does not include the
+ * mark.
  * @param declared label of the encoding, from a header or the like
- * @throws {TextEncodingError} naming the first place that is not text in that encoding
+ * @throws {TextEncodingError} naming the first position that is invalid in that encoding
  */
 export function decodeText(bytes: Uint8Array, declared?: string): string {
   const encoding = encodingOf(bytes, declared);
@@ -43,8 +43,8 @@ export function decodeText(bytes: Uint8Array, declared?: string): string {
 }
 
 /**
- * The same for a long text, piece by piece. Its errors do not name the place.
- *
+ * Decodes a long text piece by piece, with the rules of `decodeText`. Its errors do not name the
+ * position.
  * @throws {TextEncodingError}
  */
 export function* decodePieces(
@@ -82,13 +82,16 @@ export function encodingOf(bytes: Uint8Array, declared?: string): Encoding {
     if (Object.hasOwn(DECLARED, label)) return DECLARED[label as keyof typeof DECLARED];
     throw new TextEncodingError(`its encoding '${declared}' is not known here; use UTF-8`);
   }
-  // No text that is meant for us begins with, or has as its second character, the character zero.
+  // No text that we expect has NUL as its first or second character, so a zero byte there means
+  // UTF-16.
   if (bytes.length >= 2 && first !== 0 && second === 0) return "utf-16le";
   if (bytes.length >= 2 && first === 0 && second !== 0) return "utf-16be";
   return "utf-8";
 }
 
-/** Names line and byte of the first place that is not UTF-8, and what it probably was. */
+/**
+ * Describes the line and value of the first byte that is not valid UTF-8, and its probable meaning.
+ */
 function describeDamage(bytes: Uint8Array): string {
   const offset = findDamage(bytes);
   const before = new TextDecoder().decode(bytes.subarray(0, offset));
@@ -105,13 +108,13 @@ function describeDamage(bytes: Uint8Array): string {
 
 /** Offset of the first byte that belongs to no character. */
 function findDamage(bytes: Uint8Array): number {
-  // Up to the damage, a lenient decoder gives the same bytes back.
+  // Up to the first invalid byte, decoding leniently and encoding again reproduces the input.
   const mended = new TextEncoder().encode(
     new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes),
   );
   let offset = 0;
   while (offset < bytes.length && bytes[offset] === mended[offset]) offset++;
-  // The damage may begin like the character that replaces it.
+  // The invalid sequence may begin with the same bytes as the replacement character.
   while (((mended[offset] ?? 0) & 0xc0) === 0x80) offset--;
   return offset;
 }

@@ -1,16 +1,19 @@
-/** A request that asks for a dry run must never be carried out by something that has none. */
+/**
+ * Ensures that a request for a dry run is never carried out by an operation that has no dry run.
+ */
 
-/** Such as `dry_run`, `dryRun`, `isDryRun`, `--dry-run` and the header `x-dry-run`. */
+/**
+ * Matches names such as `dry_run`, `dryRun`, `isDryRun`, `--dry-run` and the header `x-dry-run`.
+ */
 const WORD = /^[-_]{0,2}(?:(?:is|x|stet|x-stet|x-restate)[-_. ]?)?dry[-_. ]?run$/i;
-/** These ask for the real thing, which every operation can do. */
+/** Values that request a real run, which every operation supports. */
 const NO: ReadonlySet<unknown> = new Set([false, "false", null, undefined]);
 
 /**
- * The name of a member that asks for a dry run in a way that the operation would not notice.
- * Deeper members are users' data, such as an input or state.
- *
- * @param members an object, or a list of such
- * @param own the one name that the operation understands here
+ * Returns the name of a member that requests a dry run in a way that the operation would not
+ * notice. Nested members are not checked: they are users' data, such as an input or state.
+ * @param members an object, or a list of objects
+ * @param own the only name that the operation understands here
  */
 export function findStrayDryRun(members: unknown, own?: string): string | undefined {
   for (const item of Array.isArray(members) ? members : [members]) {
@@ -23,7 +26,10 @@ export function findStrayDryRun(members: unknown, own?: string): string | undefi
   return undefined;
 }
 
-/** @param way how the operation is asked for a dry run, if it has one */
+/**
+ * Builds the error message for a dry-run member that the operation does not understand.
+ * @param way how to request a dry run of this operation, if it has one
+ */
 export function explainStrayDryRun(operation: string, stray: string, way?: string): string {
   const reason =
     way === undefined

@@ -4,7 +4,7 @@ import type { DurationComponents } from "./duration-units.ts";
 const NUMBER_DIGITS_MAX = 20;
 const UINT64_MAX = 2n ** 64n - 1n;
 
-/** Position in a duration text. */
+/** A read position in the text of a duration, with methods that consume its parts. */
 export class DurationCursor {
   readonly #text: string;
   #index = 0;
@@ -26,7 +26,10 @@ export class DurationCursor {
     return this.#text.charAt(this.#index);
   }
 
-  /** Consumes what the sticky expression matches here; undefined if it does not. */
+  /**
+   * Consumes the match of a sticky expression at the current position. Returns undefined if it does
+   * not match.
+   */
   take(pattern: RegExp): string | undefined {
     pattern.lastIndex = this.#index;
     const match = pattern.exec(this.#text)?.[0];
@@ -61,12 +64,12 @@ export class DurationCursor {
     return BigInt(digits.padEnd(9, "0"));
   }
 
-  /** Gives back the last `count` characters. */
+  /** Moves the cursor back by `count` characters. */
   back(count: number): void {
     this.#index -= count;
   }
 
-  /** Refuses what is left of the text after a complete duration. */
+  /** Throws if any text remains after a complete duration. */
   refuseRest(components: DurationComponents): void {
     if (this.atEnd) return;
     throw new DurationError(

@@ -1,4 +1,7 @@
-/** Why a text is no duration; the words of the original, for answers. */
+/**
+ * Thrown if a text is not a valid duration. The messages match Restate's, since they appear in
+ * responses.
+ */
 export class DurationError extends Error {
   override readonly name = "DurationError";
 }

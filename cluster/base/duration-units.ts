@@ -1,6 +1,6 @@
 import { DurationError } from "./duration-error.ts";
 
-/** Unit of a duration component, from large to small. */
+/** The unit of a duration component. */
 export interface DurationUnit {
   /** Singular name, as error messages print it. */
   readonly name: string;
@@ -8,7 +8,7 @@ export interface DurationUnit {
   readonly rank: number;
   /** Length in nanoseconds; undefined for units whose length depends on the calendar. */
   readonly nanoseconds: bigint | undefined;
-  /** Largest count of the unit on its own. */
+  /** The largest allowed count of this unit. */
   readonly countMax: bigint;
 }
 
@@ -23,7 +23,7 @@ function unit(
   return { name, rank, ...size };
 }
 
-/** Units of both notations. */
+/** The units of the ISO 8601 and the friendly notation. */
 export const UNITS = {
   year: unit("year", 9, { nanoseconds: undefined, countMax: 19_998n }),
   month: unit("month", 8, { nanoseconds: undefined, countMax: 239_976n }),
@@ -111,7 +111,7 @@ export class DurationComponents {
     if (fractionNs > 0n) this.#printed.push(...printFraction(fractionNs));
   }
 
-  /** ISO 8601 text of what was collected, for error messages. */
+  /** Returns the components so far as ISO 8601 text, for error messages. */
   toString(): string {
     const date = this.#printed.filter((part) => !part.startsWith("T"));
     const time = this.#printed.filter((part) => part.startsWith("T")).map((part) => part.slice(1));
@@ -119,7 +119,7 @@ export class DurationComponents {
   }
 }
 
-/** A duration that was read, before the checks that both notations share. */
+/** A parsed duration, before the checks that both notations share. */
 export interface ParsedDuration {
   readonly components: DurationComponents;
   readonly negative: boolean;

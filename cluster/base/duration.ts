@@ -7,7 +7,7 @@ import { parseIsoDuration } from "./iso-duration.ts";
 
 const ISO_START = /^[+-]?[Pp]/;
 const NS_PER_MS = 1_000_000n;
-/** Units of whole milliseconds. */
+/** The units of a millisecond or more, with their lengths in milliseconds. */
 const PRINTED_UNITS = [
   ["d", 86_400_000],
   ["h", 3_600_000],
@@ -43,13 +43,18 @@ export function parseDuration(text: string): bigint {
   return nanoseconds;
 }
 
-/** As `parseDuration`, in milliseconds, possibly with a fraction. */
+/**
+ * Parses a duration into milliseconds, possibly with a fraction. See `parseDuration` for the
+ * syntax.
+ */
 export function parseDurationMs(text: string): number {
   const nanoseconds = parseDuration(text);
   return Number(nanoseconds / NS_PER_MS) + Number(nanoseconds % NS_PER_MS) / Number(NS_PER_MS);
 }
 
-/** Prints milliseconds, rounded to microseconds, in a form that is read again: `1m 30s`. */
+/**
+ * Formats milliseconds, rounded to microseconds, in a form that `parseDuration` accepts: `1m 30s`.
+ */
 export function formatDuration(durationMs: number): string {
   assert(durationMs >= 0, "a duration is not negative");
   const parts: string[] = [];

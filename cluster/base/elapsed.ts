@@ -1,11 +1,14 @@
-/** How long something took, for people to read. Settings are written exactly instead. */
+/**
+ * Formats elapsed times, rounded, for people to read. Settings use the exact `formatDuration`
+ * instead.
+ */
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 
-/** `35 ms`, `15.6 s`, `8 m 2 s`, `2 d 4 h`: two parts at most. */
+/** Formats a time in at most two units: `35 ms`, `15.6 s`, `8 m 2 s`, `2 d 4 h`. */
 export function formatElapsed(elapsedMs: number): string {
   const ms = elapsedMs < 10 ? Math.max(0, elapsedMs) : Math.round(elapsedMs);
   if (ms < SECOND) return `${Number(ms.toFixed(1))} ms`;

@@ -1,6 +1,6 @@
 /**
- * `*` stands for any characters. Unlike a regular expression, this takes no longer for a name that
- * was made for the pattern.
+ * Whether a name matches a pattern in which `*` stands for any characters. Unlike a regular
+ * expression, this does not backtrack, so a crafted name cannot make it slow.
  */
 export function fitsPattern(pattern: string, name: string): boolean {
   const parts = pattern.split("*");

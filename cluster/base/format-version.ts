@@ -1,15 +1,18 @@
 import { ClusterError } from "./cluster-error.ts";
 
-/** What stored data says about its format; raised with every change of it. */
+/** The format versions that stored data declares. Every change of the format raises the version. */
 export interface StoredFormat {
   /** Format that the data is in. */
   readonly formatVersion: number;
-  /** Oldest format a build has to know to read the data: newer ones may only have added fields. */
+  /**
+   * The oldest format that a build must know to read the data. Later formats may have only added
+   * fields.
+   */
   readonly minReaderVersion: number;
 }
 
 export interface FormatReader {
-  /** What is read, to start a sentence: `The log in "/data"`. */
+  /** Describes the data, as the start of a sentence: `The log in "/data"`. */
   readonly what: string;
   /** Newest format that this build knows. */
   readonly formatVersion: number;

@@ -85,7 +85,7 @@ function takeUnit(cursor: DurationCursor): DurationUnit {
   );
 }
 
-/** Consumes what may stand between two components; true if another one follows. */
+/** Consumes the separator between two components. Returns true if another component follows. */
 function takeSeparator(cursor: DurationCursor): boolean {
   if (cursor.take(/,/y) !== undefined && cursor.take(/\s+/y) === undefined) {
     const found = cursor.next === "" ? "end of input" : `\`${cursor.next}\``;

@@ -1,18 +1,22 @@
-/** Place of an item that is in no heap. */
+/** The index of an item that is not in any heap. */
 export const NO_PLACE = -1;
 
 /**
- * Items in an order, the first at hand; adding, moving and removing one takes O(log n).
+ * A binary heap. The first item is available in O(1); adding, moving and removing an item take
+ * O(log n).
  *
- * What differs is in methods, not in functions that are passed in: those would be called, not
- * compiled in, and a heap does little else.
+ * Subclasses override methods instead of passing in functions: V8 would not inline those, and a
+ * heap does little but call them.
  */
 export abstract class Heap<T> {
   readonly #items: T[] = [];
 
   protected abstract isBefore(left: T, right: T): boolean;
 
-  /** Notes where an item is, `NO_PLACE` once it is gone; for heaps that remove any item. */
+  /**
+   * Called with an item's new index, or `NO_PLACE` when it is removed. Heaps that remove arbitrary
+   * items override it.
+   */
   protected notePlace(_item: T, _place: number): void {}
 
   get size(): number {
@@ -34,7 +38,7 @@ export abstract class Heap<T> {
     this.#rise(item, this.#items.length - 1);
   }
 
-  /** Puts an item where it belongs after what decides its order has changed. */
+  /** Restores the heap order after the sort key of the item at this index has changed. */
   settle(place: number): void {
     const item = this.#items[place] as T;
     this.#sink(item, this.#rise(item, place));
@@ -91,7 +95,10 @@ export abstract class Heap<T> {
   }
 }
 
-/** A heap from which any item can be removed, though items do not know their places. */
+/**
+ * A heap from which any item can be removed. It tracks indexes in a map, so items need not store
+ * them.
+ */
 export class IndexedHeap<T> extends Heap<T> {
   readonly #isBefore: (left: T, right: T) => boolean;
   readonly #places = new Map<T, number>();
@@ -101,7 +108,7 @@ export class IndexedHeap<T> extends Heap<T> {
     this.#isBefore = isBefore;
   }
 
-  /** Removes an item; nothing happens if it is not in here. */
+  /** Removes an item, if it is in the heap. */
   delete(item: T): void {
     const place = this.#places.get(item);
     if (place !== undefined) this.removeAt(place);

@@ -1,4 +1,7 @@
-/** Plain values as JSON in UTF-8: documents of the cluster, and what services of nodes are told. */
+/**
+ * Encodes plain values as JSON in UTF-8, for the cluster's documents and the requests to node
+ * services.
+ */
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -7,8 +10,8 @@ export function encodeJson(value: unknown): Uint8Array {
 }
 
 /**
- * Nothing is checked: only for what nodes and commands write. No bytes are an empty object.
- *
+ * Parses JSON without validating it, so use it only for data that nodes and commands write. Empty
+ * input decodes to an empty object.
  * @throws SyntaxError
  */
 export function decodeJson<T = unknown>(bytes: Uint8Array): T {

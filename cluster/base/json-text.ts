@@ -1,14 +1,16 @@
 /**
- * JSON that loses nothing on its way: numbers keep all digits and the form in which they were
- * written, and a member that occurs twice stays so. `JSON.parse` makes doubles of all numbers, and
- * not every browser tells their source. So what is not needed as a value stays text.
+ * Lossless JSON handling: numbers keep all their digits and their notation, and duplicate members
+ * are preserved. `JSON.parse` turns every number into a double, and not every browser exposes its
+ * source text. So parts that are not needed as values stay text.
  */
 
-/** A value as it was written. Only `printJson` prints it: `JSON.stringify` fails. */
+/**
+ * A JSON value, kept as its source text. Print it with `printJson`: `JSON.stringify` throws on it.
+ */
 export class JsonText {
   readonly text: string;
 
-  /** @param text is known to be JSON */
+  /** @param text must be valid JSON */
   constructor(text: string) {
     this.text = text;
   }
@@ -20,7 +22,10 @@ export class JsonText {
 
 const HOLDS_TEXT = new Error("JSON as it was written is printed by printJson");
 
-/** Takes what a person has typed. @throws SyntaxError if it is no JSON */
+/**
+ * Validates JSON that a user has typed, and keeps it as text.
+ * @throws SyntaxError if it is not JSON
+ */
 export function readJsonText(text: string): JsonText {
   JSON.parse(text);
   return new JsonText(text.trim());
@@ -38,15 +43,14 @@ export function isJson(text: string): boolean {
 const LONG_NUMBER = /\d{16}|\d[eE]\+?\d{3}/;
 const INTEGER = /^-?\d+$/;
 
-/** Whether a text may have numbers that `parseLongNumbers` keeps. */
+/** Whether a text may contain numbers that `parseLongNumbers` keeps as text. */
 export function mayHaveLongNumbers(text: string): boolean {
   return LONG_NUMBER.test(text);
 }
 
 /**
- * Parses JSON; integers that a double would round, and numbers beyond any double, are `JsonText`.
- * Not for browsers, of which some do not tell how a number was written.
- *
+ * Parses JSON. Integers that a double would round, and numbers beyond the range of a double, become
+ * `JsonText`. Do not use it in browsers: some do not expose a number's source text.
  * @throws SyntaxError
  */
 export function parseLongNumbers(text: string): unknown {
@@ -55,22 +59,21 @@ export function parseLongNumbers(text: string): unknown {
     if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
     return INTEGER.test(source) || !Number.isFinite(value) ? new JsonText(source) : value;
   };
-  // Types of the platform do not know the third argument yet.
+  // The built-in types do not declare the reviver's third argument yet.
   return (JSON.parse as (json: string, change: typeof revive) => unknown)(text, revive);
 }
 
 /**
- * Parses JSON, and keeps one part of it as it was written.
- *
- * @param path names of members on the way there; `*` stands for every item of a list, `a|b` for
- *     both members. Undefined: there is no such part
+ * Parses JSON, but keeps the part at `path` as `JsonText`.
+ * @param path the member names that lead to the part; `*` stands for every item of a list, and
+ *   `a|b` for both members. If it is undefined, everything is parsed.
  * @throws SyntaxError
  */
 export function parseJsonAround(text: string, path: readonly string[] | undefined): unknown {
   return keepText(JSON.parse(text), text, path);
 }
 
-/** The same for a value that is parsed already. */
+/** Replaces the part at `path` in a parsed value with its source from `text`, as `JsonText`. */
 export function keepText(
   value: unknown,
   text: string,
@@ -96,7 +99,10 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** The members of an object, in their order, with values as they were written; none of a list. */
+/**
+ * Returns an object's members in order, with their values as source text. The result is empty if
+ * the JSON is not an object.
+ */
 export function splitObject(json: string): readonly (readonly [name: string, value: string])[] {
   const members: [string, string][] = [];
   if (!json.trimStart().startsWith("{")) return members;
@@ -109,7 +115,7 @@ export function splitObject(json: string): readonly (readonly [name: string, val
   return members;
 }
 
-/** The items of a list, as they were written. */
+/** Returns the items of a list as source text. */
 export function splitList(json: string): readonly string[] {
   const scanner = new Scanner(json);
   const items: string[] = [];
@@ -117,11 +123,11 @@ export function splitList(json: string): readonly string[] {
   return items;
 }
 
-/** Prints a value as `JSON.stringify` does, with texts in it as they are. */
+/** Prints a value like `JSON.stringify`, and inserts each `JsonText` verbatim. */
 export function printJson(value: unknown): string {
   if (value instanceof JsonText) return value.text;
   try {
-    // Most values hold no text.
+    // Most values contain no `JsonText`.
     return JSON.stringify(value) ?? "null";
   } catch (error) {
     if (error !== HOLDS_TEXT) throw error;
@@ -131,7 +137,7 @@ export function printJson(value: unknown): string {
   return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${printJson(member)}`)}}`;
 }
 
-/** Lays JSON out anew: without spaces, or with a line for each member as people read it. */
+/** Reformats JSON: without whitespace if `indent` is 0, otherwise with one line for each member. */
 export function layOutJson(json: string, indent = 0): string {
   const scanner = new Scanner(json);
   const [space, isWide] = [" ".repeat(indent), indent > 0];
@@ -153,9 +159,9 @@ export function layOutJson(json: string, indent = 0): string {
 }
 
 const SPACE = /[\t\n\r ]*/y;
-/** Numbers and words. */
+/** Matches a number, `true`, `false` or `null`. */
 const WORD = /[\w.+-]+/y;
-/** What decides nothing about where a value ends. */
+/** Matches characters that cannot affect where a nested value ends: all but quotes and brackets. */
 const INNER = /[^"{}[\]]*/y;
 
 /** Walks through a text that is known to be JSON. */
@@ -167,7 +173,7 @@ class Scanner {
     this.#text = text;
   }
 
-  /** The next token; empty at the end. */
+  /** Returns the next token, or an empty string at the end. */
   next(): string {
     this.#pass(SPACE);
     const start = this.#at;
@@ -180,14 +186,14 @@ class Scanner {
     this.next();
   }
 
-  /** Steps over what stands before the next member or item; false at the end of them. */
+  /** Skips the bracket or comma before the next member or item. Returns false if none follows. */
   enter(end: string): boolean {
     this.skip();
     this.#pass(SPACE);
     return this.#at < this.#text.length && this.#text[this.#at] !== end;
   }
 
-  /** The whole next value. */
+  /** Consumes the next value, and returns its whole source text. */
   take(): string {
     this.#pass(SPACE);
     const start = this.#at;

@@ -1,7 +1,9 @@
-/** Facts of a log line, printed as fields beside the message. */
+/** The structured data of a log line, printed as fields beside the message. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** Structured log sink. Messages start with a capital and carry their facts as fields. */
+/**
+ * A structured logger. Messages start with a capital letter, and variable data goes into fields.
+ */
 export interface Logger {
   error(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;

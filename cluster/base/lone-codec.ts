@@ -1,12 +1,12 @@
 /**
- * Messages that stand alone. Codecs write them behind their length, as parts of others; what frames
- * them otherwise, such as gRPC, has no place for it.
+ * Encodes and decodes messages without a length prefix. Codecs write each message after its length,
+ * as for a nested message, but protocols with their own framing, such as gRPC, do not expect that.
  */
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { type Codec, decode, encode } from "./wire-codec.ts";
 
-/** Room for a length. */
+/** The most bytes that a length prefix takes. */
 const LENGTH_BYTES_MAX = 10;
 
 /** Encodes a message without its length. */

@@ -1,15 +1,15 @@
 import type { ScheduledCall, Scheduler } from "./clock.ts";
 
 /**
- * The longest delay that a timer of the platform holds, 24.8 days. Asked for a longer one it fires
- * after a millisecond, so that something meant for next month runs a thousand times a second.
+ * The longest delay that a native timer supports, 24.8 days. With a longer delay the timer fires
+ * after a millisecond, so a task meant for next month would run a thousand times a second.
  */
 export const TIMER_DELAY_MS_MAX = 2 ** 31 - 1;
 
 /**
- * Lets a scheduler take any delay, `Infinity` included: long ones are waited for in steps.
- *
- * @param short holds delays up to `TIMER_DELAY_MS_MAX`
+ * Wraps a scheduler so that it accepts any delay, including `Infinity`. It splits long delays into
+ * steps.
+ * @param short a scheduler for delays up to `TIMER_DELAY_MS_MAX`
  */
 export function withLongDelays(short: Scheduler): Scheduler {
   return {
@@ -20,7 +20,7 @@ export function withLongDelays(short: Scheduler): Scheduler {
   };
 }
 
-/** A call that is further away than one timer reaches. */
+/** A scheduled call whose delay is too long for one timer, so it chains several. */
 class SteppedCall implements ScheduledCall {
   readonly #short: Scheduler;
   readonly #run: () => void;

@@ -1,6 +1,6 @@
-/** Counts what happened; never goes down. */
+/** A metric that counts events and never decreases. */
 export interface Counter {
-  /** @param count how often, 1 when left out */
+  /** @param count the increment; default 1 */
   add(count?: number): void;
 }
 

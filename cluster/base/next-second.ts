@@ -1,10 +1,11 @@
 const SECOND_MS = 1_000;
 
 /**
- * Milliseconds until a full second of a monotonic clock, the nearest to a pause from now.
+ * Returns the delay until the full second of the monotonic clock that is nearest to `pauseMs` from
+ * now.
  *
- * What looks at something every few seconds waits for such a moment, so that an idle process wakes
- * once for all of it. A pause of less than a second stays as it is.
+ * Tasks that poll every few seconds align their timers this way, so that an idle process wakes only
+ * once for all of them. A pause of less than a second is returned unchanged.
  */
 export function msToNextSecond(nowMs: number, pauseMs = SECOND_MS): number {
   if (pauseMs < SECOND_MS) return pauseMs;

@@ -1,12 +1,12 @@
 import type { Clock } from "./clock.ts";
 import type { LogFields, Logger } from "./logger.ts";
 
-/** Time in which a line about the same thing is not repeated. */
+/** The minimum time between two lines with the same key. */
 const QUIET_MS = 10_000;
-/** Things that are remembered; all are forgotten beyond it. */
+/** The most keys to remember. When the limit is reached, all are forgotten. */
 const KEYS_MAX = 256;
 
-/** Logs what happens again and again, once in a while each. */
+/** A rate-limited logger for recurring events: it writes at most one line per key in `QUIET_MS`. */
 export class OccasionalLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -17,12 +17,15 @@ export class OccasionalLog {
     this.#logger = logger;
   }
 
-  /** Warns, unless there was a line with the same key just now. */
+  /** Logs a warning, unless a line with the same key was logged recently. */
   warn(key: string, message: string, fields: LogFields): void {
     if (this.#isDue(key)) this.#logger.warn(message, fields);
   }
 
-  /** The same for what is no problem of the node. */
+  /**
+   * Logs at the info level, unless a line with the same key was logged recently. Use it for events
+   * that are not a problem of this node.
+   */
   info(key: string, message: string, fields: LogFields): void {
     if (this.#isDue(key)) this.#logger.info(message, fields);
   }

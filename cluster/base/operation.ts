@@ -1,24 +1,26 @@
 /**
- * What clients, tools and other nodes can ask a node for. Each port finds the operation of a
- * request before it does anything for it: that is the one place to decide who may.
+ * The operations that clients, tools and other nodes can request from a node. Each port determines
+ * the operation of a request before it does any work for it, and that is the only point at which
+ * the request is authorized.
  *
- * Where the operations of each port are declared: `src/security/permissions/README.md`.
+ * `src/security/permissions/README.md` lists where the operations of each port are declared.
  */
 
-/** The port that an operation is asked for on. */
+/** The port on which an operation is requested. */
 export type OperationPort = "ingress" | "admin" | "node";
 
 /**
- * What an operation does: `read` shows facts, `read-payloads` also what users' handlers take, keep
- * and return, and `change` changes something; its answer may show what it has changed.
+ * The kind of access that an operation needs. `read` shows status and metadata. `read-payloads`
+ * also shows the inputs, state and results of users' handlers. `change` modifies something, and its
+ * response may show what it modified.
  */
 export type Access = "read" | "read-payloads" | "change";
 
-/** What an operation reads or changes. */
+/** The kind of resource that an operation reads or changes. */
 export type Subject =
-  /** New invocations: an operation that changes these calls handlers. */
+  /** New invocations. An operation that changes this subject calls handlers. */
   | "calls"
-  /** Invocations that there are, with their journals and results. */
+  /** Existing invocations, with their journals and results. */
   | "invocations"
   /** State of objects and workflows. */
   | "state"
@@ -27,9 +29,9 @@ export type Subject =
   /** Services with their settings and contracts. */
   | "services"
   | "schedules"
-  /** Destinations of outgoing events, and the rules that send some. */
+  /** Destinations of outgoing events, and the rules that send events. */
   | "events"
-  /** Kafka clusters: they decide where events, changes and credentials of the node go. */
+  /** Kafka clusters. They determine where the node sends events, changes and credentials. */
   | "kafka"
   /** Rules of flow control, and paused queues. */
   | "rules"
@@ -38,39 +40,45 @@ export type Subject =
   /** Nodes, partitions, documents and settings of the cluster. */
   | "cluster"
   | "snapshots"
-  /** The node that answers: health, version, descriptions of its ports. */
+  /** The responding node itself: its health, its version and descriptions of its ports. */
   | "server"
   | "metrics"
-  /** Who has done what; only for admins. */
+  /** The audit log; only for admins. */
   | "audit"
   /** The change feed: state and results of all services. */
   | "changes"
-  /** All of these, by SQL. */
+  /** All other subjects together, as SQL can reach them. */
   | "everything";
 
 export interface Operation {
   readonly port: OperationPort;
-  /** Unique on its port, and never changed: logs and rules may name it. */
+  /** The name is unique on its port and never changes, since logs and rules may refer to it. */
   readonly name: string;
   readonly access: Access;
   readonly subject: Subject;
-  /** What it does, for people: a sentence without its final period. */
+  /** Describes the operation for people, in a sentence without a final period. */
   readonly text: string;
-  /** It reads payloads only for those who may see them, and leaves them out for others. */
+  /**
+   * True if the operation returns payloads only to callers who may see them, and omits them
+   * otherwise.
+   */
   readonly withholdsPayloads?: boolean | undefined;
   /**
-   * It shows and changes only what the limits of a token allow. Tokens with limits may not use
-   * other operations.
+   * True if the operation shows and changes only what a token's limits allow. Tokens with limits
+   * may use only such operations.
    */
   readonly keepsLimits?: boolean | undefined;
 }
 
-/** It needs no proof: probes ask for it, and clients that sign in or look for the version. */
+/**
+ * Whether an operation needs no authentication. Probes use such operations, and so do clients that
+ * sign in or check the version.
+ */
 export function isForAnyone({ access, subject }: Operation): boolean {
   return access === "read" && subject === "server";
 }
 
-/** An operation in a table that is about one port and has the names. */
+/** An operation without its port and name, as a row of a table that supplies both. */
 export type OperationFacts = Pick<Operation, "access" | "subject" | "text">;
 
 export function read(subject: Subject, text: string): OperationFacts {

@@ -1,4 +1,4 @@
-/** Numbers of replicas as people and tools write them. */
+/** Parses and formats replication settings, as people and tools write them. */
 
 const COPIES_MAX = 16;
 
@@ -18,7 +18,7 @@ export function readReplication(text: string): Copies | undefined {
   return copies !== undefined && isValid ? { nodeCopies, zoneCopies } : undefined;
 }
 
-/** Prints what `readReplication` reads. */
+/** Formats a replication setting in a form that `readReplication` accepts. */
 export function formatReplication({ nodeCopies, zoneCopies }: Copies): string {
   return zoneCopies === 1 ? `{node: ${nodeCopies}}` : `{zone: ${zoneCopies}, node: ${nodeCopies}}`;
 }

@@ -3,7 +3,7 @@ import { HIDDEN, Secret } from "./secret.ts";
 
 type Options = Readonly<Record<string, string>>;
 
-/** Options as a node keeps them, until a client needs them. */
+/** Options whose secret values stay wrapped in `Secret` until a client needs them. */
 export type GuardedOptions = Readonly<Record<string, string | Secret>>;
 
 const SECRET_NAMES = [
@@ -12,7 +12,7 @@ const SECRET_NAMES = [
   /jaas|user(name|\.info)|bearer\.config/i,
 ];
 
-/** The options with each secret value changed. */
+/** Returns a copy of the options in which `change` has replaced each secret value. */
 export function mapSecrets<Value, Changed>(
   options: Readonly<Record<string, Value>>,
   change: (value: Value, name: string) => Changed,

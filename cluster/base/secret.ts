@@ -1,6 +1,6 @@
-/** Passwords, tokens and the like. */
+/** Keeps passwords, tokens and other secrets out of logs and other output. */
 
-/** Stands for a secret wherever it is printed. */
+/** The text that is printed in place of a secret. */
 export const HIDDEN = "***";
 
 /**
@@ -13,8 +13,8 @@ export class Secret {
   readonly #shown: string;
 
   /**
-   * @param text  or what decrypts it, which runs when it is first needed
-   * @param shown for a text of which only parts are secret
+   * @param text the secret, or a function that decrypts it when it is first needed
+   * @param shown the text to print instead, for a text of which only parts are secret
    */
   constructor(text: string | (() => string), shown = HIDDEN) {
     this.#text = text;
@@ -39,14 +39,14 @@ export class Secret {
   }
 }
 
-/** A header whose value may prove who sends it. */
+/** A header whose value may be a credential. */
 export type SecretHeader = readonly [name: string, value: Secret];
 
 export function revealHeaders(headers: readonly SecretHeader[]): (readonly [string, string])[] {
   return headers.map(([name, value]) => [name, value.reveal()]);
 }
 
-/** JSON with the texts of all secrets, to compare values. Never print it. */
+/** Returns JSON with all secrets revealed, for comparing values. Never print it. */
 export function revealedJson(value: unknown): string {
   return JSON.stringify(value, function (this: Record<string, unknown>, name, printed: unknown) {
     const own = this[name];
@@ -54,7 +54,7 @@ export function revealedJson(value: unknown): string {
   });
 }
 
-/** An address without the parts in which credentials stand: its user and its query. */
+/** Masks the parts of an address that may contain credentials: its user info and its query. */
 export function maskAddress(address: string): string {
   return address.replace(/^([^/]*\/\/)[^/?#]*@/, `$1${HIDDEN}@`).replace(/\?.+/s, `?${HIDDEN}`);
 }

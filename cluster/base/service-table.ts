@@ -1,18 +1,18 @@
 import { change, type Operation, type OperationFacts, read, readPayloads } from "./operation.ts";
 
 /**
- * Who may call a service: members of the cluster, also nodes that join it, or also tools, which are
- * the `stet` commands and other programs that speak the protocol.
+ * The callers that a service accepts. Each level includes those before it: members of the cluster,
+ * joining nodes, and tools (the `stet` commands and other programs that speak the protocol).
  */
 export type Callers = "members" | "joining" | "tools";
 
-/** What a node asks that belongs to no cluster yet. */
+/** Services that a node may call before it belongs to a cluster. */
 const FOR_JOINING = {
   "cluster.introduce": read("cluster", "Tell a node without a cluster whether there is one"),
   "cluster.join": change("cluster", "Make a node a member"),
 };
 
-/** What commands ask, from any node. */
+/** Services that commands may call on any node. */
 const FOR_TOOLS = {
   "cluster.provision": change("cluster", "Create the cluster on a node that belongs to none"),
   "cluster.status": read("cluster", "Show nodes and partitions, and what is wrong with them"),
@@ -51,7 +51,7 @@ const FOR_TOOLS = {
   "partitions.rebuild": change("cluster", "Rebuild a replica from the others"),
   "config.get": read("cluster", "Show the settings of the cluster"),
   "config.set": change("cluster", "Change the settings of the cluster"),
-  // Headers for deployments are among them, which may be secrets.
+  // Documents include the headers for deployments, which may be secrets.
   "metadata.get": readPayloads("everything", "Get a document of the cluster"),
   "metadata.put": change("everything", "Replace a document of the cluster"),
   "metadata.list": read("cluster", "List the documents of the cluster"),
@@ -75,7 +75,7 @@ const FOR_TOOLS = {
   "keys.destroy": change("everything", "Make the data of a scope unreadable for ever"),
 };
 
-/** What members ask each other: about the cluster itself first. */
+/** Services that members call on each other. The first ones concern the cluster itself. */
 const FOR_MEMBERS = {
   "cluster.report": read("cluster", "Tell how this node and its replicas are"),
   "cluster.transfer-leader": change("cluster", "Hand over a partition that this node leads"),
@@ -92,7 +92,7 @@ const FOR_MEMBERS = {
   "relayed.ping": read("server", "Show that this node can be reached through another"),
   "relayed.raft": change("everything", "Take messages of replicas that another node has passed on"),
   "relayed.snapshot": change("everything", "Take a snapshot that another node has passed on"),
-  // Partitions and what is on them.
+  // The following services concern partitions and their contents.
   "partition.request": change("invocations", "Carry out a request at the leader of its partition"),
   "partition.deliver": change("invocations", "Take messages from other partitions"),
   "partition.rows": readPayloads("everything", "Read rows of a partition"),
@@ -139,22 +139,25 @@ export type ServiceName =
   | keyof typeof FOR_TOOLS
   | keyof typeof FOR_MEMBERS;
 
-/** Each of these also says what it takes and records, in `tool-requests.ts`. */
+/**
+ * Name of a service for tools. `tool-requests.ts` declares each one's request limits and audit
+ * fields.
+ */
 export type ToolServiceName = keyof typeof FOR_TOOLS;
 
-/** A service of the node port: an operation that only some may call. */
+/** A service of the node port: an operation that is restricted to certain callers. */
 export interface Service extends Operation {
   readonly name: ServiceName;
   readonly callers: Callers;
 }
 
 /**
- * Every service of the node port, those of the product included. A node registers no other, and
- * its name is never used for something else, since nodes and commands of earlier builds call it.
+ * Every service of the node port, including the product's. A node registers no others. A name is
+ * never reused for something else, since nodes and commands of earlier versions still call it.
  *
- * Services for `tools` are what commands for operators ask, over the admin API as a rule
- * (`src/api/admin/routes/cluster.ts`). Here they also work without a cluster, and for commands
- * that are told to ask this port.
+ * Operator commands call the services for `tools`, usually through the admin API
+ * (`src/api/admin/routes/cluster.ts`). On the node port these services also work without a cluster,
+ * and serve commands that are pointed at this port.
  */
 export const SERVICES: ReadonlyMap<string, Service> = new Map([
   ...servicesFor("joining", FOR_JOINING),
@@ -175,7 +178,10 @@ const stream = {
   subject: "everything",
 } as const;
 
-/** Streams between members beside that of calls, which has a service for each. */
+/**
+ * The Raft and snapshot streams between members. The stream of calls is not listed, since each call
+ * on it has its own service.
+ */
 export const STREAMS: Readonly<
   Record<"raft" | "snapshot", Operation & { readonly callers: Callers }>
 > = {

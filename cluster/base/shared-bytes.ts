@@ -1,14 +1,15 @@
-/** Memory that small arrays are cut from. */
+/** Size of the chunk from which small arrays are allocated. */
 const CHUNK_BYTES = 64 * 1024;
-/** Longer arrays get memory of their own. */
+/** Arrays longer than this are allocated separately. */
 const SHARED_BYTES_MAX = 1024;
 
 let chunk = new ArrayBuffer(CHUNK_BYTES);
 let used = 0;
 
 /**
- * Makes a zeroed array in memory that others share: cheaper to make, and to hand to native code,
- * than one with memory of its own. For what is dropped soon: one that is kept keeps up to 64 KiB.
+ * Allocates a zeroed array in a chunk that other arrays share. That is cheaper to create, and to
+ * pass to native code, than a separate array. Use it for short-lived data: keeping one array
+ * retains up to 64 KiB.
  */
 export function allocateShared(length: number): Uint8Array {
   if (length > SHARED_BYTES_MAX) return new Uint8Array(length);

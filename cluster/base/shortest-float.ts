@@ -1,9 +1,9 @@
-/** Digits that are enough for any number of 32 bits. */
+/** The number of decimal digits that suffices for any 32-bit float. */
 const DIGITS_MAX = 9;
 
 /**
- * The number with the fewest digits that is the same one in 32 bits: as a double, 0.1 would be
- * 0.10000000149011612.
+ * Returns the number with the fewest digits that rounds to the same 32-bit float. Otherwise the
+ * float 0.1 would print as 0.10000000149011612.
  */
 export function shortestFloat(value: number): number {
   for (let digits = 1; digits < DIGITS_MAX; digits++) {

@@ -1,13 +1,13 @@
 const MIB = 1024 * 1024;
 
 /**
- * Bytes of the largest request, result, step or state that a node takes, whatever it is configured
- * to. The log holds an output twice, which has to fit into one message between nodes, and one of
- * those has to fit into memory a few times.
+ * The largest request, result, step or state that a node accepts, in bytes, regardless of its
+ * configuration. The log record holds an output twice and must fit into one message between nodes,
+ * and memory must hold several copies of such a message.
  */
 export const MESSAGE_BYTES_MAX: number = 120 * MIB;
 
-/** Room for what stands around a message: ids, headers, the target. */
+/** Space for the data that surrounds a message: ids, headers, the target. */
 const ENVELOPE_BYTES_MAX = 8 * MIB;
 
 /** Bytes of one request or reply between nodes; larger ones are refused. */

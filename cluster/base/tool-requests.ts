@@ -1,29 +1,39 @@
 import type { ToolServiceName } from "./service-table.ts";
 
-/** What a service for tools takes, on the node port and as a route of the admin API. */
+/**
+ * Describes the request of a service for tools, both on the node port and as a route of the admin
+ * API.
+ */
 export interface ToolRequest {
   /**
-   * The members of its JSON that the audit log gets: as the target of the entry, and as its
-   * details. Never one with a payload or a secret. Services that only show facts get no entry.
+   * The members of the request's JSON that go into the audit log, as the entry's target and
+   * details. Never list a member with a payload or a secret. Services with the access `read` get no
+   * entry.
    */
   readonly records: { readonly target: readonly string[]; readonly details?: readonly string[] };
-  /** It changes nothing with `isDryRun: true`. All others refuse that. */
+  /**
+   * Set if the service changes nothing when called with `isDryRun: true`. Other services refuse
+   * that field.
+   */
   readonly hasDryRun?: true;
-  /** It takes more than `REQUEST_BYTES_MAX`. */
+  /** Set if the service accepts requests larger than `REQUEST_BYTES_MAX`. */
   readonly isLarge?: true;
 }
 
-/** Bytes of a request whose route or service does not declare more. */
+/** The size limit of a request whose route or service does not declare a higher one. */
 export const REQUEST_BYTES_MAX = 64 * 1024;
 
 function records(target: readonly string[], ...details: readonly string[]): ToolRequest {
   return { records: { target, details } };
 }
 
-/** Its name says it all. */
+/** For services whose audit entry needs nothing but the service's name. */
 const NAME_ONLY = records([]);
 
-/** A new service for tools does not compile without its row. */
+/**
+ * The type requires a row for every service for tools, so a new service does not compile without
+ * one.
+ */
 const TABLE: Readonly<Record<ToolServiceName, ToolRequest>> = {
   "cluster.provision": {
     ...records([], "partitionCount", "nodeCopies", "zoneCopies"),
@@ -74,5 +84,5 @@ const TABLE: Readonly<Record<ToolServiceName, ToolRequest>> = {
   "keys.destroy": records(["scope"]),
 };
 
-/** By the name of the service. */
+/** The request descriptions, by service name. */
 export const TOOL_REQUESTS: ReadonlyMap<string, ToolRequest> = new Map(Object.entries(TABLE));

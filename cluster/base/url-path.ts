@@ -3,7 +3,7 @@
  * console. A tidy test finds paths that are built elsewhere.
  */
 
-/** A text that would lead a request to another path. */
+/** Thrown for a text that, as a path segment, would direct a request to another path. */
 export class PathSegmentError extends Error {
   override readonly name = "PathSegmentError";
 
@@ -13,13 +13,17 @@ export class PathSegmentError extends Error {
   }
 }
 
-/** Clients, proxies and servers resolve `.` and `..`, also encoded, and drop empty segments. */
+/**
+ * Whether a text is safe as a path segment. Clients, proxies and servers resolve `.` and `..`, even
+ * when encoded, and drop empty segments.
+ */
 export function isSegment(text: string): boolean {
   return text !== "" && text !== "." && text !== "..";
 }
 
 /**
- * Encodes any text, for paths that nothing resolves: those that are shown, or passed on as text.
+ * Encodes any text as a segment, without checking it. Use it only for paths that are never
+ * resolved, such as those that are displayed or passed on as text.
  */
 export function encodeSegment(text: string): string {
   // Half of a surrogate pair has no encoding.

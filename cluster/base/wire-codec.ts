@@ -12,13 +12,16 @@ import { compileMessage, compileUnion, type Primitive } from "./compile-codec.ts
 /** Writes and reads one type; `wireType` is protobuf's. */
 export interface Codec<T> {
   readonly wireType: 0 | 1 | 2;
-  /** Set if the methods of writer and reader for this type say all. */
+  /**
+   * Set if one method of the writer and one of the reader handle this type, so generated code calls
+   * them directly.
+   */
   readonly primitive?: Primitive;
   write(writer: ByteWriter, value: T): void;
   read(reader: ByteReader): T;
 }
 
-/** A numbered field: when it is written, and what stands for its absence. */
+/** A numbered field of a message: when it is written, and its value when it is absent. */
 export interface Field<T> {
   readonly number: number;
   /**
@@ -26,10 +29,13 @@ export interface Field<T> {
    * written once for each item.
    */
   readonly presence: "always" | "optional" | "plain" | "repeated";
-  /** Of the value, or of each item; undefined for a property that is not written. */
+  /** The codec of the value, or of each list item. Undefined for a property that is not written. */
   readonly codec: Pick<Codec<unknown>, "wireType" | "primitive"> | undefined;
   initial(): T;
-  /** Never set: a field that is always written does not fit a property that may be absent. */
+  /**
+   * Never set. It exists for the type checker, so that an always-written field cannot be declared
+   * for a property that may be absent.
+   */
   readonly accepts?: (value: T) => void;
 }
 
@@ -41,7 +47,6 @@ export const uint: Codec<number> = {
   read: (reader) => reader.readVarint(),
 };
 
-/** Boolean. */
 export const bool: Codec<boolean> = {
   wireType: 0,
   write: (writer, value) => writer.writeVarint(value ? 1 : 0),
@@ -64,7 +69,10 @@ export const bytes: Codec<Uint8Array> = {
   read: (reader) => reader.readBytes(),
 };
 
-/** A string with a narrower type: a brand or a union that was checked before it was written. */
+/**
+ * A string codec with a narrower type, for a brand or union that was validated before it was
+ * written.
+ */
 export function text<T extends string>(): Codec<T> {
   return string as unknown as Codec<T>;
 }
@@ -83,12 +91,14 @@ export function word<const T extends string>(...words: readonly T[]): Codec<T> {
   };
 }
 
-/** A field that is always written, and must be there when read unless `initial` stands for it. */
+/**
+ * A field that is always written. It must be present when read, unless `initial` gives a default.
+ */
 export function field<T>(number: number, codec: Codec<T>, initial?: T): Field<T> {
   return { number, presence: "always", codec, initial: () => initial as T };
 }
 
-/** A field as protobuf has it by default: `initial`, which is empty, takes no bytes. */
+/** A field with protobuf's default behaviour: the empty value `initial` is not written. */
 export function plain<T>(number: number, codec: Codec<T>, initial: T): Field<T> {
   return { number, presence: "plain", codec, initial: () => initial };
 }
@@ -109,14 +119,14 @@ export function message<T extends object>(fields: { [K in keyof T]-?: Field<T[K]
 }
 
 /**
- * Like `message`, for what is read, changed and written again by nodes of several builds: a copy by
- * spread keeps the fields that only a newer one knows.
+ * Declares a message whose unknown fields are preserved, even in a copy made by spreading. Use it
+ * for data that nodes of different versions read, change and write back.
  */
 export function lasting<T extends object>(fields: { [K in keyof T]-?: Field<T[K]> }): Codec<T> {
   return compileMessage(fields as Readonly<Record<string, Field<unknown>>>, true);
 }
 
-/** A case of a union: its number there, and how it is written without its kind. */
+/** A case of a union: its field number, and the codec of its fields other than `kind`. */
 export interface Variant<T> {
   readonly number: number;
   codecOf(kind: string): Codec<T>;
@@ -130,7 +140,10 @@ export function variant<T extends { readonly kind: string }>(
   return { number, codecOf: (kind) => compileMessage({ kind: constant(kind), ...fields }) };
 }
 
-/** Like `variant`, for a union that is part of what lasts. */
+/**
+ * Declares a case of a union whose unknown fields are preserved, for use inside a `lasting`
+ * message.
+ */
 export function lastingVariant<T extends { readonly kind: string }>(
   number: number,
   fields: { [K in Exclude<keyof T, "kind">]-?: Field<T[K]> },
@@ -180,8 +193,9 @@ export function lazy<T>(make: () => Codec<T>): Codec<T> {
   };
 }
 
-// These writers live on, and are used only here. A value that is refused halfway leaves its
-// beginning there, which would stand before the next message: each one starts with `cutTo(0)`.
+// These writers are reused, and only in this file. An encoding that fails halfway leaves its
+// beginning in the buffer, where it would precede the next message. So each message starts with
+// `cutTo(0)`.
 const ownedWriter = new ByteWriter(64 * 1024);
 const sharingWriter = new ByteWriter(64 * 1024);
 
@@ -191,7 +205,7 @@ export function encode<T>(codec: Codec<T>, value: T): Uint8Array {
   return ownedWriter.finish();
 }
 
-/** Encodes one value behind a number that says what it is; the caller owns the result. */
+/** Encodes one value after a tag that identifies its type. The caller owns the result. */
 export function encodeTagged<T>(tag: number, codec: Codec<T>, value: T): Uint8Array {
   ownedWriter.cutTo(0).writeVarint(tag);
   codec.write(ownedWriter, value);
@@ -199,8 +213,8 @@ export function encodeTagged<T>(tag: number, codec: Codec<T>, value: T): Uint8Ar
 }
 
 /**
- * Encodes one value into memory that it shares with other results: faster than `encode`, for what
- * is dropped soon. A result that is kept keeps up to 64 KiB.
+ * Encodes one value into memory that is shared with other results. This is faster than `encode`,
+ * but meant for short-lived results: keeping one retains up to 64 KiB.
  */
 export function encodeShared<T>(codec: Codec<T>, value: T): Uint8Array {
   codec.write(sharingWriter.cutTo(0), value);

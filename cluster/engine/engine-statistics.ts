@@ -8,13 +8,13 @@ export interface EngineDistribution {
   readonly sum: number;
 }
 
-/** What an engine reports about itself, by RocksDB's own names; empty if it does not. */
+/** An engine's statistics, under RocksDB's own names. The maps are empty if the engine has none. */
 export interface EngineStatistics {
   /** Totals since the store was opened, such as `rocksdb.wal.bytes`. */
   readonly counters: ReadonlyMap<string, number>;
-  /** Such as `rocksdb.db.write.micros`. */
+  /** Latency distributions, such as `rocksdb.db.write.micros`. */
   readonly distributions: ReadonlyMap<string, EngineDistribution>;
-  /** Present values, such as `rocksdb.estimate-num-keys`. */
+  /** Current values, such as `rocksdb.estimate-num-keys`. */
   readonly properties: ReadonlyMap<string, number>;
 }
 

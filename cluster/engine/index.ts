@@ -1,8 +1,9 @@
 /**
- * Ordered key-value storage of one node: interface and RocksDB engine.
+ * Ordered key-value storage of one node: the interface and the RocksDB engine.
  *
- * Knows bytes only: no tables, no codecs, no partitions. The caller owns key layout (first byte
- * below `0xff`) and durability: a write is durable after `flush`, or by replaying the log.
+ * It deals only in bytes, not in tables, codecs or partitions. The caller is responsible for the
+ * key layout (first byte below `0xff`) and for durability: a write is durable after `flush`, and
+ * until then only a replay of the log restores it.
  */
 export type { EngineStatistics } from "./engine-statistics.ts";
 export {

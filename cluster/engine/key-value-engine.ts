@@ -13,25 +13,27 @@ export interface KeyValueRow {
   readonly value: Uint8Array;
 }
 
-/** How `scan` and `iterate` walk a range. */
+/** Options of `scan` and `iterate`. */
 export interface ScanOptions {
   /** Most rows to return; for `iterate`, the total. */
   readonly limit?: number;
   /**
-   * A page of `scan` may end before its limit once its values have so many bytes. `iterate` takes
-   * it as a sign that values may be large, and reads few of them ahead.
+   * A page of `scan` may end before `limit` once its values reach this many bytes. `iterate` treats
+   * it as a hint that values may be large, and reads fewer rows ahead.
    */
   readonly bytesMax?: number;
-  /** From the end of the range to its start. */
+  /** Reads from the end of the range to its start. */
   readonly reverse?: boolean;
-  /** Leaves every `value` empty, which spares reading it. */
+  /** Leaves every `value` empty, which saves reading the values. */
   readonly keysOnly?: boolean;
 }
 
-/** Most rows one `scan` returns; ask for the rest with a range that starts after the last key. */
+/**
+ * The most rows that one `scan` returns. Read the rest with a range that starts after the last key.
+ */
 export const SCAN_LIMIT_MAX = 10_000;
 
-/** Reads rows, of the newest state or of a snapshot. */
+/** Reads rows from the latest state or from a snapshot. */
 export interface KeyValueReader {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
   /** Reads all keys in one call: several times cheaper per key than `get`. */
@@ -42,12 +44,14 @@ export interface KeyValueReader {
   iterate(range: KeyRange, options?: ScanOptions): AsyncIterable<KeyValueRow>;
 }
 
-/** A store that another process writes, as it was when it was opened. */
+/**
+ * A read-only view of a store that another process writes, as of the time at which it was opened.
+ */
 export interface OpenedReader extends KeyValueReader {
   close(): Promise<void>;
 }
 
-/** The state at one moment; must be released, also before the engine closes. */
+/** A point-in-time view of the store. It must be released before the engine closes. */
 export interface KeyValueSnapshot extends KeyValueReader {
   release(): Promise<void>;
 }
@@ -60,19 +64,28 @@ export interface KeyValueSnapshot extends KeyValueReader {
  * reserved for the cluster; everything below belongs to the product.
  */
 export interface KeyValueEngine extends KeyValueReader {
-  /** Folder of its files, for `openRocksDbReader`; undefined if there are none. */
+  /**
+   * The folder of the engine's files, for `openRocksDbReader`. Undefined if the engine has no
+   * files.
+   */
   readonly directory?: string;
   snapshot(): KeyValueSnapshot;
-  /** True while writes wait for space on the disk; reads go on. */
+  /** True while writes wait for disk space. Reads continue meanwhile. */
   readonly isFull?: boolean;
   /** Applies the batch; the engine reads its arrays until the promise settles. */
   write(batch: WriteBatch): Promise<void>;
   /** Makes every batch written so far durable. */
   flush(): Promise<void>;
-  /** Frees the disk space of deleted rows now. Rewrites all files, so it is for a small rest. */
+  /**
+   * Frees the disk space of deleted rows now. It rewrites all files, so use it only when little
+   * data remains.
+   */
   compact?(): Promise<void>;
-  /** What the engine reports about itself, with those of `properties` that it knows. */
+  /** Returns the engine's statistics, including those of `properties` that it supports. */
   statistics(properties: readonly string[]): Promise<EngineStatistics>;
-  /** Waits for running operations, then closes; open snapshots and iterators are a defect. */
+  /**
+   * Waits for running operations, then closes. It is a bug if snapshots or iterators are still
+   * open.
+   */
   close(): Promise<void>;
 }

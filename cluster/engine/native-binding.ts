@@ -14,13 +14,16 @@ export function loadNativeBinding(): unknown {
 }
 
 const MISSING = /^(lib[\w+.-]+?\.so[.\d]*): cannot open shared object file/;
-/** Of Debian and Ubuntu; the smallest images are without them. */
+/** The Debian and Ubuntu package of each library. The smallest container images lack them. */
 const PACKAGES: Readonly<Record<string, string>> = {
   "libatomic.so.1": "libatomic1",
   "libstdc++.so.6": "libstdc++6",
 };
 
-/** What to do about a library that the system has not found; undefined for any other error. */
+/**
+ * Turns an error about a missing shared library into one that says what to install. Returns
+ * undefined for any other error.
+ */
 export function explainLibrary(error: unknown): Error | undefined {
   if (!(error instanceof Error)) return undefined;
   const library = MISSING.exec(error.message)?.[1];

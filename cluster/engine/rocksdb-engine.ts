@@ -15,42 +15,64 @@ import {
 import { loadNativeBinding } from "./native-binding.ts";
 import { DELETE, PUT, type WriteBatch } from "./write-batch.ts";
 
-/** Memory and table settings; everything else is RocksDB's default of the binding. */
+/** Memory and table settings. All other settings keep the defaults of the RocksDB binding. */
 export interface RocksDbOptions {
   /** Bytes of one memtable; two may exist. Default 32 MiB. */
   readonly writeBufferBytes?: number;
   /** Threads for flush and compaction. Default 2. */
   readonly backgroundJobsMax?: number;
-  /** Large values get files of their own: less compaction, but slow snapshots. Default true. */
+  /**
+   * Whether large values go into separate blob files, which means less compaction but slow
+   * snapshots. Default true.
+   */
   readonly separatesLargeValues?: boolean;
-  /** Called once, when a write failed for another reason: no later write is taken. */
+  /**
+   * Called once if a write fails for a reason other than a full disk. The engine accepts no later
+   * writes.
+   */
   onFailure?(error: Error): void;
-  /** Called when writes begin to wait for space on the disk, and when they go on. */
+  /** Called when writes start waiting for disk space, and when they resume. */
   onFull?(isFull: boolean): void;
 }
 
 const EMPTY = new Uint8Array(0);
 const WRITE_BUFFER_BYTES = 32 * 1024 * 1024;
 const BACKGROUND_JOBS_MAX = 2;
-/** Larger values are written to files of their own, which compaction leaves alone. */
+/**
+ * Values of this size or more are written to separate blob files, which compaction does not copy.
+ */
 const LARGE_VALUE_BYTES = 32 * 1024;
-/** Such a file goes when nothing in it is live any more, so it is not large. */
+/**
+ * Size of a blob file. It is kept small, since a file is deleted only once none of its values is
+ * live.
+ */
 const LARGE_VALUES_FILE_BYTES = 64 * 1024 * 1024;
 const ITERATE_PAGE_ROWS = 256;
 const READ_AHEAD_ROWS_MAX = 1024;
-/** Bytes that a walk through a snapshot holds at most, but for one row that is larger. */
+/**
+ * The most bytes that an iteration of a snapshot holds in memory, unless a single row is larger.
+ */
 const PIECE_BYTES_MAX = 32 * 1024 * 1024;
 const PIECE_ROWS_MAX = 4_096;
-/** Rows that are read at once where some may be large. */
+/** Rows per native read in a snapshot that may contain large values. */
 const FEW_ROWS_MAX = 8;
-/** Such a walk passes its rows on after so many reads, or bytes: each new start costs a seek. */
+/**
+ * An iteration with few rows per read yields its rows after this many reads or bytes. Each restart
+ * after that costs a seek.
+ */
 const FEW_READS_MAX = 128;
 const FEW_BYTES_MAX = 4 * 1024 * 1024;
-/** Rows that a page with `bytesMax` reads at once, if large values have so many bytes in all. */
+/**
+ * Rows per native read for a page with `bytesMax`, if blob files total more than
+ * `CAREFUL_BYTES_MIN`.
+ */
 const CAREFUL_ROWS = 16;
 const CAREFUL_BYTES_MIN = 64 * 1024 * 1024;
 const BLOB_BYTES = "rocksdb.live-blob-file-size";
-/** Counters and durations, but none inside of locks: costs less than can be measured. */
+/**
+ * RocksDB's statistics level with counters and durations, but no timers inside locks. Its cost is
+ * too small to measure.
+ */
 const STATISTICS_EXCEPT_DETAILED_TIMERS = 3;
 const STATISTICS_PROPERTY = "rocksdb.options-statistics";
 
@@ -92,7 +114,7 @@ interface NativeSession {
   flush(): Promise<void>;
   compact(): Promise<void>;
   getProperty(name: string): Promise<string | undefined>;
-  /** Bytes of the rows of a range in files, without those in memory. */
+  /** Returns the size of a range's rows in table files, not counting the rows in memory. */
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
   close(): Promise<void>;
 }
@@ -115,8 +137,8 @@ type NativeClass = new (
 /**
  * Opens or creates a RocksDB store in `directory`.
  *
- * The binding is untyped and cannot sync its write-ahead log: durability comes from `flush`, which
- * writes and syncs table files, and from the log of the cluster in between.
+ * The binding is untyped and cannot sync its write-ahead log. Durability comes from `flush`, which
+ * writes and syncs table files, and between flushes from the cluster's log.
  */
 export async function openRocksDbEngine(
   directory: string,
@@ -141,9 +163,9 @@ function loadRocksDb(): NativeClass {
 }
 
 /**
- * Opens a store a second time, also in another thread, while its owner goes on writing. Sees what
- * was written before, whether it is in a table file or not. Keeps every file open, so that the
- * owner may delete them.
+ * Opens a store read-only, possibly in another thread, while its owner continues writing. The
+ * reader sees everything written before, whether or not it has reached a table file. It keeps all
+ * files open, so the owner may delete them.
  */
 export async function openRocksDbReader(directory: string): Promise<OpenedReader> {
   const session = new (loadRocksDb())(directory, { readOnly: true });
@@ -151,12 +173,18 @@ export async function openRocksDbReader(directory: string): Promise<OpenedReader
   return new RocksDbReader(session);
 }
 
-/** Keys for which a batch has room at once; it grows beyond. */
+/** Initial capacity of a read batch, in keys. It grows as needed. */
 const READ_BATCH_CAPACITY = 32;
-/** RocksDB looks for space every five seconds, and takes writes again when it has found some. */
+/**
+ * Retry interval of writes while the disk is full. RocksDB checks for space every five seconds, and
+ * accepts writes again once it finds some.
+ */
 const SPACE_RETRY_MS = 500;
 const NO_SPACE = /No space left on device|Disk quota exceeded/;
-/** Failures in a row without a reason, as between a lack of space and its end. */
+/**
+ * The most consecutive write failures without a known reason that are retried. They can occur just
+ * as a full disk gets space again.
+ */
 const UNEXPLAINED_MAX = 3;
 
 class SessionReader implements KeyValueReader {
@@ -180,7 +208,10 @@ class SessionReader implements KeyValueReader {
     return values.map((value) => value ?? undefined);
   }
 
-  /** The batch of reads that starts when this turn's code has run: each call costs a thread hop. */
+  /**
+   * Returns the read batch that all reads share until the next microtask, since each native call
+   * costs a thread hop.
+   */
   #sharedBatch(): NativeReadBatch {
     if (this.#gathering !== undefined) return this.#gathering;
     const batch = this.session.read({ capacity: READ_BATCH_CAPACITY, autoDestroy: true });
@@ -195,13 +226,14 @@ class SessionReader implements KeyValueReader {
   scan(range: KeyRange, options: ScanOptions = {}): Promise<KeyValueRow[]> {
     const limit = Math.min(options.limit ?? SCAN_LIMIT_MAX, SCAN_LIMIT_MAX);
     if (limit <= 0 || isEmptyRange(range)) return Promise.resolve([]);
-    // One row of capacity above the limit makes the binding see the end without another read.
+    // With capacity for one row more than the limit, the binding detects the end without another
+    // read.
     const capacity = Math.min(limit + 1, READ_AHEAD_ROWS_MAX);
     const native = nativeRange(range, { ...options, limit }, capacity);
     const { bytesMax } = options;
     if (bytesMax === undefined || limit <= CAREFUL_ROWS) return this.collect(native);
-    // The binding reads rows by number, whatever their size. Few at a time cost more, so that is
-    // for stores with many large values.
+    // The binding reads a fixed number of rows, whatever their size. Small reads cost more, so use
+    // them only for stores with many large values.
     return this.#hasManyLargeValues().then((isCareful) =>
       isCareful
         ? this.collect({ ...native, capacity: CAREFUL_ROWS }, bytesMax)
@@ -213,7 +245,9 @@ class SessionReader implements KeyValueReader {
     return Number(await this.session.getProperty(BLOB_BYTES)) > CAREFUL_BYTES_MIN;
   }
 
-  /** Starts no further read once the values have `bytesMax`. */
+  /**
+   * Reads the rows of a range. It starts no further native read once the values total `bytesMax`.
+   */
   protected collect(range: NativeRange, bytesMax = Infinity): Promise<KeyValueRow[]> {
     return new Promise((resolve, reject) => {
       const rows: KeyValueRow[] = [];
@@ -251,9 +285,10 @@ class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
   #isReleased = false;
 
   /**
-   * The binding reads rows by number, whatever their size: hundreds of large ones would be in
-   * memory together. So a large range is walked in pieces, and with few rows at a time where values
-   * have files of their own, since nothing tells then how large a piece is.
+   * Iterates with bounded memory. The binding reads a fixed number of rows, whatever their size, so
+   * hundreds of large rows could be in memory together. A large range is therefore split into
+   * pieces by its approximate size. If the store has many blob files, the size of a piece is
+   * unknown, so only a few rows are read at a time.
    */
   override async *iterate(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<KeyValueRow> {
     const isPlain = Object.values(options).every((option) => option === undefined);
@@ -275,7 +310,7 @@ class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
     }
   }
 
-  /** Reads one row at a time after large ones, and eight after small ones. */
+  /** Iterates with one row per native read after large rows, and eight after small rows. */
   async *#iterateFew({ start, end }: KeyRange): AsyncGenerator<KeyValueRow> {
     let next = start;
     for (let capacity = 1; ; ) {
@@ -285,14 +320,17 @@ class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
       yield* rows;
       const last = rows.at(-1);
       if (last === undefined) return;
-      // The key that follows.
+      // Continue at the smallest key after the last row.
       next = new Uint8Array(last.key.length + 1);
       next.set(last.key);
       capacity = rows.length <= FEW_ROWS_MAX ? 1 : FEW_ROWS_MAX;
     }
   }
 
-  /** Rows from the first to the last of these keys, which is left out; there is none in between. */
+  /**
+   * Yields the rows from the first key of `bounds` up to, but excluding, the last. `bounds` lists
+   * every key in that range. The range is halved until each piece is small enough.
+   */
   async *#iteratePieces(bounds: readonly Uint8Array[]): AsyncGenerator<KeyValueRow> {
     const limit = bounds.length - 1;
     const [start, end] = [bounds[0], bounds[limit]] as [Uint8Array, Uint8Array];
@@ -314,7 +352,7 @@ class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
   }
 }
 
-/** A batch that waits to be written, and whom to tell. */
+/** A batch that waits to be written, with the callbacks of its promise. */
 interface QueuedWrite {
   readonly batch: WriteBatch;
   readonly resolve: () => void;
@@ -322,8 +360,9 @@ interface QueuedWrite {
 }
 
 /**
- * Batches are written one native batch at a time, since two in the thread pool could change places.
- * What arrives during a write, or in the same turn, shares the next one.
+ * The RocksDB engine. It writes one native batch at a time, since the thread pool could reorder
+ * two. Batches that arrive during a write, or in the same event loop turn, share the next native
+ * batch.
  */
 class RocksDbEngine extends SessionReader implements KeyValueEngine {
   #queue: QueuedWrite[] = [];
@@ -375,7 +414,10 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     return { ...parseStatistics(text), properties };
   }
 
-  /** What waits for space is given up: its writer has it in a log. */
+  /**
+   * Closes the store. Writes that wait for disk space are abandoned, since their writer has them in
+   * a log.
+   */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#running;
@@ -402,7 +444,10 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     this.#running = undefined;
   }
 
-  /** A batch that failed was not applied at all, so that it can be written again. */
+  /**
+   * Writes batches as one native batch, and retries while the disk is full. That is safe, since a
+   * failed batch is not applied at all.
+   */
   async #writeTogether(writes: readonly QueuedWrite[]): Promise<void> {
     let count = 0;
     for (const { batch } of writes) count += batch.count;
@@ -426,7 +471,10 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     }
   }
 
-  /** A failed batch does not say why; the next flush does, unless all is well again. */
+  /**
+   * Finds out why a batch failed. The batch's error does not say, but the next flush does, unless
+   * the store has recovered.
+   */
   async #failureReason(): Promise<Error | undefined> {
     try {
       await this.session.flush();

@@ -4,9 +4,9 @@ export const DELETE = 1;
 export const DELETE_RANGE = 2;
 
 /**
- * Builder of one atomic write, kept flat: operation `i` is (`kinds[i]`, `first[i]`, `second[i]`).
+ * Builds one atomic write in flat arrays: operation `i` is (`kinds[i]`, `first[i]`, `second[i]`).
  *
- * Later operations win over earlier ones. Keys and values are taken by reference: leave them alone
+ * Later operations override earlier ones. Keys and values are not copied, so do not modify them
  * until the write has completed.
  */
 export class WriteBatch {

@@ -21,11 +21,10 @@ import { seedOriginOf } from "./cluster-seed.ts";
 
 /** A registration on its way to the leader of the metadata. */
 interface ForwardedRegistration extends NodeRegistration {
-  /** Set once it has been passed on: it is not passed on again. */
+  /** Set once the registration has been forwarded, so that it is not forwarded again. */
   readonly isForwarded?: boolean;
 }
 
-/** What a member that admits others needs. */
 export interface AdmissionOptions {
   readonly calls: NodeCalls & AddressCalls;
   readonly metadata: Metadata;
@@ -33,14 +32,17 @@ export interface AdmissionOptions {
   readonly nodeId: number;
   /** Node that leads the metadata group, when one is known. */
   leaderNode(): number | undefined;
-  /** True when this node has seen that one dead for a while, as leader of the metadata. */
+  /** Whether this node, as the metadata leader, has seen the given node dead for a while. */
   isSurelyDead(nodeId: number): boolean;
 }
 
 const FORWARD_TIMEOUT_MS = 1_200;
 const REACH_TIMEOUT_MS = 500;
 
-/** Makes nodes members; the leader of the metadata decides, for it knows who lives. */
+/**
+ * Admits nodes to the cluster. Any member accepts a registration and forwards it to the metadata
+ * leader, which decides because it tracks which nodes are alive.
+ */
 export class Admission {
   readonly #options: AdmissionOptions;
 
@@ -48,7 +50,7 @@ export class Admission {
     this.#options = options;
   }
 
-  /** Answers the service `cluster.join`. */
+  /** Handles a call of the service `cluster.join`. */
   async answer(payload: Uint8Array): Promise<Uint8Array> {
     const registration = decodeJson(payload) as ForwardedRegistration;
     if (typeof registration.nodeName !== "string" || registration.nodeName === "") {
@@ -62,7 +64,10 @@ export class Admission {
     return encodeJson(await this.register(registration));
   }
 
-  /** A member that no other reaches would get replicas that never answer: say so at once. */
+  /**
+   * Refuses a node that is not reachable at its advertised address. As a member, it would get
+   * replicas that never respond.
+   */
   async #checkAddress({ address, nodeName, directoryId }: NodeRegistration): Promise<void> {
     if (address === "") return;
     const target = { address, service: INTRODUCE_SERVICE };
@@ -82,7 +87,7 @@ export class Admission {
     throw new ClusterError("CONFLICT", `${text}. Correct its advertised-address`);
   }
 
-  /** Registers a node, or refreshes what is known of a member. */
+  /** Registers a new node, or updates the record of a member. */
   async register(registration: ForwardedRegistration): Promise<JoinReply> {
     const { calls, nodeId } = this.#options;
     const leaderNode = this.#options.leaderNode();

@@ -35,28 +35,28 @@ const ALL_ROLES: readonly string[] = Object.freeze([
   "metadata-server",
 ]);
 
-/** What an operator may set when creating a cluster. */
+/** The settings that an operator may give when creating a cluster. */
 export interface ProvisionRequest {
   readonly partitionCount?: number;
   readonly nodeCopies?: number;
   readonly zoneCopies?: number;
-  /** True to be told what would be done. */
+  /** If true, the reply shows the settings that would be used, and nothing is created. */
   readonly isDryRun?: boolean;
 }
 
-/** A node that belongs to a cluster now. */
+/** The result of bootstrapping: the node's membership in the cluster that it joined or created. */
 export interface Bootstrapped {
   readonly member: MemberIdentity;
-  /** Nodes to connect to before the documents are here. */
+  /** Nodes to connect to until the metadata documents have been replicated to this node. */
   readonly nodes: JoinReply["nodes"];
-  /** Set where the cluster was created. */
+  /** Set only on the node that created the cluster. */
   readonly provisioned: ProvisionedSettings | undefined;
 }
 
 const FIRST_NODE_ID = 1;
 /**
- * Enough to spread over a dozen nodes. Every partition is a log of its own with its own messages:
- * with 24 of them three nodes answer a tenth to a fifth less.
+ * The default is enough to spread over a dozen nodes. Each partition is a separate log with its own
+ * messages: with 24 partitions, three nodes lose 10 to 20 % of their throughput.
  */
 const PARTITION_COUNT = 12;
 const PARTITION_COUNT_MAX = 65_535;
@@ -65,7 +65,7 @@ const ABSENCE_DIVISOR = 5;
 const DEFAULT_NAME_TAKEN_MS = 10_000;
 const DEFAULT_SEED_SILENCE_MS = 1_500;
 
-/** What this node says of itself when it registers. */
+/** Builds the registration with which this node joins a cluster. */
 export function registrationOf(
   options: ClusterOptions,
   { identity }: DataDirectory,
@@ -82,7 +82,7 @@ export function registrationOf(
   };
 }
 
-/** Seeds other than the node itself. */
+/** Returns the seed addresses other than this node's own. */
 export function otherSeeds({ seedAddresses, advertisedAddress }: ClusterOptions): string[] {
   const own = advertisedAddress === undefined ? undefined : plainAddress(advertisedAddress);
   const others = (seedAddresses ?? []).filter((address) => plainAddress(address) !== own);
@@ -92,9 +92,10 @@ export function otherSeeds({ seedAddresses, advertisedAddress }: ClusterOptions)
 /**
  * Finds the cluster that a new node belongs to, or creates it.
  *
- * With `autoProvision` the node creates one unless a seed is in one already, or out of reach;
- * without, it waits until a seed takes it in or an operator asks it to create one. When nothing is
- * said, all nodes that know each other choose the one that does, once all of them are there.
+ * With `autoProvision: true`, the node creates a cluster unless a seed node is already in one, or
+ * is unreachable. With `false`, it waits until a seed node admits it or an operator tells it to
+ * create a cluster. If the option is unset, the nodes that know of each other wait until all have
+ * responded, and choose one to create the cluster.
  */
 export class Bootstrap {
   readonly #options: ClusterOptions;
@@ -102,9 +103,11 @@ export class Bootstrap {
   readonly #transport: NodeTransport;
   readonly #engine: KeyValueEngine;
   readonly #staging: Promise<StagedSeed | undefined>;
-  /** Known once it is staged, which takes minutes. */
+  /** Set once staging has finished, which can take minutes. */
   #seed: StagedSeed | undefined;
-  /** True on a node that was to restore a cluster which another one has restored. */
+  /**
+   * True if this node was configured to restore a cluster that another node has already restored.
+   */
   #isRestoredElsewhere = false;
   readonly #choice: FounderChoice;
   readonly #signs: ClusterSigns | undefined;
@@ -127,7 +130,8 @@ export class Bootstrap {
     this.#transport = parts.transport;
     this.#engine = parts.engine;
     this.#staging = parts.seed;
-    // A restore is meant to take the place of a cluster, of which some nodes may still run.
+    // Ignore signs of an existing cluster when restoring: a restore is meant to replace a cluster,
+    // some of whose nodes may still run.
     this.#signs = options.seed === undefined ? parts.signs : undefined;
     const { nodeName, directoryId } = directory.identity;
     this.#choice = new FounderChoice({
@@ -142,20 +146,20 @@ export class Bootstrap {
     });
   }
 
-  /** Resolves when the node belongs to a cluster; that is durable by then. */
+  /** Resolves once the node belongs to a cluster, and its membership is durable. */
   run(): Promise<Bootstrapped> {
     this.#result ??= this.#run();
     return this.#result;
   }
 
-  /** Answers the service `cluster.introduce`. */
+  /** Handles a call of the service `cluster.introduce`. */
   introduce(payload: Uint8Array, fromNode: number): IntroductionReply {
     return this.#isMember
       ? { hearsCaller: this.#transport.isAlive(fromNode) }
       : this.#choice.answer(readIntroduction(decodeJson(payload)));
   }
 
-  /** Answers the service `cluster.provision`. */
+  /** Handles a call of the service `cluster.provision`. */
   async provision(payload: Uint8Array): Promise<Uint8Array> {
     if (this.#isMember) throw this.#provisioned("already");
     const request = decodeJson(payload) as ProvisionRequest;
@@ -184,10 +188,10 @@ export class Bootstrap {
   get #provisioning(): Provisioning {
     const { autoProvision, seed } = this.#options;
     if (this.#request !== undefined) return "on-request";
-    // Nothing would be worse than an empty cluster beside the one that was restored.
+    // This node must never create an empty cluster beside the restored one.
     if (this.#isRestoredElsewhere) return "never";
     if (autoProvision === false) return "never";
-    // The node that has the images of the cluster to restore creates it.
+    // A node that has the images to restore creates the cluster itself.
     return autoProvision === true || seed !== undefined ? "at-once" : "when-chosen";
   }
 
@@ -227,7 +231,11 @@ export class Bootstrap {
     return result;
   }
 
-  /** Of nodes that are all told to restore the same cluster, one does and the others join it. */
+  /**
+   * Discards the staged seed in order to join a cluster that was restored from the same seed. If
+   * several nodes are configured to restore it, one does and the others join. Throws `CONFLICT` for
+   * any other cluster.
+   */
   async #giveUpSeed({ seedOrigin }: JoinReply, { origin }: StagedSeed): Promise<void> {
     if (seedOrigin === undefined || seedOrigin !== origin) {
       throw new ClusterError(
@@ -245,7 +253,7 @@ export class Bootstrap {
     return new ClusterSearch({
       calls: this.#transport,
       seedAddresses,
-      // A caller with a network of its own brings the names for it, too.
+      // A caller that supplies its own transport has its own host names too, so do not use DNS.
       ...(this.#options.createTransport === undefined ? { addressesBehind, isUnknownName } : {}),
       registration: registrationOf(this.#options, this.#directory),
       choice: this.#choice,
@@ -281,7 +289,8 @@ export class Bootstrap {
   #create(): Bootstrapped {
     const { random, logger, clusterName, forceNodeId } = this.#options;
     const settings = this.#settings(this.#request ?? {});
-    // The first table waits for the nodes that are expected.
+    // The first partition table waits for the expected nodes, so a node that is alone expects only
+    // itself.
     const provisioned =
       this.#search?.isAlone === true ? { ...settings, expectedNodes: 1 } : settings;
     const bytes = random.nextBytes(8);
@@ -327,8 +336,8 @@ export class Bootstrap {
 }
 
 /**
- * Settings of a cluster that is created now: what the operator says, else the configuration.
- *
+ * Returns the settings of a new cluster. The operator's request takes precedence over the
+ * configuration.
  * @throws ClusterError `INVALID_REQUEST`
  */
 export function settingsOfNewCluster(
@@ -361,7 +370,9 @@ function initializationMs({ timing }: ClusterOptions): number {
   return timing?.initializationMs ?? DEFAULT_INITIALIZATION_MS;
 }
 
-/** Time after which no node waits for a silent one that it has only heard of. */
+/**
+ * Time after which a node stops waiting for a silent node that it knows only through other nodes.
+ */
 function absenceMs(options: ClusterOptions): number {
   return initializationMs(options) / ABSENCE_DIVISOR;
 }

@@ -1,4 +1,4 @@
-/** Starting a new cluster from images of the partitions of another one. */
+/** Starts a new cluster from images of another cluster's partitions. */
 
 import { ClusterError } from "#base/cluster-error";
 import { type KeyValueEngine, WriteBatch } from "#engine";
@@ -16,38 +16,41 @@ import {
 import type { Replication } from "../placement/replication.ts";
 
 /**
- * A seed whose images are completely and durably in the engine. Earlier builds have left them among
- * the received snapshots, where a replica finds them when it starts.
+ * A seed whose images are completely and durably in the engine. Earlier versions instead staged the
+ * images among the received snapshots, where a replica finds them when it starts.
  */
 export interface StagedSeed {
-  /** Undefined if an earlier build has staged it. */
+  /** Undefined if an earlier version staged the seed. */
   readonly origin?: string;
   readonly partitionCount: number;
   readonly documents: readonly { readonly name: string; readonly base64: string }[];
   readonly partitions: readonly Pick<PartitionSeed, "partitionId" | "index" | "term">[];
 }
 
-/** Document that says what the cluster has started from; there is none if it was nothing. */
+/**
+ * Name of the document that records the origin of the cluster's seed. A cluster that started empty
+ * has none.
+ */
 const ORIGIN_DOCUMENT = "cluster/seed-origin";
 const SEED_NAME = ".cluster-seed";
-/** The engine may have rows of images, which count for nothing yet. */
+/** Marks that staging has begun: the engine may hold rows of images, which are not valid yet. */
 const BEGUN = "begun\n";
 const FINISHED = "finished\n";
-/** Images of a partition that are tried one after the other: more than operators keep. */
+/** The most replacement images to try for one partition. It is more than operators keep. */
 const REPLACEMENTS_MAX = 300;
 
-/** Where a seed is staged. */
+/** The data directory and engine in which a seed is staged. */
 export interface SeedPlace {
   readonly directory: DataDirectory;
   readonly engine: KeyValueEngine;
 }
 
 /**
- * Gets ready what the cluster that is created here starts with. Once this node has a cluster, that
- * is gone on with, whether or not it is asked for again; before, what is asked for now counts.
- *
- * @param findOrigins tells what the clusters of other nodes have started from. Nothing is staged if
- *        that is the seed, or if there is such a cluster and the seed cannot be found any more.
+ * Stages the seed: writes the images that a cluster created on this node starts with into the
+ * engine. Once the node belongs to a cluster, an unfinished seed is resumed, whether or not it is
+ * still configured. Before that, only the current configuration counts.
+ * @param findOrigins returns the seed origins of other nodes' clusters. Nothing is staged if one of
+ *   them matches this seed, or if such a cluster exists and the seed can no longer be found.
  */
 export async function stageSeed(
   options: ClusterOptions,
@@ -66,7 +69,8 @@ export async function stageSeed(
   const source = options.seed;
   if (source === undefined) return undefined;
   const seed = await source.find().catch(async (error: unknown) => {
-    // Settings outlive their restore: the place has more backups by now, or none.
+    // Restore settings stay configured after the restore, and by now the store may hold more
+    // backups, or none.
     if ((await findOrigins()).length === 0) throw error;
     options.logger.warn("Nothing is restored: this node joins the restored cluster", { error });
     return undefined;
@@ -88,7 +92,7 @@ export function hasAbandonedSeed(directory: DataDirectory): boolean {
   );
 }
 
-/** @throws ClusterError `CLUSTER_CLOSED` if the node has been told to stop */
+/** @throws ClusterError `CLUSTER_CLOSED` if the start has been aborted */
 export function assertWanted({ signal }: Pick<ClusterOptions, "signal">): void {
   if (signal?.aborted !== true) return;
   throw new ClusterError("CLUSTER_CLOSED", "The node was stopped before it had a cluster");
@@ -101,18 +105,21 @@ async function* whileWanted(chunks: AsyncIterable<Uint8Array>, options: ClusterO
   }
 }
 
-/** Removes what was staged, on a node that belongs to no cluster yet: all keys of the product. */
+/**
+ * Removes a staged seed by deleting all of the product's keys. Only for a node that belongs to no
+ * cluster yet.
+ */
 export async function discardSeed({ directory, engine }: SeedPlace): Promise<void> {
   const batch = new WriteBatch();
   batch.deleteRange(Uint8Array.of(0), Uint8Array.of(0xff));
   await engine.write(batch);
   await engine.flush();
-  // A node that joins instead needs the space for its copies.
+  // If the node joins a cluster instead, it needs the disk space for its replicas.
   await engine.compact?.();
   finishSeed(directory);
 }
 
-/** What the cluster has started from, as far as this node knows. */
+/** Returns the origin of the cluster's seed, according to this node's copy of the metadata. */
 export async function seedOriginOf(metadata: Metadata): Promise<string | undefined> {
   const document = await metadata.get(ORIGIN_DOCUMENT);
   return document && new TextDecoder().decode(document.contents);
@@ -143,7 +150,9 @@ async function stageImages(
   return staged;
 }
 
-/** Writes an image: the one that was asked for, or what has replaced it meanwhile. */
+/**
+ * Writes a partition's image, or a replacement if that fails. Returns the image that was written.
+ */
 async function stageImage(
   wanted: PartitionSeed,
   write: (partition: PartitionSeed) => Promise<void>,
@@ -161,14 +170,14 @@ async function stageImage(
   }
 }
 
-/** Forgets the seed: the logs of all partitions begin behind their images now. */
+/** Marks the seed as finished, once the logs of all partitions begin after their images. */
 export function finishSeed(directory: DataDirectory): void {
   directory.writeText(SEED_NAME, FINISHED);
 }
 
 /**
- * Writes the product's documents, and a table that places everything on the founder: no other node
- * has the images. Further copies are made when there are nodes for them.
+ * Writes the product's documents, and a partition table that places everything on the founder,
+ * since no other node has the images. Further replicas are added when nodes join.
  */
 export async function plantSeed(
   seed: StagedSeed,

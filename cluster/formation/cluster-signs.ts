@@ -3,12 +3,13 @@ import type { ClusterConditionCode } from "#base/condition-table";
 import type { Conditions } from "#base/conditions";
 import type { NodeIdentity } from "#transport";
 
-/** Members dial a node that they miss every second. */
+/** Time for which a sign stays valid. Members redial a missing node every second. */
 const VALID_MS = 5_000;
 
 /**
- * Signs that a node without data has a cluster already, although it cannot join: it has lost its
- * disk, and with it its certificate or the addresses of the others. It must not create another one.
+ * Collects evidence that a node without data already belongs to a cluster, although it cannot join.
+ * Such a node has lost its disk, and with it its certificate or its peers' addresses. It must not
+ * create a second cluster.
  */
 export class ClusterSigns {
   readonly #clock: Clock;
@@ -20,7 +21,7 @@ export class ClusterSigns {
     this.#conditions = conditions;
   }
 
-  /** A member of a cluster expects another member at the address of this node. */
+  /** Records that a member of a cluster has called this address, expecting another member. */
   noteCaller({ advertisedAddress }: NodeIdentity): void {
     this.#note(
       `The node at ${advertisedAddress} expects this one in its cluster. To join, add that ` +
@@ -28,7 +29,7 @@ export class ClusterSigns {
     );
   }
 
-  /** A seed has refused plain text. */
+  /** Records that a seed node has refused a connection without TLS. */
   noteTlsOnly(address: string): void {
     this.#note(
       `The node at ${address} seems to take TLS only. To join a protected cluster, start this ` +
@@ -37,7 +38,10 @@ export class ClusterSigns {
     );
   }
 
-  /** The present sign and what to do, for people; undefined without one. */
+  /**
+   * Returns a message for operators that describes the current sign and what to do, or undefined if
+   * there is none.
+   */
   find(): string | undefined {
     const missing: ClusterConditionCode = "CERTIFICATE_MISSING";
     const lack = this.#conditions.list().find(({ code }) => code === missing);

@@ -14,7 +14,7 @@ import type { ClusterDocuments } from "../placement/cluster-documents.ts";
 import { registrationOf, settingsOfEarlierVersion, settingsOfNewCluster } from "./bootstrap.ts";
 import { plantSeed, type StagedSeed } from "./cluster-seed.ts";
 
-/** What writing the first document takes. */
+/** The dependencies of `foundMetadata` and `giveUpLostNodes`. */
 export interface FounderOptions {
   readonly options: ClusterOptions;
   readonly directory: DataDirectory;
@@ -23,11 +23,14 @@ export interface FounderOptions {
   readonly documents: ClusterDocuments;
   /** Settings with which the cluster has just been created. */
   readonly provisioned: ProvisionedSettings | undefined;
-  /** What the cluster starts with. */
+  /** The staged initial data of the cluster, if any. */
   readonly seed: StagedSeed | undefined;
 }
 
-/** On a node that goes on alone after a disaster: gives the lost nodes up. */
+/**
+ * Marks the nodes in `recoverMetadata.lostNodes` as gone. It runs on a node that continues alone
+ * after a disaster.
+ */
 export async function giveUpLostNodes({ options, group, metadata }: FounderOptions): Promise<void> {
   const lostNodes = options.recoverMetadata?.lostNodes ?? [];
   if (lostNodes.length === 0) return;
@@ -43,16 +46,15 @@ export async function giveUpLostNodes({ options, group, metadata }: FounderOptio
 }
 
 /**
- * On the node where the cluster was created: writes the document of nodes, unless it is there.
- *
- * The partition table follows from it, by the controller.
+ * Writes the first nodes document, if this node created the cluster and the document does not exist
+ * yet. The controller then derives the partition table from it.
  */
 export async function foundMetadata(founder: FounderOptions): Promise<void> {
   const { options, directory, group, metadata, documents, provisioned, seed } = founder;
   if (!directory.identity.isFounder || documents.nodes !== undefined) return;
   await group.whenLeader();
   if (documents.nodes !== undefined) return;
-  // Clusters of an earlier version have a table and no document of nodes.
+  // Clusters of an earlier version have a partition table but no nodes document.
   const { placement } = documents;
   const settings =
     placement === undefined

@@ -18,12 +18,12 @@ const EMPTY_BYTES = new Uint8Array(0);
 /** Bytes of a record and the seed its checksum was made with. */
 export interface RecordSource {
   readonly bytes: Uint8Array;
-  /** Where the record starts in `bytes`. */
+  /** Offset at which the record starts in `bytes`. */
   readonly offset: number;
   readonly seed: number;
 }
 
-/** A record as read from disk; which fields matter depends on the kind. */
+/** A record as read from disk. Its fields depend on its kind. */
 export type LogRecord =
   | {
       readonly kind: "entries";
@@ -32,7 +32,7 @@ export type LogRecord =
       readonly term: number;
       readonly commit: number;
       readonly count: number;
-      /** Index of the last membership change among them; 0 for none. */
+      /** Index of the last membership change among the record's entries; 0 for none. */
       readonly changeIndex: number;
       /** Offset of the record in the bytes it was read from, and its length. */
       readonly offset: number;
@@ -64,7 +64,7 @@ export type LogRecord =
       readonly fate: ReplicaFate;
     };
 
-/** A whole batch whose every checksum holds. */
+/** A complete batch whose checksums are all valid. */
 export interface ReadBatch {
   readonly header: BatchHeader;
   readonly records: readonly LogRecord[];
@@ -72,7 +72,7 @@ export interface ReadBatch {
   readonly end: number;
 }
 
-/** Reads the batch at `offset`; `undefined` when it is not there in full. */
+/** Reads the batch at `offset`. Returns `undefined` if it is incomplete or a checksum fails. */
 export function readBatch(bytes: Uint8Array, offset: number, salt: number): ReadBatch | undefined {
   const header = decodeBatchHeader(bytes, offset, salt);
   if (header === undefined) return undefined;
@@ -92,9 +92,8 @@ export function readBatch(bytes: Uint8Array, offset: number, salt: number): Read
 }
 
 /**
- * Decodes the entries of one record, checksum verified; `undefined` when it does not hold.
- *
- * Payloads are copied, so that they do not pin the bytes they were read from.
+ * Decodes the entries of one record. Returns `undefined` if its checksum fails or it is of another
+ * kind. Payloads are copied, so that they do not keep the read buffer alive.
  */
 export function readEntries(source: RecordSource): Entry[] | undefined {
   const { bytes, offset } = source;
@@ -118,7 +117,7 @@ export function readEntries(source: RecordSource): Entry[] | undefined {
   return entries;
 }
 
-/** Length of the record with its header, when its checksum holds. */
+/** Returns the length of the record with its header, or `undefined` if its checksum fails. */
 function verifiedLength(source: RecordSource, end: number): number | undefined {
   const { bytes, offset, seed } = source;
   if (offset + RECORD_HEADER_BYTES > end) return undefined;
@@ -178,7 +177,7 @@ function decodeRecord(bytes: Uint8Array, offset: number, length: number): LogRec
         fate: REPLICA_FATES[view.getUint32(body + 16, true)] ?? "gone",
       };
     default:
-      // The checksum holds, so this is no damage: a newer version wrote it.
+      // The checksum is valid, so this is not damage: a newer version wrote the record.
       throw new ClusterError("LOG_CORRUPTED", `Unknown record kind ${kind} in the log`);
   }
 }

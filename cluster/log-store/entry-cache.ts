@@ -1,14 +1,20 @@
 import { assert } from "#base/assert";
 import type { Entry } from "#raft";
 
-/** What an entry costs in memory beside its payload, roughly. */
+/** Approximate memory that an entry takes in addition to its payload. */
 const ENTRY_OVERHEAD_BYTES = 64;
-/** Vacated slots at the front before the array is moved. */
+/** The array is compacted only once at least this many slots at its front are empty. */
 const TRIM_SLOTS_MIN = 1024;
-/** Entries are views of buffers that groups share, so such a buffer counts only in part. */
+/**
+ * The share of a buffer that counts toward one cache. Entries are views of buffers that several
+ * groups share.
+ */
 const BUFFER_SHARE = 1 / 4;
 
-/** The newest entries of one group: consecutive, up to the last one of its log. */
+/**
+ * Caches the newest entries of one group. They are consecutive, and end with the last entry of its
+ * log.
+ */
 export class EntryCache {
   /** The slots before the head are empty, so that their entries can be collected. */
   #entries: (Entry | undefined)[] = [];
@@ -17,7 +23,7 @@ export class EntryCache {
   /** Bytes of the buffers that the entries keep alive. */
   #bufferBytes = 0;
 
-  /** Memory held, roughly. */
+  /** Approximate memory that the cache holds. */
   get bytes(): number {
     return Math.max(this.#bytes, this.#bufferBytes * BUFFER_SHARE);
   }

@@ -11,7 +11,7 @@ export interface StoredConfiguration {
   readonly confState: ConfState;
 }
 
-/** Reads a record back from disk and verifies it; throws when it does not hold. */
+/** Reads a record of entries from disk. It throws if verification fails. */
 export type EntriesReader = (location: RecordLocation) => readonly Entry[];
 
 /** A run of entries that has become durable, or was found on disk. */
@@ -22,16 +22,19 @@ export interface PlacedEntries {
   readonly location: RecordLocation;
 }
 
-/** Entries from `index` on were replaced when the log was at `generation`. */
+/**
+ * Records that the entries from `index` on were replaced. `generation` is the log's generation
+ * after that.
+ */
 interface Truncation {
   readonly generation: number;
   readonly index: number;
 }
 
-/** Describes an image of the group's state that can be made now; see `Storage.snapshot`. */
+/** Describes a snapshot of the group's state that can be taken now; see `Storage.snapshot`. */
 export type SnapshotProvider = () => Snapshot | undefined;
 
-/** What an entry costs in the core's byte budgets beside its payload, at most. */
+/** The most that an entry counts in the Raft core's byte budgets, in addition to its payload. */
 const ENTRY_BUDGET_BYTES = 24;
 const EMPTY_CONF_STATE: ConfState = {
   voters: [],
@@ -42,17 +45,21 @@ const EMPTY_CONF_STATE: ConfState = {
 };
 
 /**
- * The log of one group in memory: terms, places on disk, and the newest entries.
+ * The in-memory view of one group's log, which is the Raft core's `Storage`. It holds the terms,
+ * the disk locations of entries, and the newest entries themselves. Only the log store and recovery
+ * modify it.
  *
- * Changed by the log store and by recovery only. Invariant L1: every index from
- * `compacted.index + 1` to `lastIndex()` is in memory or at a known place on disk, and those that
- * are not durable yet are in memory.
+ * Invariant L1: every index from `compacted.index + 1` to `lastIndex()` is in memory or at a known
+ * location on disk, and entries that are not durable yet are in memory.
  */
 export class GroupLog implements Storage {
   readonly group: number;
-  /** Replica whose log this is; 0 when an earlier version wrote it and did not say. */
+  /**
+   * The replica that owns this log. It is 0 if an earlier version wrote the log without recording
+   * that.
+   */
   replicaId = 0;
-  /** Asked when a follower needs entries that are gone. */
+  /** Called when a follower needs entries that have been compacted. */
   snapshotProvider: SnapshotProvider | undefined;
   readonly #read: EntriesReader;
   readonly #cache = new EntryCache();
@@ -67,10 +74,13 @@ export class GroupLog implements Storage {
   #changes: number[] = [];
   /** Runs of equal terms, by the first index of each. */
   #termRuns: LogPosition[] = [];
-  /** Grows with each truncation: tells a place apart that is no longer wanted. */
+  /**
+   * Incremented by each truncation. It detects disk locations of entries that were replaced while
+   * they were being written.
+   */
   #generation = 0;
   #truncations: Truncation[] = [];
-  /** Index as of which the membership is handed to the core. */
+  /** The index whose membership `initialState` gives to the Raft core. */
   #appliedIndex = 0;
 
   constructor(group: number, read: EntriesReader) {
@@ -82,12 +92,12 @@ export class GroupLog implements Storage {
     return this.#hardState;
   }
 
-  /** Last position that is gone. */
+  /** Index and term of the last compacted entry. */
   get compacted(): LogPosition {
     return this.#compacted;
   }
 
-  /** Memberships by ascending index; the first is that as of the compacted index. */
+  /** Memberships by ascending index. The first is the membership at the compacted index. */
   get configurations(): readonly StoredConfiguration[] {
     return this.#configurations;
   }
@@ -97,7 +107,7 @@ export class GroupLog implements Storage {
     return this.#appendedBytes;
   }
 
-  /** Memory that entries take, roughly. */
+  /** Approximate memory that the cached entries take. */
   get cachedBytes(): number {
     return this.#cache.bytes;
   }
@@ -107,7 +117,7 @@ export class GroupLog implements Storage {
     return this.#generation;
   }
 
-  /** Segment that holds the oldest entry still needed. */
+  /** The segment that holds the oldest entry that is still needed. */
   get oldestSegment(): number | undefined {
     return this.#lastIndex === this.#compacted.index ? undefined : this.#records.oldest?.segment;
   }
@@ -166,8 +176,8 @@ export class GroupLog implements Storage {
   }
 
   /**
-   * Last index below the newest `bytesMax` bytes of durable entries: what is above it may be kept
-   * within that bound.
+   * Returns the index up to which the log must be compacted so that at most `bytesMax` bytes of
+   * durable entries remain.
    */
   indexBelowNewest(bytesMax: number): number {
     const start = this.#records.startOfNewest(bytesMax);
@@ -187,10 +197,9 @@ export class GroupLog implements Storage {
   }
 
   /**
-   * Sets what the state machine had applied when the group starts: membership is handed out as of
-   * it, and a commit index that was lost is raised to it.
-   *
-   * @throws ClusterError `LOG_CORRUPTED` when log and store do not fit together
+   * Starts the log from the state machine's applied index. The Raft core gets the membership at
+   * that index, and a commit index that was lost is raised to it.
+   * @throws ClusterError `LOG_CORRUPTED` if the log and the store do not match
    */
   startFrom(appliedIndex: number): void {
     if (appliedIndex > this.#lastIndex || appliedIndex < this.#compacted.index) {
@@ -223,14 +232,14 @@ export class GroupLog implements Storage {
     this.#hardState = hardState;
   }
 
-  /** Raises the commit index: it never goes back and never passes the last entry. */
+  /** Raises the commit index. It never decreases, and never exceeds the last index. */
   setCommit(commit: number): void {
     const { term, vote } = this.#hardState;
     const raised = Math.min(commit, this.#lastIndex);
     if (raised > this.#hardState.commit) this.#hardState = { term, vote, commit: raised };
   }
 
-  /** Appends entries, which replace whatever was there from their first index on. */
+  /** Appends entries, replacing any existing entries from their first index on. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -247,9 +256,9 @@ export class GroupLog implements Storage {
   }
 
   /**
-   * Records where entries lie, once they are durable.
-   *
-   * @param generation of this log when they were appended: parts replaced since are left out
+   * Records the disk location of entries, once they are durable.
+   * @param generation this log's generation when they were appended; entries replaced since then
+   *   are skipped
    */
   place(placed: PlacedEntries, generation: number): void {
     const last = Math.min(placed.lastIndex, this.#truncatedSince(generation) - 1);
@@ -263,7 +272,7 @@ export class GroupLog implements Storage {
     this.#cache.shrink(Math.min(index, this.#durableIndex), bytesMax);
   }
 
-  /** Forgets entries up to `position`, once that is durably recorded. */
+  /** Drops the entries up to `position`. Call it once the compaction record is durable. */
   compact(position: LogPosition): void {
     if (position.index <= this.#compacted.index) return;
     if (position.index >= this.#lastIndex) {
@@ -298,13 +307,14 @@ export class GroupLog implements Storage {
     this.#forgetConfigurations();
   }
 
-  /** Takes over entries found on disk, in the order in which they were written. */
+  /** Adds entries that recovery found on disk. Call it in the order in which they were written. */
   recover(found: PlacedEntries): void {
     if (found.lastIndex <= this.#compacted.index) return;
     const firstIndex = Math.max(found.firstIndex, this.#compacted.index + 1);
     if (firstIndex <= this.#lastIndex) this.#truncateFrom(firstIndex);
     if (firstIndex > this.#lastIndex + 1) {
-      // What is between was in a segment that is gone; it must have been rewritten further on.
+      // The entries in the gap were in a deleted segment, so they must have been rewritten later in
+      // the log.
       this.#records.clear();
       this.#termRuns = [];
     }
@@ -314,12 +324,14 @@ export class GroupLog implements Storage {
     this.place({ ...found, firstIndex }, this.#generation);
   }
 
-  /** Takes over that an entry found on disk changes the membership. */
+  /** Records that an entry which recovery found on disk changes the membership. */
   noteChange(index: number): void {
     this.#changes.push(index);
   }
 
-  /** First index that L1 misses after recovery; `undefined` when the log is complete. */
+  /**
+   * Returns the first index that violates L1 after recovery, or `undefined` if the log is complete.
+   */
   missingIndex(): number | undefined {
     if (this.#lastIndex === this.#compacted.index) return undefined;
     const oldest = this.#records.oldest;
@@ -337,7 +349,10 @@ export class GroupLog implements Storage {
     while ((this.#termRuns.at(-1)?.index ?? 0) >= index) this.#termRuns.pop();
   }
 
-  /** First index that was replaced after `generation`; later calls ask about later ones only. */
+  /**
+   * Returns the lowest index that was replaced after `generation`. It drops older truncations,
+   * since later calls never pass an earlier generation.
+   */
   #truncatedSince(generation: number): number {
     if (this.#truncations.length === 0) return Number.POSITIVE_INFINITY;
     this.#truncations = this.#truncations.filter((known) => known.generation > generation);
@@ -357,7 +372,7 @@ export class GroupLog implements Storage {
     }
   }
 
-  /** Entries from `index` on that one record on disk holds, below `hi`. */
+  /** Reads the entries from `index` up to, but excluding, `hi` that one record on disk holds. */
   #readFrom(index: number, hi: number): readonly Entry[] {
     const found = assertPresent(this.#records.find(index), "an entry on disk has a place");
     const end = Math.min(hi, found.end);

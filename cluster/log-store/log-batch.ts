@@ -12,7 +12,7 @@ import {
   writeUint64,
 } from "./record-format.ts";
 
-/** Where the entries of a record lie within a batch. */
+/** The location of an entries record within a batch. */
 export interface EntriesPlacement<Log extends BatchedLog> {
   readonly log: Log;
   /** `log.generation` when the entries were added. */
@@ -39,24 +39,28 @@ export interface LogPosition {
 }
 
 /**
- * What a record says of a replica: that the log is its, that it goes with its log now, or that it
- * went some time ago. The last says nothing about the log, which may be that of a later replica.
+ * The state that a record declares for a replica. `present` means that the log belongs to it.
+ * `destroyed` means that the replica and its log are removed now. `gone` means that it was removed
+ * earlier, and says nothing about the log, which may belong to a later replica.
  */
 export type ReplicaFate = "present" | "destroyed" | "gone";
 
-/** A replica that this node holds, or held once and never again. */
+/** A replica that this node holds, or once held and must never hold again. */
 export interface StoredReplica {
   readonly replicaId: number;
   readonly fate: ReplicaFate;
 }
 
-/** Fates by the number they have on disk. */
+/** The fates, indexed by their number on disk. */
 export const REPLICA_FATES: readonly ReplicaFate[] = ["present", "destroyed", "gone"];
 
 const INITIAL_BYTES = 256 * 1024;
-/** A buffer that one huge batch grew beyond this is given back afterwards. */
+/** If a huge batch has grown the buffer beyond this size, the buffer is freed afterwards. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
-/** Payloads from here on are written from where they are; smaller ones cost less as a copy. */
+/**
+ * Payloads of this size or more are written from their own memory. Smaller ones are cheaper to
+ * copy.
+ */
 const REFERENCED_BYTES_MIN = 64 * 1024;
 const ENTRIES_HEADER_BYTES = 36;
 const ENTRY_HEADER_BYTES = 5;
@@ -69,7 +73,9 @@ export const ENTRY_TYPES: readonly EntryType[] = [
   "last-part",
 ];
 
-/** A payload that is written between two bytes of the buffer. */
+/**
+ * A large payload that is not copied into the buffer, but inserted between its bytes by the write.
+ */
 interface Insertion {
   /** Position in the buffer. */
   readonly at: number;
@@ -79,11 +85,12 @@ interface Insertion {
 /**
  * Collects the records of all groups that one write will make durable.
  *
- * Records are encoded where they will be written from. Of the arguments only large payloads are
- * kept, which must stay as they are. Reused: `reset` starts the next batch in the same buffer.
+ * Records are encoded directly into the write buffer. The batch keeps references only to large
+ * payloads, which must not change until they are written. A batch is reused: `reset` starts the
+ * next one in the same buffer.
  */
 export class LogBatch<Log extends BatchedLog> {
-  /** Entries records of this batch, in order. */
+  /** The locations of this batch's entries records, in order. */
   placements: EntriesPlacement<Log>[] = [];
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = viewOf(this.#bytes);
@@ -199,7 +206,9 @@ export class LogBatch<Log extends BatchedLog> {
     return this.#parts(0, end, 0);
   }
 
-  /** What is between two positions of the buffer, with what is inserted there. */
+  /**
+   * Returns the buffer's bytes between two positions, interleaved with the payloads inserted there.
+   */
   #parts(start: number, end: number, firstInsertion: number): readonly Uint8Array[] {
     if (firstInsertion === this.#insertions.length) return [this.#bytes.subarray(start, end)];
     const parts: Uint8Array[] = [];
@@ -259,7 +268,7 @@ export class LogBatch<Log extends BatchedLog> {
     this.#end(start + 24);
   }
 
-  /** Makes room for a record, writes kind and group, returns where the body starts. */
+  /** Reserves space for a record, writes its kind and group, and returns the offset of its body. */
   #begin(kind: number, group: number, bytesAfterGroup: number): number {
     this.#reserve(RECORD_HEADER_BYTES + 8 + bytesAfterGroup);
     const start = this.#length + RECORD_HEADER_BYTES;

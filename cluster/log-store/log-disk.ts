@@ -21,14 +21,14 @@ import {
 import { join } from "node:path";
 import { operatingSystem } from "#async/operating-system";
 
-/** Called once with the failure, or without an argument. */
+/** Called once: with the error on failure, or without one on success. */
 export type DiskCallback = (error?: NodeJS.ErrnoException | null) => void;
 
 /** A file of the log, open for durable writes. */
 export interface LogFile {
   /**
-   * Writes all parts, one behind the other from `position` on; the callback means: durable. One
-   * write at a time.
+   * Writes all parts consecutively from `position` on, and calls back once they are durable. Only
+   * one write may run at a time.
    */
   write(parts: readonly Uint8Array[], position: number, callback: DiskCallback): void;
   /** Reads up to `length` bytes; fewer at the end of the file. */
@@ -46,33 +46,42 @@ export interface LogFileInfo {
 export interface Preallocation {
   readonly name: string;
   readonly bytes: number;
-  /** Asked now and then; once true, the rest is left out and the file is worthless. */
+  /**
+   * Polled during preallocation. Once it returns true, the rest is skipped and the file is
+   * unusable.
+   */
   isCancelled(): boolean;
 }
 
-/** The disk below the log: an interface, so that simulations and fault tests bring their own. */
+/**
+ * The disk that holds the log. It is an interface, so that simulations and fault tests can supply
+ * their own.
+ */
 export interface LogDisk {
-  /** What the log could still have written at the last `checkSpace`; undefined if unknown. */
+  /** Bytes that the log could still write, as of the last `checkSpace`; undefined if unknown. */
   readonly spareBytes?: number | undefined;
   list(): LogFileInfo[];
   /** Opens a file, which is created when it is missing. */
   open(name: string): LogFile;
-  /** Succeeds while the file system has more space than others on it need to end their work. */
+  /**
+   * Succeeds while the file system has more free space than the reserve that its other users need
+   * to finish their work.
+   */
   checkSpace?(callback: DiskCallback): void;
   /** Creates a file of zeros whose blocks are allocated and durable. */
   preallocate(request: Preallocation, callback: DiskCallback): void;
   /** Renames durably. */
   rename(from: string, to: string, callback: DiskCallback): void;
   remove(name: string, callback: DiskCallback): void;
-  /** Removes at once, at start-up. */
+  /** Removes a file synchronously, at startup. */
   removeNow(name: string): void;
 }
 
 const PREALLOCATE_CHUNK_BYTES = 256 * 1024;
 const FILE_MODE = 0o600;
 /**
- * Space that the log leaves to the store beside it, which fails for good when it finds none. Small
- * file systems keep a part of theirs.
+ * Free space that the log leaves for the store on the same disk, so that the store does not run
+ * out. On small file systems the reserve is `RESERVE_PART` of their size.
  */
 const RESERVE_BYTES = 256 * 1024 * 1024;
 const RESERVE_PART = 1 / 8;
@@ -95,7 +104,8 @@ export class DirectoryLogDisk implements LogDisk {
       return;
     }
     statfs(this.#directory, (error, found) => {
-      // Not every file system tells; then a write has to fail first.
+      // Some file systems do not report their free space. There, only a failed write reveals a full
+      // disk.
       const isKnown = error === null && found.blocks > 0;
       this.spareBytes = isKnown ? found.bavail * found.bsize - reserveOf(found) : undefined;
       const isLow = (this.spareBytes ?? 0) < 0;
@@ -106,7 +116,7 @@ export class DirectoryLogDisk implements LogDisk {
 
   list(): LogFileInfo[] {
     return readdirSync(this.#directory).flatMap((name) => {
-      // A removal that is under way may come in between.
+      // A concurrent removal may have deleted the file since it was listed.
       const found = statSync(this.#path(name), { throwIfNoEntry: false });
       return found === undefined ? [] : { name, bytes: found.size };
     });
@@ -123,7 +133,8 @@ export class DirectoryLogDisk implements LogDisk {
       writeZeros(descriptor, request, (writeError) => {
         close(descriptor, () => {
           if (!writeError) return callback();
-          // Zeros up to the last free byte would leave nothing to the store on the same disk.
+          // Remove the partial file: zeros up to the last free byte would leave no space for the
+          // store on the same disk.
           unlink(path, () => callback(writeError));
         });
       });
@@ -162,9 +173,10 @@ function reserveOf({ blocks, bsize }: { readonly blocks: number; readonly bsize:
 }
 
 /**
- * Written with `O_DSYNC`: one trip to the thread pool makes a write durable. Measured against
- * `write` then `fdatasync`: three quarters of the processor time and of the latency. Where
- * `O_DSYNC` leaves the data in the cache of the drive, as on macOS, `fdatasync` follows instead.
+ * A file that is written with `O_DSYNC`, so that one trip to the thread pool makes a write durable.
+ * That was measured at three quarters of the CPU time and latency of `write` followed by
+ * `fdatasync`. Where `O_DSYNC` leaves the data in the drive's cache, as on macOS, `fdatasync` is
+ * used instead.
  */
 class DurableFile implements LogFile {
   readonly #descriptor: number;
@@ -205,7 +217,7 @@ class DurableFile implements LogFile {
   }
 }
 
-/** What is left of `parts` when their first bytes are written. */
+/** Returns the remainder of `parts` after their first `written` bytes. */
 function partsAfter(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let rest = written;
   for (const [i, part] of parts.entries()) {
@@ -215,7 +227,7 @@ function partsAfter(parts: readonly Uint8Array[], written: number): readonly Uin
   return [];
 }
 
-/** Opens the directory of a disk, which is created when it is missing. */
+/** Opens a directory as a `LogDisk`, and creates it if it is missing. */
 export function createLogDisk(directory: string): LogDisk {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   syncDirectoryNow(directory);
@@ -232,7 +244,10 @@ function syncDirectoryNow(directory: string): void {
   }
 }
 
-/** Small chunks, each synced, so that the log's own writes are not stuck behind a large one. */
+/**
+ * Fills a file with zeros. It writes and syncs small chunks, so that the log's own writes do not
+ * wait behind a large one.
+ */
 function writeZeros(descriptor: number, request: Preallocation, callback: DiskCallback): void {
   const { bytes } = request;
   const zeros = new Uint8Array(Math.min(bytes, PREALLOCATE_CHUNK_BYTES));

@@ -14,25 +14,24 @@ import { type RecordPlace, type RecoveredLog, recoverLog } from "./recovery.ts";
 import { segmentName } from "./segment-name.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 
-/** What the shared log of a node needs. */
 export interface LogStoreOptions {
-  /** Created when it is missing; ignored with a `disk`. */
+  /** The log's directory, created if it is missing. Ignored if `disk` is given. */
   readonly directory: string;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly logger: Logger;
-  /** Bytes of a segment file; default 64 MiB. A larger batch gets a segment of its own. */
+  /** Size of a segment file in bytes; default 64 MiB. A larger batch gets a separate segment. */
   readonly segmentBytes?: number;
   /** Replaces the real disk. */
   readonly disk?: LogDisk;
-  /** Called when every batch up to `sequence` is durable; may append at once. */
+  /** Called when every batch up to `sequence` is durable. The callback may append immediately. */
   onDurable(sequence: number): void;
   /** Called after each write, for measurements. */
   onWritten?(batch: { readonly bytes: number; readonly durationMs: number }): void;
-  /** Called when writing has to wait for disk space, and when it goes on. */
+  /** Called when writing starts to wait for disk space, and when it resumes. */
   onDiskFull(isFull: boolean): void;
-  /** Called once, when the log cannot go on: the process must stop. */
+  /** Called once, when the log cannot continue. The process must then stop. */
   onFatal(error: Error): void;
 }
 
@@ -41,33 +40,43 @@ interface PendingCompaction {
   readonly position: LogPosition;
 }
 
-/** A batch with what takes effect once it is durable. */
+/** A batch of records, with the changes that take effect once it is durable. */
 interface StoreBatch {
   readonly records: LogBatch<GroupLog>;
   compactions: PendingCompaction[];
-  /** Oldest segment of the logs that this batch empties: needed until that is durable. */
+  /**
+   * The oldest segment of the logs that this batch empties. It must be kept until the batch is
+   * durable.
+   */
   emptiedSegment: number;
 }
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /**
- * Entries of one group that are kept in memory although they are durable. They are mostly about to
- * be applied: what was dropped is read back while everything else waits.
+ * The most bytes of one group's entries that stay in memory once they are durable. Most of them are
+ * about to be applied, and reading an evicted entry back blocks the event loop.
  */
 const CACHED_BYTES_MAX = 64 * 1024 * 1024;
-/** Segments of full size that a group may pin before its live entries are written again. */
+/** Number of full-size segments that a group may pin before its live entries are rewritten. */
 const PINNED_SEGMENTS_MAX = 3;
-/** Live bytes of a group that are worth writing again to free its segment. */
+/**
+ * A group's live entries are rewritten to free an old segment only if they total at most this many
+ * bytes.
+ */
 const REWRITE_BYTES_MAX = 4 * 1024 * 1024;
-/** As above, as a part of a segment, for small segments. */
+/**
+ * The rewrite limit as a share of the segment size. It applies if it is below `REWRITE_BYTES_MAX`.
+ */
 const REWRITE_SEGMENT_SHARE = 1 / 8;
 
 /**
- * The log of all groups of a node: segments on disk, one write at a time.
+ * The write-ahead log that all Raft groups of a node share: segment files, written one batch at a
+ * time.
  *
- * What is appended while a write is under way shares the next one. Appending encodes at once and
- * never waits; durability is told by `onDurable`. Every segment starts with the state of all
- * groups, so older segments are needed for entries only.
+ * An append encodes its records into the next batch immediately and never waits. Everything that is
+ * appended during a write goes into the following write, and `onDurable` reports when it is
+ * durable. Every segment starts with a checkpoint of all groups' state, so older segments are
+ * needed only for their entries.
  */
 export class LogStore {
   readonly #options: LogStoreOptions;
@@ -76,7 +85,10 @@ export class LogStore {
   readonly #logs = new Map<number, GroupLog>();
   readonly #salt: number;
   readonly #writer: SegmentWriter;
-  /** Highest replica of each group that was destroyed here: it and older ones never come back. */
+  /**
+   * For each group, the highest replica id that was destroyed on this node. That replica and older
+   * ones never return.
+   */
   readonly #destroyed = new Map<number, number>();
   #filling: StoreBatch = newBatch();
   #idle: StoreBatch = newBatch();
@@ -116,7 +128,6 @@ export class LogStore {
 
   /**
    * Opens the log and recovers it.
-   *
    * @throws ClusterError `LOG_CORRUPTED` with segment and offset
    */
   static async open(options: LogStoreOptions): Promise<LogStore> {
@@ -154,7 +165,7 @@ export class LogStore {
     return !this.#filling.records.isEmpty;
   }
 
-  /** True while a write is under way; the next one starts by itself when it is done. */
+  /** True while a write is in progress. The next write starts automatically when it completes. */
   get isWriting(): boolean {
     return this.#isWriting;
   }
@@ -163,15 +174,15 @@ export class LogStore {
     return this.#writer.segmentCount;
   }
 
-  /** Highest replica of a group that was destroyed on this node; 0 for none. */
+  /** Returns the highest replica id of a group that was destroyed on this node; 0 for none. */
   destroyedReplica(group: number): number {
     return this.#destroyed.get(group) ?? 0;
   }
 
   /**
-   * Starts the log of a replica. Returns the sequence of the batch that makes it durable.
-   *
-   * @param replicaId above every replica of the group that was destroyed here; 0 when unnamed
+   * Creates the log of a replica. Returns the sequence number of the batch that makes it durable.
+   * @param replicaId must exceed the id of every replica of the group that was destroyed here; 0 if
+   *   there is no id
    */
   createGroup(group: number, confState: ConfState, replicaId = 0): number {
     assert(!this.#logs.has(group), "a node holds one replica of a group");
@@ -185,15 +196,15 @@ export class LogStore {
     return records.sequence;
   }
 
-  /** Records whose log this is, for one that an earlier version wrote. */
+  /** Records which replica owns a log. Logs that an earlier version wrote lack this record. */
   nameReplica(log: GroupLog, replicaId: number): void {
     log.replicaId = replicaId;
     this.#filling.records.addReplica(log.group, { replicaId, fate: "present" });
   }
 
   /**
-   * Forgets a replica with its log, for good. Returns the sequence of the batch that makes it
-   * durable; until then a restart finds it as it was.
+   * Permanently removes a replica and its log. Returns the sequence number of the batch that makes
+   * this durable; until then, a restart finds the replica unchanged.
    */
   destroyReplica(group: number, replicaId: number): number {
     const log = this.#logs.get(group);
@@ -209,11 +220,11 @@ export class LogStore {
   }
 
   /**
-   * Appends what a group's core wants durable, atomically.
+   * Atomically appends the entries and hard state that a group's Raft core must persist.
    *
-   * A commit index alone is kept in memory and rides along with the next record.
-   *
-   * @returns sequence of the batch; a batch that is durable already when nothing had to be written
+   * A change of only the commit index stays in memory, and is written with the next record.
+   * @returns the batch's sequence number, or that of an already durable batch if there was nothing
+   *   to write
    */
   append(log: GroupLog, entries: readonly Entry[], hardState: HardState | undefined): number {
     const { records } = this.#filling;
@@ -232,7 +243,7 @@ export class LogStore {
     return this.#filling.records.sequence;
   }
 
-  /** Empties a group's log after a snapshot; it continues after `position`. */
+  /** Empties a group's log after a snapshot. The log continues after `position`. */
   reset(log: GroupLog, position: LogPosition, confState: ConfState): number {
     this.#keepUntilDurable(log);
     log.reset(position);
@@ -242,7 +253,7 @@ export class LogStore {
     return this.#filling.records.sequence;
   }
 
-  /** Lets go of a group's entries up to `index`, which its state machine holds durably. */
+  /** Discards a group's entries up to `index`, which its state machine has stored durably. */
   compact(log: GroupLog, index: number): void {
     if (index <= log.compacted.index) return;
     const term = log.term(index);
@@ -253,8 +264,8 @@ export class LogStore {
   }
 
   /**
-   * Bytes that compaction of this group would free; at least a whole segment when the group keeps
-   * old segments from being reused.
+   * Returns the bytes that compacting this group would free. It reports at least a whole segment if
+   * the group keeps old segments from being reused.
    */
   bytesToCompact(log: GroupLog): number {
     const isPinning = this.bytesPinnedBy(log) > this.#pinnedBytesMax;
@@ -266,12 +277,15 @@ export class LogStore {
     return this.#disk.spareBytes ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Bytes of the segments from the oldest one that this group needs. */
+  /**
+   * Returns the size of the completed segments from the oldest segment that this group needs
+   * onward.
+   */
   bytesPinnedBy(log: GroupLog): number {
     return this.#writer.bytesSince(log.oldestSegment ?? this.#writer.currentSegment);
   }
 
-  /** Starts writing what has been appended, unless a write is under way. */
+  /** Starts writing the appended records, unless a write is in progress. */
   flush(): void {
     if (this.#isWriting || this.#isClosed || this.#filling.records.isEmpty) return;
     const batch = this.#filling;
@@ -319,7 +333,8 @@ export class LogStore {
       const { log, firstIndex, lastIndex, term, bytes } = placement;
       const location = { segment, offset: offset + placement.offset, bytes, batch: sequence };
       log.place({ firstIndex, lastIndex, term, location }, placement.generation);
-      // The last one is applied next: a large entry would be read back at once.
+      // Keep the last entry cached: it is applied next, so a large entry would be read back
+      // immediately.
       log.release(lastIndex - 1, CACHED_BYTES_MAX);
     }
     for (const { log, position } of batch.compactions) log.compact(position);
@@ -339,13 +354,16 @@ export class LogStore {
     this.#closeWaiter = undefined;
   }
 
-  /** Emptying a log takes effect at once, but a crash may undo it. */
+  /**
+   * Keeps the segments of a log that is being emptied until that change is durable. It takes effect
+   * in memory immediately, but a crash may undo it.
+   */
   #keepUntilDurable(log: GroupLog): void {
     const oldest = log.oldestSegment ?? Number.POSITIVE_INFINITY;
     this.#filling.emptiedSegment = Math.min(this.#filling.emptiedSegment, oldest);
   }
 
-  /** State of every group, so that recovery can start at this batch's segment. */
+  /** Adds the state of every group, so that recovery can start at this batch's segment. */
   #addCheckpoint(records: LogBatch<GroupLog>): void {
     for (const [group, replicaId] of this.#destroyed) {
       records.addReplica(group, { replicaId, fate: "gone" });
@@ -411,8 +429,9 @@ export class LogStore {
       }
       case "configuration":
         log.setConfiguration(record.index, record.confState);
-        // Only what is committed becomes the membership. Without this, replicas that have all lost
-        // the commit index would go by a membership that some of its members have left for good.
+        // Only a committed change becomes the membership, so its index is committed. Otherwise
+        // replicas that have all lost the commit index would use an older membership, some of whose
+        // members have left permanently.
         log.setCommit(record.index);
         return;
       case "compaction":
@@ -455,7 +474,7 @@ export class LogStore {
   #setFull(isFull: boolean): void {
     this.#isFull = isFull;
     this.#options.onDiskFull(isFull);
-    // What waits for space is not acknowledged yet; a stop does not wait for it.
+    // Writes that wait for space are not acknowledged yet, so `close` need not wait for them.
     if (isFull) this.#closeWaiter?.();
   }
 

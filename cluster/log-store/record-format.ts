@@ -1,42 +1,44 @@
 /**
  * Layout of the shared log on disk. All numbers are little-endian.
  *
- * A segment is a 64-byte header followed by batches at offsets divisible by eight. A batch is what
- * one write made durable: a 32-byte header and records. A record is checksum, length, body; the
- * body starts with kind and group. Every checksum is seeded with the salt of this log and the
- * sequence number of its batch, so bytes left over from a segment's earlier life never pass.
+ * A segment is a 64-byte header followed by batches at offsets divisible by eight. A batch is the
+ * data of one write: a 32-byte header and records. A record is checksum, length and body; the body
+ * starts with kind and group. Every checksum is seeded with the log's salt and the batch's sequence
+ * number, so stale bytes in a recycled segment never pass verification.
  */
 import { crc32 } from "node:zlib";
 
 import type { StoredFormat } from "#base/format-version";
 
-/** What a record says about its group. */
+/** The kinds of records, with their numbers on disk. */
 export const RecordKind = {
-  /** Entries of one term from an index on; whatever was there from that index on is gone. */
+  /**
+   * Consecutive entries of one term. They replace all earlier entries from their first index on.
+   */
   entries: 1,
   hardState: 2,
-  /** Entries up to an index are no longer needed. */
+  /** Marks the entries up to an index as no longer needed. */
   compaction: 3,
   /** Membership as of an index. */
   configuration: 4,
-  /** The log was emptied; it continues after an index (a snapshot was installed). */
+  /** The log was emptied because a snapshot was installed. It continues after the given index. */
   reset: 5,
-  /** Which replica of the group this node holds, or has destroyed. */
+  /** Names the replica of the group that this node holds, or has destroyed. */
   replica: 7,
 } as const;
 
-/** `STLG` */
+/** The ASCII letters `STLG`, little-endian. */
 export const SEGMENT_MAGIC = 0x474c_5453;
-/** `BTCH` */
+/** The ASCII letters `BTCH`, little-endian. */
 export const BATCH_MAGIC = 0x4843_5442;
 /**
- * Format of the segments that this build writes. 1: the first; 2: records that name the replica.
- * Raised with every kind of record that an older build does not know.
+ * Format of the segments that this build writes. Format 2 added the records that name the replica.
+ * Raise it for every new kind of record that an older build does not know.
  */
 export const FORMAT_VERSION = 2;
 export const SEGMENT_HEADER_BYTES = 64;
 export const BATCH_HEADER_BYTES = 32;
-/** Checksum and length. */
+/** Size of a record's header, which holds its checksum and length. */
 export const RECORD_HEADER_BYTES = 8;
 export const ALIGNMENT_BYTES = 8;
 
@@ -44,9 +46,9 @@ const TWO_32 = 2 ** 32;
 
 export interface SegmentHeader {
   readonly sequence: number;
-  /** Random number of this log, the same in all its segments. */
+  /** A random number that seeds the checksums. It is the same in all segments of a log. */
   readonly salt: number;
-  /** Where the batches of the segment before this one end; zero in the first. */
+  /** The offset at which the previous segment's batches end; zero in the first segment. */
   readonly previousEnd: number;
 }
 
@@ -100,7 +102,9 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   return bytes;
 }
 
-/** Decodes the header of a segment, of any format; `undefined` when it is none. */
+/**
+ * Decodes a segment header of any format. Returns `undefined` if the bytes are not a valid header.
+ */
 export function decodeSegmentHeader(bytes: Uint8Array): StoredSegmentHeader | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES) return undefined;
   const view = viewOf(bytes);

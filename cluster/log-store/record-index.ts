@@ -1,24 +1,27 @@
-/** Where a record lies on disk. */
+/** The location of a record on disk. */
 export interface RecordLocation {
   readonly segment: number;
   readonly offset: number;
   /** Bytes of the record, header included. */
   readonly bytes: number;
-  /** Sequence number of the batch: part of the seed of the checksum. */
+  /** Sequence number of the record's batch, which is part of the checksum's seed. */
   readonly batch: number;
 }
 
-/** An entries record: it holds its first index up to the next record's first index. */
+/**
+ * An entries record. It covers the entries from its first index up to the next record's first
+ * index.
+ */
 export interface IndexedRecord extends RecordLocation {
   readonly firstIndex: number;
   /** Bytes of all records up to this one, from an arbitrary origin. */
   readonly totalBytes: number;
 }
 
-/** Vacated slots at the front before the array is moved. */
+/** The array is compacted only once at least this many slots at its front are unused. */
 const TRIM_SLOTS_MIN = 1024;
 
-/** Places of one group's entries on disk, by ascending index. */
+/** Maps one group's log indexes to the locations of their records on disk, in ascending order. */
 export class RecordIndex {
   #records: IndexedRecord[] = [];
   #head = 0;
@@ -42,7 +45,7 @@ export class RecordIndex {
     this.#records.push({ segment, offset, bytes, batch, firstIndex, totalBytes });
   }
 
-  /** The record that holds `index`, and the index of the first entry of the one after it. */
+  /** Returns the record that holds `index`, and the first index of the next record. */
   find(index: number): { readonly record: IndexedRecord; readonly end: number } | undefined {
     const at = this.#lastWhere((record) => record.firstIndex <= index);
     const record = this.#records[at];
@@ -50,7 +53,10 @@ export class RecordIndex {
     return { record, end: this.#records[at + 1]?.firstIndex ?? Number.POSITIVE_INFINITY };
   }
 
-  /** First index of the newest records that take `bytesMax` together; `undefined` for none. */
+  /**
+   * Returns the first index of the newest records that together fit into `bytesMax`, or `undefined`
+   * if none fits.
+   */
   startOfNewest(bytesMax: number): number | undefined {
     const boundary = (this.#records.at(-1)?.totalBytes ?? 0) - bytesMax;
     const before = this.#lastWhere((record) => record.totalBytes - record.bytes < boundary);
@@ -81,13 +87,16 @@ export class RecordIndex {
     this.#head = 0;
   }
 
-  /** Bytes before the oldest record. */
+  /** The value of `totalBytes` just before the oldest record. */
   get #origin(): number {
     const { oldest } = this;
     return oldest === undefined ? 0 : oldest.totalBytes - oldest.bytes;
   }
 
-  /** Position of the last record of which something holds that holds of all before; -1 if none. */
+  /**
+   * Binary search: returns the position of the last record that satisfies `holds`, or -1. The
+   * predicate must be true for a prefix of the records and false for the rest.
+   */
   #lastWhere(holds: (record: IndexedRecord) => boolean): number {
     let low = this.#head - 1;
     let high = this.#records.length - 1;

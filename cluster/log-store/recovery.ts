@@ -15,36 +15,36 @@ import {
 } from "./record-format.ts";
 import { segmentName, segmentSequenceOf } from "./segment-name.ts";
 
-/** A segment with contents. */
+/** A segment that has been written to. */
 export interface RecoveredSegment {
   readonly sequence: number;
   /** Size of the file. */
   readonly bytes: number;
-  /** Where its last batch ends, aligned: the next batch goes there. */
+  /** The aligned offset at which its last batch ends, and the next batch goes. */
   readonly end: number;
   /** Format of its records; a segment holds one format. */
   readonly formatVersion: number;
 }
 
 export interface RecoveredLog {
-  /** Random number of this log; `undefined` when there is no log yet. */
+  /** The log's checksum salt; `undefined` if there is no log yet. */
   readonly salt: number | undefined;
   readonly segments: readonly RecoveredSegment[];
   readonly nextBatchSequence: number;
   /**
-   * Offset of the last batch in the last segment, zero when that has none. A crash after a failed
-   * sync may have left it in the page cache only: it must be written again before anything relies
-   * on it.
+   * Offset of the last batch in the last segment, or zero if that segment has no batch. A crash
+   * after a failed sync may have left this batch only in the page cache, so it must be rewritten
+   * before anything relies on it.
    */
   readonly lastBatchOffset: number;
-  /** True when a batch at the end was unfinished, never acknowledged, and was cut. */
+  /** True if recovery discarded a torn batch at the end, which was never acknowledged. */
   readonly isCut: boolean;
 }
 
-/** Takes each record, in the order in which they were written. */
+/** Receives each record, in the order in which the records were written. */
 export type RecordVisitor = (record: LogRecord, place: RecordPlace) => void;
 
-/** Where a visited record lies. */
+/** The segment and batch that contain a visited record. */
 export interface RecordPlace {
   readonly segment: number;
   readonly batch: number;
@@ -65,11 +65,9 @@ interface Scan {
 /**
  * Reads all segments and visits their records.
  *
- * The end of the last segment may be torn: one write was under way, which no caller relied
- * on. It is cut.
- * An invalid batch before a valid one, or before the end that the next segment's header records,
- * was durable once: that is corruption.
- *
+ * The last segment may end in a torn write. No caller has relied on that write, so it is discarded.
+ * But an invalid batch was once durable if a valid batch follows it, or if it is before the end
+ * that the next segment's header records. That is corruption.
  * @throws ClusterError `LOG_CORRUPTED` with segment and offset, `FORMAT_UNSUPPORTED`
  */
 export function recoverLog(disk: LogDisk, visit: RecordVisitor): RecoveredLog {
@@ -131,7 +129,7 @@ function readSegment(disk: LogDisk, sequence: number): SegmentFile {
   try {
     const bytes = file.read(0, size);
     const header = decodeSegmentHeader(bytes);
-    // A recycled segment carries the header of its earlier life until its first batch is written.
+    // A recycled segment keeps its old header until its first batch is written.
     const isStarted = header !== undefined && header.sequence === sequence;
     if (isStarted) {
       const what = `Segment ${name} of the log`;
@@ -194,8 +192,8 @@ function visitBatches(file: SegmentFile, scan: Scan, visit: RecordVisitor): numb
 }
 
 /**
- * Checks that no batch was written after `end`: each is written after the one before is durable,
- * so the header of a later one proves that what is invalid at `end` was durable.
+ * Checks that no batch was written after `end`. Each batch is written only after the previous one
+ * is durable, so a later header proves that the invalid data at `end` was once durable.
  */
 function assertTorn(file: SegmentFile, scan: Scan, end: number): void {
   const bytes = Buffer.from(file.bytes.buffer, file.bytes.byteOffset, file.bytes.byteLength);

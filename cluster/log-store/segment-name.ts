@@ -3,10 +3,13 @@ const PATTERN = /^(\d{16})\.log$/;
 
 /** Zero-filled file that becomes the next segment. */
 export const SPARE_NAME = "spare.log";
-/** A spare while it is being filled; worthless after a crash. */
+/** The spare while it is being filled with zeros. It is deleted after a crash. */
 export const PREPARING_NAME = "preparing.tmp";
 
-/** A segment that is written to before it has its name; worthless after a crash. */
+/**
+ * A new segment whose first batch is written before it gets its final name. It is deleted after a
+ * crash.
+ */
 export const FRESH_NAME = "fresh.tmp";
 
 export function segmentName(sequence: number): string {

@@ -12,7 +12,7 @@ export interface SegmentWriterOptions {
   readonly logger: Logger;
   readonly salt: number;
   readonly segmentBytes: number;
-  /** Called when writing has to wait for space, and when it goes on. */
+  /** Called when writing starts to wait for disk space, and when it resumes. */
   onDiskFull(isFull: boolean): void;
   /** Called once, on a failure after which the contents of the disk are unknown. */
   onFailure(error: Error): void;
@@ -24,25 +24,29 @@ interface SealedBatch {
   readonly bytes: number;
 }
 
-/** Called when a batch is durable, with where it lies. */
+/** Called when a batch is durable, with its location. */
 export type WrittenCallback = (segment: number, offset: number) => void;
 
-/** Zeros behind the first batch of a segment that is not made from the spare. */
+/** Bytes of zeros after the first batch of a segment that is not made from the spare. */
 const FRESH_SPACE_BYTES = 1024 * 1024;
-/** Factor between a segment and the next, until they have full size: a new node takes little. */
+/**
+ * Each segment is this many times larger than the previous one, up to the full size, so that a new
+ * node uses little disk space.
+ */
 const GROWTH = 4;
-/** A larger batch gets a segment of its own, and leaves the spare to those that follow. */
+/** A larger batch gets a separate segment, and leaves the spare for the batches that follow. */
 const SPARE_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 const RETRY_MS = 1000;
 const REMOVAL_RETRY_MS = 10_000;
 const NO_SPACE_CODES: ReadonlySet<string | undefined> = new Set(["ENOSPC", "EDQUOT", "EROFS"]);
 
 /**
- * Appends batches to the current segment, one at a time, and keeps a spare segment ready. Where
- * there is none yet, the next segment is a short one: no batch waits for zeros.
+ * Appends batches to the current segment, one at a time, and keeps a zero-filled spare segment
+ * ready. If no spare is ready, it creates a short segment instead, so no batch waits for
+ * preallocation.
  *
- * A disk without space makes it wait and try again; any other failure is final, since after a
- * failed sync it is unknown what the disk holds.
+ * If the disk is full, it waits and retries. Any other failure is fatal, since the disk's contents
+ * are unknown after a failed sync.
  */
 export class SegmentWriter {
   readonly #options: SegmentWriterOptions;
@@ -52,13 +56,13 @@ export class SegmentWriter {
   #currentBytes = 0;
   #hasSpare: boolean;
   #isPreparing = false;
-  /** Segments that are given up and still on disk. */
+  /** Segments that are no longer needed and wait to be removed from disk. */
   readonly #removals: RecoveredSegment[] = [];
   #isRemoving = false;
   #isWriting = false;
   #isFull = false;
   #isClosed = false;
-  /** Disk operations under way. */
+  /** Number of disk operations in progress. */
   #runningCount = 0;
   #onIdle: (() => void) | undefined;
 
@@ -71,7 +75,8 @@ export class SegmentWriter {
     if (last === undefined) return;
     this.#file = options.disk.open(segmentName(last.sequence));
     this.#position = last.end;
-    // Its header tells older builds that they can read all of it: nothing newer goes there.
+    // Treat a segment of an older format as full: its header promises older builds that they can
+    // read all of it.
     this.#currentBytes = last.formatVersion === FORMAT_VERSION ? last.bytes : last.end;
   }
 
@@ -89,7 +94,7 @@ export class SegmentWriter {
     return this.#segments[0]?.sequence ?? 0;
   }
 
-  /** Size of the segments from one on that are not written to any more. */
+  /** Returns the total size of the segments from `sequence` on, excluding the current segment. */
   bytesSince(sequence: number): number {
     let bytes = 0;
     for (const segment of this.#segments) {
@@ -105,7 +110,7 @@ export class SegmentWriter {
     return !this.#hasRoomFor(bytes) || this.#position === SEGMENT_HEADER_BYTES;
   }
 
-  /** Writes the batch that recovery found last once more, so that it is durable for sure. */
+  /** Rewrites the last batch that recovery found, to ensure that it is durable. */
   rewrite(offset: number, callback: () => void): void {
     const file = assertPresent(this.#file, "a recovered log has a current segment");
     const isFirst = offset <= SEGMENT_HEADER_BYTES;
@@ -148,9 +153,9 @@ export class SegmentWriter {
   }
 
   /**
-   * Gives up the segments below `sequence`, oldest first; one becomes the spare if none is.
+   * Removes the segments below `sequence`, oldest first. One becomes the spare if there is none.
    *
-   * One after the other is gone: a crash in between must not leave a gap.
+   * They are removed one at a time, so that a crash never leaves a gap.
    */
   removeBelow(sequence: number): void {
     while (this.#segments.length > 1 && this.oldestSegment < sequence) {
@@ -210,7 +215,7 @@ export class SegmentWriter {
     );
   }
 
-  /** The segment gets its name when all of it is durable. */
+  /** Writes a batch to a new file, which gets its segment name only once all of it is durable. */
   #writeToFresh(
     sequence: number,
     { parts, bytes }: SealedBatch,
@@ -294,7 +299,7 @@ export class SegmentWriter {
         if (this.#isClosed && this.#runningCount === 0) this.#onIdle?.();
         if (!error || error.code === "ENOENT") return callback();
         this.#options.logger.warn("Could not remove a log segment; trying again", { name, error });
-        // Those after it wait: a gap would look like a damaged log.
+        // Later segments wait for this removal, since a gap would look like a damaged log.
         this.#options.scheduler.after(REMOVAL_RETRY_MS, () => {
           if (!this.#isClosed) this.#removeSegment(segment, callback);
         });
@@ -312,7 +317,10 @@ export class SegmentWriter {
     );
   }
 
-  /** Writes only while others on the disk have space, too; the segment has its own. */
+  /**
+   * Writes only if the disk also has free space for its other users. The segment's own space is
+   * already allocated.
+   */
   #withSpace(done: DiskCallback, write: () => void): void {
     const { disk } = this.#options;
     if (disk.checkSpace === undefined) {
@@ -325,7 +333,7 @@ export class SegmentWriter {
     });
   }
 
-  /** Runs a disk operation until it succeeds; only a lack of space is waited for. */
+  /** Runs a disk operation, and retries it while the disk is full. Any other error is fatal. */
   #persist(
     operation: (done: (error?: NodeJS.ErrnoException | null) => void) => void,
     callback: () => void,
@@ -356,7 +364,7 @@ export class SegmentWriter {
   }
 }
 
-/** Removes what a crash left half done; tells whether there is a usable spare. */
+/** Removes files that a crash left incomplete. Returns whether a usable spare exists. */
 function discardPartialFiles(disk: LogDisk): boolean {
   let hasSpare = false;
   for (const { name } of disk.list()) {

@@ -3,7 +3,9 @@ import type { DirectoryIdentity } from "./data-directory.ts";
 import type { Membership, NodeInfo } from "./membership.ts";
 import type { NodeRecord } from "./nodes-document.ts";
 
-/** What a node says of itself while no document does. */
+/**
+ * The node's own description, from its configuration. It is available before the nodes document is.
+ */
 export type SelfDescription = Pick<NodeInfo, "address" | "roles" | "location" | "machine">;
 
 type MembershipListener = (nodes: readonly NodeInfo[]) => void;
@@ -12,14 +14,13 @@ export interface ClusterMembershipOptions {
   readonly identity: DirectoryIdentity;
   readonly description: SelfDescription;
   readonly peers: NodePeers;
-  /** Defects of listeners go here. */
+  /** Called with the error if a listener throws. */
   onListenerFailed(error: unknown): void;
 }
 
 /**
- * The nodes of the metadata document, with the liveness that the transport sees.
- *
- * Tells the transport whom to connect to.
+ * Combines the nodes document with the liveness that the transport observes. It also tells the
+ * transport which peers to connect to.
  */
 export class ClusterMembership implements Membership {
   readonly clusterName: string;
@@ -53,7 +54,10 @@ export class ClusterMembership implements Membership {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Tells the transport of nodes, of neighbours first: one of those may speak for this machine. */
+  /**
+   * Registers nodes as peers of the transport. Nodes on this machine go first, since one of them
+   * may represent the machine.
+   */
   meet(nodes: readonly Pick<NodeRecord, "nodeId" | "address" | "machine">[]): void {
     const { identity, description, peers } = this.#options;
     const others = nodes.filter(({ nodeId, address }) => nodeId !== identity.nodeId && address);
@@ -64,7 +68,9 @@ export class ClusterMembership implements Membership {
     }
   }
 
-  /** Takes the nodes as the metadata has them; those that are missing are members no more. */
+  /**
+   * Applies the node list from the metadata. Nodes that are missing from it are no longer members.
+   */
   update(records: readonly NodeRecord[]): void {
     const { identity, peers } = this.#options;
     for (const { nodeId } of this.#records) {

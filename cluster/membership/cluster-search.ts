@@ -13,9 +13,12 @@ import type { FounderChoice, Provisioning } from "./founder-choice.ts";
 
 export interface ClusterSearchOptions extends FirstContactOptions {
   readonly seedAddresses: readonly string[];
-  /** Finds the nodes behind each of them; left out where every address is that of one node. */
+  /**
+   * Resolves a seed address to the addresses of all nodes behind it. Left out if every address is a
+   * single node.
+   */
   addressesBehind?(address: string): Promise<readonly string[]>;
-  /** Whether there is surely no node of that name. */
+  /** Whether the address's host name definitely does not exist. */
   isUnknownName?(address: string): Promise<boolean>;
   /** Decides which of several nodes without a cluster creates it. */
   readonly choice: FounderChoice;
@@ -25,20 +28,31 @@ export interface ClusterSearchOptions extends FirstContactOptions {
   readonly conditions: Conditions;
   readonly initializationMs: number;
   readonly nameTakenMs: number;
-  /** How long a node that is told to create a cluster waits for seeds that are down. */
+  /**
+   * With `autoProvision`, the time that a node waits for seeds that are down before it creates a
+   * cluster.
+   */
   readonly downMs: number;
-  /** Time that seeds have to introduce themselves, if they are of a build that does. */
+  /**
+   * Time to wait for a seed that has no cluster but does not introduce itself. A version that
+   * supports introductions does so within this time.
+   */
   readonly strangerMs: number;
-  /** Knows when this node has a cluster that it cannot reach; it creates none then. */
+  /**
+   * Detects that this node already has a cluster that it cannot reach. The node then creates none.
+   */
   readonly signs?: { noteTlsOnly(address: string): void; find(): string | undefined } | undefined;
-  /** Ends the search: the node stops. */
+  /** Returns true if the node is stopping, which ends the search. */
   isOver(): boolean;
 }
 
 const BACKOFF = { firstMs: 100, maxMs: 500 };
-/** The log says what is waited for once in this time. */
+/** Interval at which the search logs what it is waiting for. */
 const TELL_MS = 5_000;
-/** Consents are good for so long: who was held up since asks again. */
+/**
+ * Time for which consent to create the cluster is valid. A node that was stalled for longer must
+ * request it again.
+ */
 const CONSENT_MS = 5_000;
 const ADVICE: Readonly<Record<Provisioning, string>> = {
   never: "provision it, or correct the addresses",
@@ -51,19 +65,35 @@ const ADVICE: Readonly<Record<Provisioning, string>> = {
   "on-request": "waiting for the nodes that are named here",
 };
 
-/** Asks all nodes that this one knows, until there is a cluster or this node is to create it. */
+/**
+ * Polls the seeds, and all nodes that it learns of through them, until a cluster admits this node
+ * or this node may create one.
+ *
+ * Each round contacts every address. The node may create a cluster only if no node that it reached
+ * belongs to one, no seed might belong to one, no other candidate takes precedence, and every
+ * candidate consents.
+ */
 export class ClusterSearch {
   readonly #options: ClusterSearchOptions;
   readonly #startMs: number;
-  /** When each address was last heard from; at first, when it became known. */
+  /**
+   * The time of the last response from each address; initially, the time when the address became
+   * known.
+   */
   readonly #heardAtMs = new Map<string, number>();
-  /** Addresses of seeds in the last round: names may get some, and lose them, at any time. */
+  /**
+   * The seeds' resolved addresses in the last round. Host names may gain and lose addresses at any
+   * time.
+   */
   #seeds: readonly string[] = [];
-  /** True if every seed has led to this node itself. */
+  /** True if every seed address has turned out to be this node itself. */
   isAlone = false;
-  /** Seeds that surely do not run, as far as this node has to know. */
+  /**
+   * Seeds that are definitely not running. It is filled only with `autoProvision`, which alone
+   * needs it.
+   */
   #down: ReadonlySet<string> = new Set();
-  /** Directories that were reached by a seed address in the last round. */
+  /** Directory ids of the nodes that a seed address reached in the last round. */
   #reached: ReadonlySet<string> = new Set();
   #takenSinceMs: number | undefined;
   #toldAtMs: number;
@@ -75,15 +105,14 @@ export class ClusterSearch {
     this.#toldAtMs = this.#startMs;
   }
 
-  /** Looks again now: what this node is to do has changed. */
+  /** Starts the next round immediately, because this node's provisioning mode has changed. */
   wake(): void {
     this.#wake();
   }
 
   /**
-   * Resolves with the answer of the member that took this node in, or with nothing: this node is to
-   * create the cluster, or the search is over.
-   *
+   * Resolves with the reply of the member that admitted this node. Resolves with `undefined` if
+   * this node should create the cluster, or if the search was aborted.
    * @throws ClusterError `INITIALIZATION_TIMED_OUT`, `NODE_NAME_TAKEN` and other refusals
    */
   async run(): Promise<JoinReply | undefined> {
@@ -127,7 +156,7 @@ export class ClusterSearch {
     const addresses = [...this.#seeds, ...heardOf.map(({ address }) => address)].filter(Boolean);
     const introduction = { candidate: choice.self, isFounding: false };
     const all = await contactAll(this.#options, [...new Set(addresses)], introduction);
-    // A node may be among its seeds under a name that it does not know.
+    // A node may be among its own seeds, under a name that it does not recognize.
     const contacts = all.filter((contact) => directoryOf(contact) !== choice.self.directoryId);
     this.isAlone = contacts.length === 0;
     const seeds = contacts.filter(({ address }) => this.#seeds.includes(address));
@@ -154,7 +183,10 @@ export class ClusterSearch {
     return seeds;
   }
 
-  /** The other node may just have died; its name is free when that is certain. */
+  /**
+   * Throws once another node has held this node's name for `nameTakenMs`. The holder may just have
+   * died, and its name becomes free once the cluster is sure of that.
+   */
   #checkName(contacts: readonly Contact[]): void {
     const { clock, nameTakenMs } = this.#options;
     const holder = contacts.find((contact) => contact.kind === "busy" && contact.nameTaken);
@@ -164,7 +196,7 @@ export class ClusterSearch {
     if (holder?.kind === "busy" && holder.nameTaken !== undefined) throw holder.nameTaken;
   }
 
-  /** Why this node cannot create a cluster now, for people. */
+  /** Returns the reasons why this node cannot create a cluster now, as messages for operators. */
   #obstacles(contacts: readonly Contact[]): string[] {
     const { choice } = this.#options;
     const { provisioning } = choice.self;
@@ -172,7 +204,7 @@ export class ClusterSearch {
       contact.kind === "busy" ? [`${contact.address}: ${contact.reason}`] : [],
     );
     if (provisioning === "never") {
-      // No single node decides: what all of them say may help.
+      // No single node is the obstacle, so report the responses of all of them.
       return contacts.map((contact) => `${contact.address}: ${reasonOf(contact)}`);
     }
     obstacles.push(...this.#missing(contacts, provisioning));
@@ -187,7 +219,7 @@ export class ClusterSearch {
     return obstacles;
   }
 
-  /** Seeds of which it is not certain that they are in no cluster. */
+  /** Describes the seeds that might still belong to a cluster. */
   #missing(contacts: readonly Contact[], provisioning: Provisioning): string[] {
     return contacts.flatMap((contact) => {
       if (!this.#seeds.includes(contact.address)) return [];
@@ -198,9 +230,10 @@ export class ClusterSearch {
   }
 
   /**
-   * Whether a seed that does not introduce itself counts as belonging to no cluster. One that is
-   * silent may have one, so only a node that is told to create a cluster does so without it: an
-   * operator has to know, and a setting counts while the seed is down rather than out of reach.
+   * Whether a seed that does not introduce itself counts as belonging to no cluster. A silent seed
+   * may belong to one, so only a node that was told to create a cluster proceeds without it. An
+   * operator's request always suffices. `autoProvision` suffices only while the seed is down, not
+   * merely unreachable.
    */
   #isWithoutCluster({ address, kind }: Contact, provisioning: Provisioning): boolean {
     const { clock, choice, downMs, strangerMs } = this.#options;
@@ -226,7 +259,10 @@ export class ClusterSearch {
     return down;
   }
 
-  /** Asks every node that answers; what stands in the way, or nothing. */
+  /**
+   * Requests consent to create the cluster from every candidate that responded. Returns the
+   * obstacle, or `undefined` if all consent.
+   */
   async #askForConsent(contacts: readonly Contact[]): Promise<string | undefined> {
     const { clock, choice } = this.#options;
     const { directoryId } = choice.self;
@@ -286,7 +322,10 @@ function directoryOf(contact: Contact): string | undefined {
   return contact.kind === "candidate" ? contact.candidate.directoryId : undefined;
 }
 
-/** That node is at work, and will take this one in afterwards, however long it takes. */
+/**
+ * Whether the contacted node is still starting or restoring. It will admit this node afterwards,
+ * however long that takes.
+ */
 function isPreparing(contact: Contact): boolean {
   if (contact.kind === "candidate") return contact.reply.isPreparing === true;
   return contact.kind === "busy" && contact.isPreparing === true;

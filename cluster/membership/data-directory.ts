@@ -6,29 +6,39 @@ import { requireReadable } from "#base/format-version";
 import type { Random } from "#base/random";
 import type { DirectoryFiles } from "./directory-files.ts";
 
-/** The owner of a data directory; written before the node takes part in anything. */
+/**
+ * Identifies the owner of a data directory. It is written before the node takes part in anything.
+ */
 export interface DirectoryIdentity {
   readonly clusterName: string;
-  /** Random identity of the cluster, drawn when it was provisioned; 0 before. */
+  /** Random identity of the cluster, generated when it was provisioned; 0 until then. */
   readonly clusterFingerprint: bigint;
   readonly nodeName: string;
   /** 0 until the node is a member of a cluster. */
   readonly nodeId: number;
-  /** Random identity of this directory: a node is known by it, whatever its name. */
+  /**
+   * Random id of this directory. The cluster identifies a node by this id, regardless of its name.
+   */
   readonly directoryId: string;
-  /** Grows with every start. */
+  /** Incremented at every start. */
   readonly generation: number;
-  /** True where the cluster was provisioned: this node founds the metadata group. */
+  /** True on the node that provisioned the cluster, which also creates the metadata group. */
   readonly isFounder: boolean;
-  /** True once the groups exist: an empty log is then a loss, not a beginning. */
+  /** True once the groups exist. From then on, an empty log means data loss, not a first start. */
   readonly isProvisioned: boolean;
-  /** The node has another id than it insisted on, since that one's directory was lost. */
+  /**
+   * True if the node got an id other than `forceNodeId`, because that id belonged to a lost
+   * directory.
+   */
   readonly isForcedIdBurnt: boolean;
-  /** Newest format of the build that created it; unknown once a build before 5 has opened it. */
+  /**
+   * The newest format known to the build that created the directory. It is undefined once a build
+   * older than format 5 has opened the directory.
+   */
   readonly createdWithFormat: number | undefined;
 }
 
-/** What a node learns when it becomes a member. */
+/** The part of its identity that a node gets when it becomes a member. */
 export type MemberIdentity = Pick<
   DirectoryIdentity,
   "clusterFingerprint" | "nodeId" | "isFounder" | "isForcedIdBurnt"
@@ -37,7 +47,7 @@ export type MemberIdentity = Pick<
 export interface NodeNames {
   readonly clusterName: string;
   readonly nodeName: string;
-  /** The id that the node insists on. */
+  /** The id that the node is configured to have. */
   readonly forceNodeId?: number | undefined;
 }
 
@@ -50,7 +60,7 @@ interface Marker {
   readonly nodeId: number;
   readonly generation: number;
   readonly isProvisioned: boolean;
-  /** These are missing in format 1, whose nodes were all clusters of one. */
+  /** The fields from here on are missing in format 1, in which every cluster had a single node. */
   readonly directoryId?: string;
   readonly isFounder?: boolean;
   readonly isForcedIdBurnt?: boolean;
@@ -59,18 +69,21 @@ interface Marker {
 
 const MARKER_NAME = ".cluster-marker";
 /**
- * Newest version of everything below the data directory that this build knows; raised when an older
- * one cannot read it. From 3 on a format is written once the cluster has released it.
+ * The newest format of the data directory's contents that this build knows. Raise it when an older
+ * build cannot read the data. From format 3 on, a format is written only once the cluster has
+ * enabled it.
  *
- * 1: clusters of one node. 2: unjoined nodes, partition tables with replicas that come and go. 3:
- * large proposals stand in the log in parts, a record carries a payload once, and errors of
- * attempts are journaled also if they repeat themselves. 4: concurrency rules have a row of their
- * own, and invocations say which request made them. From 5 on: `src/core/records/formats.ts`.
+ * - 1: clusters of one node.
+ * - 2: nodes that have not joined yet, and partition tables whose replicas change.
+ * - 3: large proposals are split into parts in the log, a record carries a payload only once, and
+ *   errors of attempts are journaled even if they repeat.
+ * - 4: concurrency rules have their own row, and invocations name the request that created them.
+ * - From 5 on: see `src/core/records/formats.ts`.
  */
 export const FORMAT_VERSION = 6;
-/** Format from which on large proposals are written in parts. */
+/** The first format in which large proposals are written in parts. */
 export const PARTS_FORMAT = 3;
-/** Format that is written without a release. */
+/** The format that a node may write before the cluster has enabled a newer one. */
 export const FIRST_FORMAT = 2;
 const DIRECTORY_ID_BYTES = 16;
 
@@ -90,8 +103,7 @@ export class DataDirectory {
 
   /**
    * Checks or creates the marker, and starts a new generation.
-   *
-   * @param files locked; released when this fails, else by `close`
+   * @param files already locked; the lock is released if this fails, and otherwise by `close`
    * @throws ClusterError `DATA_DIRECTORY_MISMATCH`, `FORMAT_UNSUPPORTED`
    */
   static open(files: DirectoryFiles, names: NodeNames, random: Random): DataDirectory {
@@ -121,14 +133,17 @@ export class DataDirectory {
     return this.#formatVersion;
   }
 
-  /** Lets only builds open the directory that know this format; durable on return. */
+  /**
+   * Raises the directory's format, so that only builds that know it can open the directory. Durable
+   * on return.
+   */
   raiseFormat(version: number): void {
     if (version <= this.#formatVersion) return;
     this.#formatVersion = version;
     this.#write();
   }
 
-  /** Nodes that have data of a cluster of this name in directories beside this one. */
+  /** Names of the nodes whose sibling directories hold data of a cluster with the same name. */
   get nodesBeside(): readonly string[] {
     const { clusterName } = this.#identity;
     return (this.#files.readBeside?.(MARKER_NAME) ?? []).flatMap((text) => {
@@ -146,12 +161,15 @@ export class DataDirectory {
     return join(this.path, "log-store");
   }
 
-  /** Where received images of state machines wait. */
+  /** The directory in which received state machine images are staged. */
   get snapshotPath(): string {
     return join(this.path, "snapshots");
   }
 
-  /** Records which cluster the node is a member of, and as whom: durable before it takes part. */
+  /**
+   * Records the node's cluster and node id. This is durable before the node takes part in the
+   * cluster.
+   */
   setMember(member: MemberIdentity): void {
     this.#identity = { ...this.#identity, ...member };
     this.#write();
@@ -164,12 +182,12 @@ export class DataDirectory {
     this.#write();
   }
 
-  /** A small file of the directory; `undefined` when there is none. */
+  /** Reads a small file of the directory. Returns `undefined` if it does not exist. */
   readText(name: string): string | undefined {
     return this.#files.read(name);
   }
 
-  /** Replaces a small file as a whole; durable on return. */
+  /** Replaces a small file atomically. Durable on return. */
   writeText(name: string, text: string): void {
     this.#files.write(name, text);
   }
@@ -266,7 +284,10 @@ function readMarker(files: DirectoryFiles): Marker | undefined {
   );
 }
 
-/** Whose data a directory holds, without locking it; undefined if it has none of a member. */
+/**
+ * Reads the owner of a data directory without locking it. Returns undefined if the directory holds
+ * no member's data.
+ */
 export function readDirectoryOwner(
   directory: string,
 ): Pick<Marker, "clusterName" | "directoryId" | "generation" | "createdWithFormat"> | undefined {

@@ -13,17 +13,20 @@ import { dirname, join, resolve } from "node:path";
 
 import { lockDirectory } from "./directory-lock.ts";
 
-/** Small files at the top of a data directory, which is locked. Simulations bring their own. */
+/**
+ * Accesses the small files at the top of a locked data directory. Simulations supply their own
+ * implementation.
+ */
 export interface DirectoryFiles {
   readonly path: string;
   list(): readonly string[];
-  /** A text; `undefined` when there is no such file. */
+  /** Reads a file's text. Returns `undefined` if the file does not exist. */
   read(name: string): string | undefined;
-  /** Texts of that name in the directories beside this one. */
+  /** Reads the files with this name in the sibling directories. */
   readBeside?(name: string): readonly string[];
-  /** Replaces a text as a whole; durable on return. */
+  /** Replaces a file's text atomically. Durable on return. */
   write(name: string, text: string): void;
-  /** Gives the lock back. */
+  /** Releases the directory's lock. */
   release(): void;
 }
 
@@ -46,12 +49,13 @@ export function openDirectoryFiles(path: string): DirectoryFiles {
 }
 
 /**
- * Creates a directory and what is missing above it. All of their entries are durable on return: a
- * power loss could otherwise leave a node whose log was synced and cannot be found.
+ * Creates a directory and its missing parents. Their directory entries are durable on return;
+ * otherwise a power loss could make a synced log unreachable.
  */
 function createDurably(path: string): void {
   const first = mkdirSync(path, { recursive: true, mode: 0o700 });
-  // A start that was interrupted may have created it without syncing its entry.
+  // Sync even if the directory existed: an interrupted start may have created it without syncing
+  // its entry.
   for (let entry = path; ; entry = dirname(entry)) {
     syncDirectory(dirname(entry));
     if (first === undefined || entry === resolve(first) || entry === dirname(entry)) return;
@@ -63,7 +67,7 @@ function syncDirectory(path: string): void {
   try {
     descriptor = openSync(path, "r");
   } catch (error) {
-    // Entries may be made and found in a directory that this user may not list.
+    // This user may be allowed to create entries in a directory without being allowed to open it.
     if ((error as NodeJS.ErrnoException).code === "EACCES") return;
     throw error;
   }
@@ -92,7 +96,7 @@ function readBeside(path: string, name: string): readonly string[] {
       return existsSync(file) ? [readFileSync(file, "utf8")] : [];
     });
   } catch {
-    // Others may belong to another user.
+    // Sibling directories may belong to another user.
     return [];
   }
 }
@@ -102,7 +106,7 @@ function writeDurably(directory: string, name: string, text: string): void {
   const draft = `${path}.new`;
   const descriptor = openSync(draft, "w", 0o600);
   try {
-    // A single write may take only a part, as on a full disk.
+    // Use `writeFileSync`, since a single write may be partial, as on a full disk.
     writeFileSync(descriptor, text);
     fsyncSync(descriptor);
   } finally {

@@ -17,7 +17,10 @@ export interface DirectoryLock {
   release(): void;
 }
 
-/** The process that holds a lock. Start time and boot tell it from a later one with its id. */
+/**
+ * The process that holds a lock. Its start time and boot id distinguish it from a later process
+ * with the same id.
+ */
 interface Holder {
   readonly pid: number;
   readonly startedAt: string;
@@ -28,9 +31,8 @@ const LOCK_NAME = ".lock";
 const ATTEMPTS_MAX = 5;
 
 /**
- * Takes the lock of a data directory; that of a dead process is taken over.
- *
- * @throws ClusterError `DATA_DIRECTORY_LOCKED` when a living process holds it
+ * Locks a data directory, taking over the lock of a dead process.
+ * @throws ClusterError `DATA_DIRECTORY_LOCKED` if a live process holds the lock
  */
 export function lockDirectory(directory: string): DirectoryLock {
   const path = join(directory, LOCK_NAME);
@@ -48,7 +50,9 @@ export function lockDirectory(directory: string): DirectoryLock {
   throw locked(directory, undefined);
 }
 
-/** Puts a complete lock file in place, unless there is one. */
+/**
+ * Atomically creates the lock file with its complete contents. Returns false if it already exists.
+ */
 function placeLock(path: string, text: string): boolean {
   const draft = `${path}.${process.pid}`;
   writeFileSync(draft, text, { mode: 0o600 });
@@ -64,7 +68,7 @@ function placeLock(path: string, text: string): boolean {
   }
 }
 
-/** For file systems without hard links. */
+/** Creates the lock file on file systems without hard links. */
 function createExclusively(path: string, text: string): boolean {
   try {
     const descriptor = openSync(path, "wx", 0o600);
@@ -77,7 +81,10 @@ function createExclusively(path: string, text: string): boolean {
   }
 }
 
-/** Removes a stale lock, and only that one: another process may be doing the same right now. */
+/**
+ * Removes a stale lock, but never a fresh one: another process may be taking over the lock
+ * concurrently.
+ */
 function removeStale(path: string, staleText: string): void {
   const aside = `${path}.stale.${process.pid}`;
   try {
@@ -88,11 +95,11 @@ function removeStale(path: string, staleText: string): void {
   }
   const moved = readText(aside);
   if (moved !== undefined && moved !== staleText) {
-    // It was the fresh lock of a faster process: give it back.
+    // The file was the fresh lock of a faster process, so put it back.
     try {
       linkSync(aside, path);
     } catch {
-      // A third process has the place already.
+      // A third process has already created a lock.
     }
   }
   unlinkSync(aside);
@@ -109,7 +116,7 @@ function isAlive(holder: Holder): boolean {
   } catch (error) {
     if (isCode(error, "ESRCH")) return false;
   }
-  // Where the system did not tell the start, or does not now, the id has to do.
+  // If the start time was or is unavailable, the process id alone has to suffice.
   const startedAt = operatingSystem.startOf(holder.pid);
   return holder.startedAt === "" || startedAt === undefined || startedAt === holder.startedAt;
 }

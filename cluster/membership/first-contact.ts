@@ -9,46 +9,48 @@ import type { NodeRegistration } from "./register-node.ts";
 export const JOIN_SERVICE = "cluster.join";
 /** Service that creates the cluster on a node that belongs to none. */
 export const PROVISION_SERVICE = "cluster.provision";
-/** Service through which nodes without a cluster get to know each other. */
+/** Service through which nodes without a cluster discover each other. */
 export const INTRODUCE_SERVICE = "cluster.introduce";
 
-/** Answer to a node that has become a member. */
+/** The reply to a node that has been admitted as a member. */
 export interface JoinReply {
   readonly nodeId: number;
   /** Decimal, since JSON has no 64-bit numbers. */
   readonly clusterFingerprint: string;
   readonly isForcedIdBurnt: boolean;
-  /** What the cluster has started from, if not from nothing. */
+  /** The origin of the cluster's seed, if the cluster did not start empty. */
   readonly seedOrigin?: string;
   readonly nodes: readonly Pick<NodeRecord, "nodeId" | "address" | "machine">[];
 }
 
-/** What a node that may or may not be there has said. */
+/** The outcome of contacting an address, at which a node may or may not be running. */
 export type Contact = { readonly address: string } & (
   | {
       readonly kind: "silent";
       readonly reason: string;
-      /** Its machine answers, and says that no process listens there. */
+      /** True if the machine refused the connection, because no process listens on the port. */
       readonly isRefused: boolean;
-      /** It answers, but not in plain HTTP/2: as a node does that requires TLS. */
+      /** True if the peer responds, but not in plain HTTP/2, like a node that requires TLS. */
       readonly isMute: boolean;
     }
-  /** It belongs to no cluster either. */
+  /** The contacted node belongs to no cluster either. */
   | { readonly kind: "candidate"; readonly candidate: Candidate; readonly reply: IntroductionReply }
-  /** The same, of a build that does not introduce itself. */
+  /**
+   * The contacted node belongs to no cluster, and runs a version that does not introduce itself.
+   */
   | { readonly kind: "stranger"; readonly reason: string }
-  /** It belongs to a cluster that does not take this node in right now. */
+  /** The contacted node belongs to a cluster that does not admit this node right now. */
   | {
       readonly kind: "busy";
       readonly reason: string;
       readonly nameTaken?: Error;
-      /** It is still starting. */
+      /** True if the contacted node is still starting. */
       readonly isPreparing?: boolean;
     }
   | { readonly kind: "joined"; readonly reply: JoinReply }
 );
 
-/** What speaking to nodes by address takes. */
+/** The dependencies for contacting nodes by address. */
 export interface FirstContactOptions {
   readonly calls: AddressCalls;
   readonly registration: NodeRegistration;
@@ -56,7 +58,7 @@ export interface FirstContactOptions {
 
 const CALL_TIMEOUT_MS = 1_500;
 const SILENT = new Set(["NODE_UNREACHABLE", "CALL_TIMED_OUT"]);
-/** Refusals that no waiting changes. */
+/** Errors that are permanent, so that retrying is pointless. */
 const FINAL = new Set([
   "CLUSTER_MISMATCH",
   "FORMAT_UNSUPPORTED",
@@ -66,11 +68,10 @@ const FINAL = new Set([
 ]);
 
 /**
- * Speaks to every address: introduces this node to those that belong to no cluster, and asks the
- * others, one after the other, to take it in.
- *
- * @returns what each has said, up to the one that has taken this node in
- * @throws ClusterError where this node can never belong
+ * Contacts every address. It introduces this node to the nodes that belong to no cluster, and sends
+ * join requests to the others, one at a time.
+ * @returns the outcome for each address, up to the one that admitted this node
+ * @throws ClusterError if this node can never join that cluster
  */
 export async function contactAll(
   options: FirstContactOptions,
@@ -85,7 +86,8 @@ export async function contactAll(
     const answer = introduced[i] ?? "unknown";
     const contact = typeof answer === "object" ? answer : await askToJoin(options, address);
     const isMember = answer === "member" || answer === "starting";
-    // A cluster that is just being created says that there is none: it will take this node in.
+    // A member of a cluster that is still being created reports that there is none, but it will
+    // admit this node later.
     const isBusy = isMember && (contact.kind === "stranger" || contact.kind === "busy");
     const isPreparing = answer === "starting";
     contacts.push(isBusy ? { ...contact, kind: "busy", isPreparing } : contact);
@@ -94,7 +96,10 @@ export async function contactAll(
   return contacts;
 }
 
-/** Members are to be asked whether they take this node in, and so are builds that do not tell. */
+/**
+ * Introduces this node to an address. A string result means that a join request should follow: the
+ * node there is a member, or its version does not support introductions.
+ */
 async function introduce(
   { calls }: FirstContactOptions,
   address: string,
@@ -115,7 +120,10 @@ async function introduce(
   }
 }
 
-/** What the clusters of the nodes at these addresses have started from, if they were restored. */
+/**
+ * Returns the seed origins of the clusters that the nodes at these addresses belong to, for
+ * clusters that were restored.
+ */
 export async function findSeedOrigins(
   calls: AddressCalls,
   addresses: readonly string[],

@@ -3,80 +3,98 @@ import { ClusterError } from "#base/cluster-error";
 import { plainAddress } from "./neighbour-watch.ts";
 
 /**
- * When a node without a cluster creates one, the most determined first: because an operator asks it
- * to, at once, when all nodes that it knows agree on it, never.
+ * The modes in which a node without a cluster creates one, in order of precedence: on an operator's
+ * request, immediately, when all nodes that it knows agree on it, and never.
  */
 const DETERMINATION = ["on-request", "at-once", "when-chosen", "never"] as const;
 
 export type Provisioning = (typeof DETERMINATION)[number];
 
-/** What a node without a cluster says of itself. */
+/** A node without a cluster, as it describes itself to other nodes. */
 export interface Candidate {
   readonly nodeName: string;
-  /** Random identity of its data directory: a node is known by it, whatever its name. */
+  /** Random id of the node's data directory, which identifies the node regardless of its name. */
   readonly directoryId: string;
   readonly address: string;
   readonly provisioning: Provisioning;
 }
 
-/** A candidate, and how long ago a node heard of it. */
+/** A candidate, and the time since a node last had word of it, directly or through other nodes. */
 export interface Sighting {
   readonly candidate: Candidate;
   readonly agoMs: number;
 }
 
-/** What a node says to those that it knows, again and again until it belongs to a cluster. */
+/**
+ * The request that a node sends repeatedly to all nodes that it knows, until it belongs to a
+ * cluster.
+ */
 export interface Introduction {
-  /** Left out by members, which only look for other nodes. */
+  /** The sender. Members leave it out, since they only probe other nodes. */
   readonly candidate?: Candidate;
-  /** True when it asks for consent to create the cluster. */
+  /** True if the sender requests consent to create the cluster. */
   readonly isFounding: boolean;
 }
 
-/** What it hears; a member of a cluster answers without `candidate`. */
+/** The response to an introduction. A member of a cluster responds without `candidate`. */
 export interface IntroductionReply {
-  /** Members tell members whether they are connected with them. */
+  /** Set by members: whether the responder has a live connection with the caller. */
   readonly hearsCaller?: boolean;
-  /** What the cluster of a member has started from, if not from nothing. */
+  /** The origin of the seed of the responder's cluster, if that did not start empty. */
   readonly seedOrigin?: string;
-  /** True while it restores a cluster, or opens its logs: others wait as long as that takes. */
+  /**
+   * True while the responder restores a cluster or opens its logs. Other nodes wait as long as that
+   * takes.
+   */
   readonly isPreparing?: boolean;
   readonly candidate?: Candidate;
-  /** Other nodes that it knows of. */
+  /** Other candidates that the responder knows of. */
   readonly others?: readonly Sighting[];
-  /** True once this one has heard from every node that it is told about. */
+  /** True once the responder has had contact with every seed that it is configured with. */
   readonly isComplete?: boolean;
-  /** Whom this one has given its consent: while it stands, no other node gets it. */
+  /**
+   * The candidate that has the responder's consent. No other node gets that consent until it is
+   * withdrawn.
+   */
   readonly founder?: Candidate;
 }
 
 export interface FounderChoiceOptions {
   readonly clock: Clock;
-  /** What this node says of itself; its provisioning may change. */
+  /** Returns this node's description. Its provisioning mode may change. */
   self(): Candidate;
-  /** Time after which no node waits for a silent one that it has only heard of. */
+  /**
+   * Time after which a node stops waiting for a silent node that it knows only through other nodes.
+   */
   readonly silenceMs: number;
 }
 
-/** How long a node that is told to create a cluster waits for one that has the consents. */
+/**
+ * Time that a node which was told to create a cluster waits for a silent node that holds the
+ * consent.
+ */
 const FOUNDER_PATIENCE_MS = 5_000;
-/** Nodes that are remembered; a cluster that starts with more of them has to be provisioned. */
+/**
+ * The most candidates to remember. A cluster that starts with more nodes must be provisioned by an
+ * operator.
+ */
 const CANDIDATES_MAX = 256;
 const TEXT_LENGTH_MAX = 1_024;
 
 /**
- * Which of several nodes without a cluster creates it.
+ * Decides which of several nodes without a cluster creates it.
  *
- * F1 All nodes agree on an order: determination, then name. A node asks for consent only while none
- * that it has heard of comes before it. F2 It creates the cluster only with the consent of every
- * node that answers. F3 A consent belongs to one node until that one takes its request back: should
- * it fall silent, it may have created the cluster already.
+ * - F1 All nodes agree on an order: provisioning mode, then name. A node requests consent only
+ *   while no candidate that it knows of precedes it.
+ * - F2 A node creates the cluster only with the consent of every node that responds.
+ * - F3 A consent belongs to one node until that node withdraws its request. If the node falls
+ *   silent, it may already have created the cluster.
  */
 export class FounderChoice {
   readonly #options: FounderChoiceOptions;
   readonly #heard = new Map<string, { candidate: Candidate; atMs: number }>();
   #founder: Candidate | undefined;
-  /** True once this node has heard from all that it is told about. */
+  /** True once this node has had contact with every seed that it is configured with. */
   isComplete = false;
 
   constructor(options: FounderChoiceOptions) {
@@ -92,7 +110,7 @@ export class FounderChoice {
     return this.#founder;
   }
 
-  /** Answers the introduction of another node. */
+  /** Handles the introduction of another node, and returns the reply. */
   answer({ candidate, isFounding }: Introduction): IntroductionReply {
     if (candidate !== undefined && candidate.directoryId !== this.self.directoryId) {
       this.#note(candidate, 0);
@@ -107,18 +125,21 @@ export class FounderChoice {
     };
   }
 
-  /** Takes what another node has answered. */
+  /** Records the candidates in another node's reply. */
   learn({ candidate, others = [] }: IntroductionReply): void {
     if (candidate !== undefined) this.#note(candidate, 0);
     for (const { candidate: other, agoMs } of others) this.#note(other, agoMs);
   }
 
-  /** Nodes heard of lately, this one excepted. */
+  /** Returns the recently seen candidates, excluding this node. */
   candidates(): readonly Candidate[] {
     return this.#sightings().map(({ candidate }) => candidate);
   }
 
-  /** True if the node at an address has just been heard of: it belongs to no cluster. */
+  /**
+   * Whether a candidate at this address was seen recently, which means that it belongs to no
+   * cluster.
+   */
   isHeardOf(address: string): boolean {
     return [...this.#heard.values()].some(
       ({ candidate }) =>
@@ -127,7 +148,7 @@ export class FounderChoice {
     );
   }
 
-  /** The first of those that are to create the cluster rather than this node. */
+  /** Returns the first candidate that takes precedence over this node, if any. */
   rival(): Candidate | undefined {
     const { self } = this;
     return this.candidates()
@@ -135,13 +156,19 @@ export class FounderChoice {
       .sort((left, right) => (comesBefore(left, right) ? -1 : 1))[0];
   }
 
-  /** Begins to ask for consent; false while this node's own belongs to another one. */
+  /**
+   * Gives this node's consent to itself, before it requests that of other nodes. Returns false
+   * while another node holds it.
+   */
   claim(): boolean {
     this.#consent(this.self);
     return this.#founder?.directoryId === this.self.directoryId;
   }
 
-  /** Ends that without a cluster; the others hear so with the next introduction. */
+  /**
+   * Withdraws this node's claim without creating a cluster. Other nodes learn of that from its next
+   * introduction.
+   */
   withdraw(): void {
     if (this.#founder?.directoryId === this.self.directoryId) this.#founder = undefined;
   }
@@ -156,7 +183,10 @@ export class FounderChoice {
     }
   }
 
-  /** A node that is told to create the cluster takes over from one that is silent. */
+  /**
+   * Whether the consent may pass to `candidate`. A node that was told to create the cluster takes
+   * over from a silent founder.
+   */
   #isOverruled(founder: Candidate, candidate: Candidate): boolean {
     if (founder.directoryId === candidate.directoryId) return true;
     if (founder.directoryId === this.self.directoryId) return false;
@@ -189,8 +219,7 @@ export class FounderChoice {
 }
 
 /**
- * Reads what a node says of itself.
- *
+ * Validates and returns the introduction that another node has sent.
  * @throws ClusterError `INVALID_REQUEST`
  */
 export function readIntroduction(value: unknown): Introduction {
@@ -207,7 +236,9 @@ export function readIntroduction(value: unknown): Introduction {
   return { candidate: candidate as Candidate, isFounding: isFounding === true };
 }
 
-/** The order that all nodes agree on. */
+/**
+ * Compares candidates in the order that all nodes agree on: provisioning mode, name, directory id.
+ */
 function comesBefore(left: Candidate, right: Candidate): boolean {
   const byProvisioning =
     DETERMINATION.indexOf(left.provisioning) - DETERMINATION.indexOf(right.provisioning);

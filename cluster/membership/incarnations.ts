@@ -1,19 +1,19 @@
 import { ClusterError } from "#base/cluster-error";
 import type { NodeIdentity } from "#transport";
 
-/** What a node says of itself when it connects. */
+/** The identity that a node sends when it connects. */
 type Greeting = Pick<NodeIdentity, "nodeId" | "generation" | "advertisedAddress">;
 
 /**
- * Tells one process from another that runs with a copy of its data directory.
+ * Detects a second process that runs with a copy of a node's data directory.
  *
- * Every start has a generation of its own, and one address: two addresses in one generation are two
- * processes. Both would vote for one node, so the second one is sent away.
+ * Every start has a new generation and one address, so two addresses in one generation mean two
+ * processes. Both would vote as the same node, so the second is refused.
  */
 export class Incarnations {
   readonly #known = new Map<number, Greeting>();
 
-  /** Why a node may not take part; `undefined` when it may. */
+  /** Returns the error with which to refuse a node, or `undefined` if it may take part. */
   refusalOf(greeting: Greeting): ClusterError | undefined {
     const { nodeId, generation, advertisedAddress } = greeting;
     const known = this.#known.get(nodeId);
@@ -21,7 +21,7 @@ export class Incarnations {
       this.#known.set(nodeId, { nodeId, generation, advertisedAddress });
       return undefined;
     }
-    // What is older is refused by the transport.
+    // The transport itself refuses older generations.
     if (known.generation > generation) return undefined;
     if (known.advertisedAddress === advertisedAddress) return undefined;
     return new ClusterError(

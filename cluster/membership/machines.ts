@@ -1,22 +1,28 @@
 import type { NodeRecord } from "./nodes-document.ts";
 
-/** What says on which machine a node is. */
+/** The fields that determine a node's machine. */
 export type MachineMember = Pick<NodeRecord, "nodeName" | "machine">;
 
-/** Name of a node's machine: that of its first node. */
+/** Returns the name of a node's machine, which is the name of the machine's first node. */
 export function machineOf({ machine, nodeName }: MachineMember): string {
   return machine ?? nodeName;
 }
 
-/** One node of each machine: neighbours share a power supply and a disk, and count once. */
+/**
+ * Returns one node of each machine. Nodes on one machine share a power supply and a disk, so they
+ * count once.
+ */
 export function onePerMachine<T extends MachineMember>(nodes: readonly T[]): readonly T[] {
   return [...new Map(nodes.map((node) => [machineOf(node), node])).values()];
 }
 
-/** What a copy is on, as people are told. */
+/** The word that messages use for the hosts of replicas. */
 export type Host = "nodes" | "machines";
 
-/** What copies are counted by, in words: machines as soon as one has several nodes. */
+/**
+ * Returns the unit in which messages count replicas' hosts: machines if any machine has several
+ * nodes, otherwise nodes.
+ */
 export function hostWord(nodes: readonly MachineMember[]): Host {
   return onePerMachine(nodes).length === nodes.length ? "nodes" : "machines";
 }

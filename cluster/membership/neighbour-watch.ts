@@ -11,7 +11,7 @@ import type { Membership, NodeInfo } from "./membership.ts";
 export interface NeighbourWatchOptions {
   readonly calls: AddressCalls;
   readonly membership: Membership;
-  /** Addresses under which this node is told to find its cluster. */
+  /** The configured addresses at which this node looks for its cluster. */
   readonly seedAddresses: readonly string[];
   readonly conditions: Conditions;
   readonly clock: Clock;
@@ -19,15 +19,18 @@ export interface NeighbourWatchOptions {
 }
 
 const LOOK_MS = 5_000;
-/** Nodes that are well are asked again after so many looks. */
+/**
+ * Unknown seeds are probed in each of the first this many rounds, and then once in this many
+ * rounds.
+ */
 const QUIET_LOOKS = 12;
 const CALL_TIMEOUT_MS = 1_500;
 
 /**
- * Looks for trouble that no message between members shows: a seed that serves another cluster of
- * the same name, and members that cannot reach this node though it reaches them.
+ * Detects problems that messages between members do not reveal: a seed that belongs to another
+ * cluster of the same name, and members that cannot reach this node although it reaches them.
  *
- * Where all seeds are members that are alive, there is nothing to ask.
+ * If all seeds are members and all members are alive, it sends no requests.
  */
 export class NeighbourWatch {
   readonly #options: NeighbourWatchOptions;
@@ -73,7 +76,7 @@ export class NeighbourWatch {
     conditions.replace("ADDRESS_UNREACHABLE", this.#describe(deaf));
   }
 
-  /** True if another cluster of this name answers at an address. */
+  /** Whether another cluster with the same name responds at an address. */
   async #isForeign(address: string): Promise<boolean> {
     const answer = await this.#introduce(address);
     const { code, details } = answer as Partial<ClusterError>;
@@ -82,7 +85,7 @@ export class NeighbourWatch {
     return own !== undefined && own.clusterName === other?.clusterName;
   }
 
-  /** True if a member that counts as down answers, and has not heard of this node. */
+  /** Whether a member that counts as down responds, but reports no connection with this node. */
   async #isDeaf({ address }: NodeInfo): Promise<boolean> {
     const answer = await this.#introduce(address);
     return !(answer instanceof Error) && answer.hearsCaller === false;
@@ -107,7 +110,7 @@ export class NeighbourWatch {
   }
 }
 
-/** An address as people may write it in several ways. */
+/** Normalizes an address for comparison: lower case, without scheme and trailing slashes. */
 export function plainAddress(address: string): string {
   return address
     .replace(/^https?:\/\//, "")

@@ -6,15 +6,18 @@ import { field, lasting, optional, repeated, string, uint, word } from "#base/wi
 /** Whether a node does work; set by operators. */
 export type WorkerState = "active" | "draining" | "disabled";
 
-/** Whether a node may hold replicas. `gone`: what it held is to be replaced now. */
+/** Whether a node may hold replicas. `gone` means that its replicas must be replaced now. */
 export type StorageState = "read-write" | "read-only" | "gone";
 
-/** What the cluster knows of one node, whether it runs or not. */
+/** The cluster's record of one node, whether the node is running or not. */
 export interface NodeRecord {
-  /** Never used again, for another directory neither. */
+  /** A node id is never reused, not even for another directory. */
   readonly nodeId: number;
   readonly nodeName: string;
-  /** Random identity of its data directory: a name belongs to the directory that it came with. */
+  /**
+   * Random id of the node's data directory. A name belongs to the directory that first registered
+   * it.
+   */
   readonly directoryId: string;
   readonly address: string;
   readonly roles: readonly string[];
@@ -22,7 +25,7 @@ export interface NodeRecord {
   readonly location: string;
   readonly workerState: WorkerState;
   readonly storageState: StorageState;
-  /** First node of its machine; missing for a node that has its machine to itself. */
+  /** Name of the first node on the same machine. Missing if the node is alone on its machine. */
   readonly machine?: string | undefined;
 }
 
@@ -31,17 +34,20 @@ export interface ProvisionedSettings {
   readonly partitionCount: number;
   readonly nodeCopies: number;
   readonly zoneCopies: number;
-  /** Nodes for which the first table waits a little. */
+  /** Number of nodes to wait for, briefly, before creating the first partition table. */
   readonly expectedNodes: number;
 }
 
 export interface NodesDocument {
-  /** By ascending id. */
+  /** Sorted by ascending id. */
   readonly nodes: readonly NodeRecord[];
   /** Ids of nodes that were removed or replaced. */
   readonly burntIds: readonly number[];
   readonly settings: ProvisionedSettings;
-  /** Format in which nodes may write; missing until one after the first is released. */
+  /**
+   * The format in which nodes may write. Missing until the cluster has enabled a format after
+   * `FIRST_FORMAT`.
+   */
   readonly format?: number | undefined;
 }
 
@@ -100,13 +106,13 @@ export function withNode(document: NodesDocument, node: NodeRecord): NodesDocume
   return { ...document, nodes };
 }
 
-/** Removes a node; its id is burnt. */
+/** Removes a node, and marks its id as never to be reused. */
 export function withoutNode(document: NodesDocument, nodeId: number): NodesDocument {
   const nodes = document.nodes.filter((node) => node.nodeId !== nodeId);
   return { ...document, nodes, burntIds: [...document.burntIds, nodeId] };
 }
 
-/** True if replicas may be placed on the node, as far as operators and roles say. */
+/** Whether a node's roles and operator-set states allow replicas on it. */
 export function mayHoldReplicas({ roles, workerState, storageState }: NodeRecord): boolean {
   return (
     roles.includes("worker") &&

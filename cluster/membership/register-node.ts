@@ -2,42 +2,53 @@ import type { ClusterErrorCode } from "#base/cluster-error";
 import { FIRST_FORMAT } from "./data-directory.ts";
 import { findNode, type NodeRecord, type NodesDocument, withNode } from "./nodes-document.ts";
 
-/** What a node says of itself when it asks to be a member. */
+/** The description that a node sends when it requests to join. */
 export interface NodeRegistration {
   readonly nodeName: string;
   readonly directoryId: string;
   readonly address: string;
   readonly roles: readonly string[];
   readonly location: string;
-  /** First node of its machine; missing for a node that has its machine to itself. */
+  /** Name of the first node on the same machine. Missing if the node is alone on its machine. */
   readonly machine?: string | undefined;
-  /** The id that it insists on; it is free if no node ever had it. */
+  /**
+   * The id that the node is configured to have. It is available only if no node has ever had it.
+   */
   readonly forceNodeId?: number | undefined;
-  /** Newest stored format that it knows; builds before this field know the first one. */
+  /**
+   * The newest storage format that the node knows. Versions that do not send this field know only
+   * `FIRST_FORMAT`.
+   */
   readonly format?: number;
 }
 
-/** A node that is a member now, or why it cannot be. */
+/**
+ * The outcome of a registration: the new member's id and the updated document, or the reason for
+ * refusal.
+ */
 export type RegistrationResult =
   | {
       readonly kind: "registered";
       readonly document: NodesDocument;
       readonly nodeId: number;
-      /** The id that it insisted on is burnt: its directory is not the one that had it. */
+      /**
+       * True if the node did not get its `forceNodeId`, because that id belonged to another
+       * directory.
+       */
       readonly isForcedIdBurnt: boolean;
     }
   | { readonly kind: "refused"; readonly code: ClusterErrorCode; readonly reason: string };
 
-/** What is known about the node that has the name so far. */
+/** Liveness information about the node that currently holds a name. */
 export interface RegistrationFacts {
-  /** True unless the node has been seen dead for a while. */
+  /** Whether the node still holds its name. It does unless it has been seen dead for a while. */
   isTaken(nodeId: number): boolean;
 }
 
 /**
- * Makes a node a member. A name belongs to one directory: while that node lives, a second one is
- * refused; once it is dead, the newcomer takes the name, gets a new id, and the old node's replicas
- * are given up.
+ * Adds a node to the nodes document. A name belongs to one directory: while the node with that name
+ * is alive, a second directory is refused. Once that node is dead, the newcomer takes the name and
+ * gets a new id, and the old node's replicas are given up.
  */
 export function registerNode(
   document: NodesDocument,
@@ -96,7 +107,10 @@ export function newRecord(nodeId: number, registration: NodeRegistration): NodeR
   };
 }
 
-/** A member's record after it has started again; a location is never taken back, neighbours are. */
+/**
+ * Updates a member's record after a restart. A location that is no longer configured is kept, but a
+ * machine is not.
+ */
 function refreshed(record: NodeRecord, registration: NodeRegistration): NodeRecord {
   const { address, roles, location, machine } = registration;
   return { ...record, address, roles, location: location || record.location, machine };

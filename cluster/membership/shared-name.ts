@@ -3,14 +3,15 @@ import { isIP } from "node:net";
 
 import { plainAddress } from "./neighbour-watch.ts";
 
-/** All addresses behind a host name; rejects while it does not resolve. */
+/** Resolves a host name to all of its addresses. Rejects if the name does not resolve. */
 export type Resolve = (
   host: string,
 ) => Promise<readonly { readonly address: string; readonly family: number }[]>;
 
 /**
- * The nodes behind an address: several where they share a name, as in a headless service of
- * Kubernetes. A call to that name reaches one of them, perhaps the caller itself.
+ * Returns the addresses of the nodes behind an address. There are several if nodes share a host
+ * name, as in a headless Kubernetes service. A call to that name would reach just one of them,
+ * possibly the caller itself.
  */
 export async function addressesBehind(
   address: string,
@@ -19,7 +20,7 @@ export async function addressesBehind(
   const [, host, port] = /^([^:[\]]+):(\d+)$/.exec(plainAddress(address)) ?? [];
   if (host === undefined || isIP(host) !== 0) return [address];
   const all = await resolve(host).catch(() => []);
-  // One machine may have an address of each family.
+  // Use one address family only, since one machine may have an address of each.
   const found = all.filter(({ family }) => family === all[0]?.family);
   if (found.length < 2) return [address];
   return found.map(
@@ -27,7 +28,7 @@ export async function addressesBehind(
   );
 }
 
-/** True if the name service answers that it has no such name; false if it does not answer. */
+/** Whether DNS responds that the host name does not exist. False if DNS does not respond. */
 export async function isUnknownName(
   address: string,
   resolve: Resolve = (host) => lookup(host, { all: true }),

@@ -1,16 +1,14 @@
 import { ClusterError } from "#base/cluster-error";
 import type { Metadata, MetadataDocument } from "./metadata.ts";
 
-/** Attempts to write over others that write the same document. */
+/** The most attempts when other writers change the same document concurrently. */
 const ATTEMPTS_MAX = 16;
 
 /**
- * Changes a document: reads its newest version, edits it, writes it, and does so again when another
- * writer was faster.
- *
- * @param edit given the document as it is; returns new contents, or `undefined` to leave it
+ * Changes a document by read-modify-write, and retries if another writer changed it first.
+ * @param edit gets the current document; returns new contents, or `undefined` to leave it unchanged
  * @returns the version that holds the edit
- * @throws ClusterError `CONFLICT` when others keep being faster; what `edit` throws
+ * @throws ClusterError `CONFLICT` if every attempt conflicts; also anything that `edit` throws
  */
 export async function editDocument(
   metadata: Metadata,

@@ -10,7 +10,10 @@ const APPLIED_INDEX_KEY = Uint8Array.of(RESERVED, 0x00, 0x00);
 const DOCUMENT_PREFIX = Uint8Array.of(RESERVED, 0x00, 0x01);
 const DOCUMENT_END = Uint8Array.of(RESERVED, 0x00, 0x02);
 
-/** Keeps the metadata documents in the node's engine, each write in one batch with its index. */
+/**
+ * Stores the metadata documents in the node's engine. Each change is written in one batch with its
+ * log index.
+ */
 export class EngineMetadataStore implements MetadataStore {
   readonly #engine: KeyValueEngine;
 

@@ -5,7 +5,10 @@ import { ByteWriter } from "#base/byte-writer";
 /** A record of the metadata group's log. */
 export interface MetadataCommand {
   readonly kind: "put" | "delete";
-  /** The process that asked: only that one resolves its caller. */
+  /**
+   * Identifies the process that proposed the command. Only that process resolves the pending
+   * request.
+   */
   readonly requester: string;
   readonly requestId: number;
   readonly name: string;

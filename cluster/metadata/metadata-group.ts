@@ -21,7 +21,7 @@ export interface MetadataGroupOptions {
   readonly store: MetadataStore;
   readonly log: PartitionLog;
   readonly logger: Logger;
-  /** Tells the requests of this process apart from those of any other. */
+  /** Distinguishes this process's requests from those of any other process. */
   readonly requester: string;
   /** Called when this node begins or ceases to lead the group. */
   onLeadership?(isLeader: boolean): void;
@@ -30,13 +30,13 @@ export interface MetadataGroupOptions {
 type ChangedDocuments = Map<string, MetadataDocument | undefined>;
 type DocumentListener = (document: MetadataDocument | undefined) => void;
 
-/** A change that a caller asks for. */
+/** A change that a caller requests. */
 export type MetadataRequest = Pick<
   MetadataCommand,
   "kind" | "name" | "expectedVersion" | "contents"
 >;
 
-/** What a change led to, and from which applied index on that can be seen. */
+/** The result of a change, with the applied index from which it is visible. */
 export interface AppliedResult extends MetadataWriteResult {
   readonly appliedIndex: number;
 }
@@ -51,17 +51,20 @@ interface IndexWaiter {
   readonly resolve: () => void;
 }
 
-/** Bytes of one document. The largest is the registry of services, which has the same limit. */
+/**
+ * The size limit of one document. The largest document is the service registry, which has the same
+ * limit.
+ */
 export const METADATA_CONTENTS_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Log bytes after which the store is flushed and the log cut. */
+/** The store is flushed and the log compacted after this many bytes of log. */
 const COMPACT_BYTES = 1024 * 1024;
 
 /**
- * The state machine of the metadata group: documents as this node has applied them.
+ * The state machine of the metadata group, which holds the documents as this node has applied them.
  *
- * All documents are kept in memory; every change goes to the store together with the applied index,
- * so replay after a crash starts exactly behind it.
+ * All documents are kept in memory. Every change is written to the store together with the applied
+ * index, so replay after a crash starts exactly after that index.
  */
 export class MetadataGroup implements StateMachine {
   readonly #options: MetadataGroupOptions;
@@ -102,9 +105,8 @@ export class MetadataGroup implements StateMachine {
   }
 
   /**
-   * Asks for a change; only the leader can.
-   *
-   * @throws ClusterError `OVERLOADED` when nothing was done, `NOT_LEADER` when that is unknown
+   * Proposes a change. This works only on the leader.
+   * @throws ClusterError `OVERLOADED` if nothing was done, `NOT_LEADER` if the outcome is unknown
    */
   request(request: MetadataRequest): Promise<AppliedResult> {
     const { log, requester } = this.#options;
@@ -182,7 +184,7 @@ export class MetadataGroup implements StateMachine {
         yield image;
       },
       async close() {
-        // Memory is released by letting go of it.
+        // The image is only in memory, so there is nothing to close.
       },
     };
   }
@@ -213,7 +215,7 @@ export class MetadataGroup implements StateMachine {
       changed.set(name, undefined);
       return { isWritten: version > 0, version: 0 };
     }
-    // A copy: the record would stay in memory as long as the document holds a part of it.
+    // Copy the contents, since a view would keep the whole log record in memory.
     const document = { name, version: version + 1, contents: command.contents.slice() };
     this.#documents.set(name, document);
     changed.set(name, document);
@@ -241,7 +243,7 @@ export class MetadataGroup implements StateMachine {
       try {
         listener(document);
       } catch (error) {
-        // A listener's defect must not stop the group that all nodes depend on.
+        // A bug in a listener must not stop the group that all nodes depend on.
         this.#options.logger.error("A metadata listener failed", { name, error });
       }
     }
@@ -251,7 +253,7 @@ export class MetadataGroup implements StateMachine {
     if (this.#options.log.appendedBytesSinceCompaction() >= COMPACT_BYTES) this.compact();
   }
 
-  /** Cuts the log at what is applied now, once the store holds that durably. */
+  /** Flushes the store, and then compacts the log up to the current applied index. */
   compact(): void {
     const { log, store, logger } = this.#options;
     if (this.#isCompacting) return;

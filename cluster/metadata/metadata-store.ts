@@ -1,7 +1,7 @@
 import type { MetadataDocument } from "./metadata.ts";
 
 export interface StoredMetadata {
-  /** Index of the log up to which the documents contain its effects. */
+  /** The log index up to which the documents reflect the log. */
   readonly appliedIndex: number;
   readonly documents: readonly MetadataDocument[];
 }
@@ -11,11 +11,11 @@ export interface MetadataChange {
   readonly appliedIndex: number;
   /** New state of the documents that changed, by name; `undefined` removes one. */
   readonly documents: ReadonlyMap<string, MetadataDocument | undefined>;
-  /** True when all other documents go. */
+  /** True if all other documents are removed. */
   readonly isReplacement: boolean;
 }
 
-/** Where the metadata group keeps its documents. */
+/** Persistent storage for the metadata group's documents. */
 export interface MetadataStore {
   load(): Promise<StoredMetadata>;
   /** Writes in the order of the calls; durable after `flush` only. */

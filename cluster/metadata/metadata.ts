@@ -1,6 +1,6 @@
 export interface MetadataDocument {
   readonly name: string;
-  /** Counts from one; grows by one with every write. */
+  /** Starts at 1, and is incremented by every write. */
   readonly version: number;
   readonly contents: Uint8Array;
 }
@@ -22,16 +22,16 @@ export interface Metadata {
   /** Names of all documents that start with `prefix`, in byte order. */
   list(prefix: string): Promise<readonly string[]>;
   /**
-   * Writes when the document is at `expectedVersion`; zero means that it must not exist.
-   *
-   * @throws ClusterError `NOT_LEADER` or `OVERLOADED` when the outcome is unknown or refused
+   * Writes the document if it is at `expectedVersion`; zero means that it must not exist.
+   * @throws ClusterError `NOT_LEADER` or `OVERLOADED` if the outcome is unknown or the write was
+   *   refused
    */
   put(name: string, contents: Uint8Array, expectedVersion: number): Promise<MetadataWriteResult>;
   /** Removes the document when it is at `expectedVersion`. */
   delete(name: string, expectedVersion: number): Promise<MetadataWriteResult>;
   /**
-   * Calls back once with the present document, then after every change, in order, until the
-   * returned function is called. `undefined` says that there is no document.
+   * Calls back once with the current document, then after every change, in order, until the
+   * returned function is called. The argument is `undefined` if the document does not exist.
    */
   watch(name: string, callback: (document: MetadataDocument | undefined) => void): () => void;
 }

@@ -1,14 +1,19 @@
 /** A node as the metadata group sees it. */
 export interface MetadataNode {
   readonly nodeId: number;
-  /** Machine that it runs on, which has one vote. */
+  /** The machine that the node runs on. Each machine has at most one vote. */
   readonly machine: string;
-  /** The first node of its machine. */
+  /** True for the first node of its machine. */
   readonly isFirst: boolean;
-  /** May vote: it has the role, and was not given up. */
+  /**
+   * True if the node is eligible to vote: it has the role, and is neither disabled nor given up.
+   */
   readonly mayVote: boolean;
   readonly isAlive: boolean;
-  /** Dead for so long that another node votes in its place, if there is one. */
+  /**
+   * True if the node has been dead for so long that another node, if available, takes over its
+   * vote.
+   */
   readonly isGone: boolean;
 }
 
@@ -18,13 +23,16 @@ export interface MetadataMembers {
   readonly learners: readonly number[];
 }
 
-/** More voters make writes slower, and two losses at once are rare enough. */
+/** More voters would slow down writes, and two simultaneous losses are rare enough. */
 const METADATA_VOTERS_MAX = 5;
 
 /**
- * Plans the members of the metadata group: every node has a replica, an odd number of up to five
- * votes, each on another machine. Present voters stay unless they are gone and a living node can
- * replace them, or the first node of their machine can: it is the last one to be removed there.
+ * Plans the members of the metadata group. Every node has a replica. An odd number of up to five
+ * nodes vote, each on a different machine.
+ *
+ * A current voter stays unless it is gone and a live node can replace it, or unless the first node
+ * of its machine can take over. The first node is preferred because it is the last to be removed
+ * from its machine.
  */
 export function planMetadataMembers(
   nodes: readonly MetadataNode[],
@@ -48,7 +56,7 @@ export function planMetadataMembers(
   };
 }
 
-/** The node that votes for its machine. */
+/** Chooses the node that votes for a machine, given that machine's nodes. */
 function voterOf(nodes: readonly MetadataNode[], voters: readonly number[]): MetadataNode {
   const worth = (node: MetadataNode): number => {
     const isFit = !node.isGone && (node.isAlive || voters.includes(node.nodeId));
@@ -57,7 +65,7 @@ function voterOf(nodes: readonly MetadataNode[], voters: readonly number[]): Met
   return nodes.reduce((best, node) => (worth(node) > worth(best) ? node : best));
 }
 
-/** Preference as a voter: a present voter first, then a live node; a lost one last. */
+/** Ranks a node as a voter: current voters highest, then live nodes, and gone nodes lowest. */
 function worthOf(node: MetadataNode, voters: readonly number[]): number {
   if (node.isGone) return 0;
   if (voters.includes(node.nodeId)) return 3;

@@ -23,18 +23,21 @@ export interface ReplicatedMetadataOptions {
   readonly scheduler: Scheduler;
 }
 
-/** Service under which the leader takes writes of other nodes. */
+/** The service through which the leader accepts writes from other nodes. */
 const METADATA_WRITE_SERVICE = "metadata.write";
 
 /** Milliseconds after which a write or read without a leader fails. */
 const DEADLINE_MS = 5_000;
-/** Milliseconds of one attempt: a leader that is silent for so long is none. */
+/** Timeout of one attempt in milliseconds. A leader that is silent for this long counts as lost. */
 const ATTEMPT_MS = 2_000;
-/** Large documents take longer: so much of one leaves and is written in a millisecond, at least. */
+/**
+ * The minimum rate at which a document is sent and written. It extends the timeouts for large
+ * documents.
+ */
 const BYTES_PER_MS_MIN = 1_000;
 const BACKOFF = { firstMs: 50, maxMs: 1_000 };
 const NO_CONTENTS = new Uint8Array(0);
-/** Failures that another attempt may get around. */
+/** Transient errors, which a retry may overcome. */
 const PASSING = new Set([
   "NOT_LEADER",
   "OVERLOADED",
@@ -42,7 +45,7 @@ const PASSING = new Set([
   "CALL_TIMED_OUT",
   "SERVICE_UNKNOWN",
 ]);
-/** Of these, those after which nothing has happened. */
+/** The transient errors which guarantee that the write had no effect. */
 const WITHOUT_EFFECT = new Set(["OVERLOADED", "SERVICE_UNKNOWN"]);
 
 interface RetryOptions {
@@ -64,10 +67,12 @@ const resultCodec = message<AppliedResult>({
 });
 
 /**
- * The documents as every node uses them: reads are local, writes go to the leader, wherever it is.
+ * Gives every node access to the metadata documents. Reads are local, and writes are forwarded to
+ * the leader.
  *
- * A write whose outcome was lost with a leader is asked for again. Its condition on the version
- * keeps it from happening twice: the document then is what the first attempt made it.
+ * If a write's outcome is unknown because the leader was lost, the write is retried. Its expected
+ * version prevents it from applying twice, and it counts as successful if the document already
+ * holds what the first attempt wrote.
  */
 export class ReplicatedMetadata implements Metadata {
   readonly #options: ReplicatedMetadataOptions;
@@ -109,7 +114,7 @@ export class ReplicatedMetadata implements Metadata {
     return this.#options.group.watch(name, callback);
   }
 
-  /** Ends the attempts of callers that still wait. */
+  /** Stops the retries of callers that are still waiting. */
   close(): void {
     this.#isClosed = true;
   }
@@ -130,7 +135,9 @@ export class ReplicatedMetadata implements Metadata {
     return { isWritten: true, version };
   }
 
-  /** One attempt at the present leader; resolves when this node has applied the outcome, too. */
+  /**
+   * Sends a write to the current leader once. Resolves when this node has applied the outcome too.
+   */
   async #attempt(request: MetadataRequest, timeoutMs: number): Promise<AppliedResult> {
     const { log, group, calls, nodeId } = this.#options;
     if (log.isLeader) return group.request(request);
@@ -144,7 +151,7 @@ export class ReplicatedMetadata implements Metadata {
     return result;
   }
 
-  /** True when the document is what the request makes of it. */
+  /** Whether the document is in exactly the state that this request would have produced. */
   #isOwnEffect(request: MetadataRequest, version: number): boolean {
     const document = this.#options.group.get(request.name);
     if (request.kind === "delete") return version === 0 && document === undefined;
@@ -152,7 +159,7 @@ export class ReplicatedMetadata implements Metadata {
     return isSame(document.contents, request.contents);
   }
 
-  /** Repeats what failed in a way that may pass, with growing pauses, up to the deadline. */
+  /** Retries transient failures with backoff until the deadline. */
   async #retry<T>(
     attempt: () => Promise<T>,
     { deadlineMs = DEADLINE_MS, onFailed }: RetryOptions = {},

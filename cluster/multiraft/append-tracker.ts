@@ -2,11 +2,11 @@ import type { Message, Snapshot } from "#raft";
 import type { Replica } from "./replica.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-/** What follows once an append is durable. */
+/** An append that is not durable yet, with the responses to deliver once it is. */
 export interface PendingAppend {
   readonly sequence: number;
   readonly responses: readonly Message[];
-  /** The snapshot that it emptied the log for. */
+  /** The snapshot for which this append emptied the log, if any. */
   readonly snapshot: Snapshot | undefined;
 }
 
@@ -15,7 +15,7 @@ interface DurableWaiter {
   readonly resolve: () => void;
 }
 
-/** The writes of one replica that are not known to be durable, in order. */
+/** Tracks one replica's log writes, in order, until they are durable. */
 export class AppendTracker {
   readonly #host: ReplicaHost;
   readonly #replica: Replica;
@@ -32,7 +32,7 @@ export class AppendTracker {
     this.#host.awaitDurable(this.#replica, append.sequence);
   }
 
-  /** Takes out what is durable now, oldest first. */
+  /** Removes and returns the appends that are durable as of `sequence`, oldest first. */
   take(sequence: number): readonly PendingAppend[] {
     const appends = this.#appends;
     let count = 0;
@@ -55,12 +55,12 @@ export class AppendTracker {
     });
   }
 
-  /** Wakes all waiters: the replica has stopped, and the log may be closed. */
+  /** Wakes all waiters, because the replica has stopped and the log may be closed. */
   abandon(): void {
     this.release(Number.POSITIVE_INFINITY);
   }
 
-  /** Wakes those who wait, also after the replica has stopped. */
+  /** Wakes the waiters for batches up to `sequence`, even after the replica has stopped. */
   release(sequence: number): void {
     if (this.#waiters.length === 0) return;
     const due = this.#waiters.filter((waiter) => waiter.sequence <= sequence);

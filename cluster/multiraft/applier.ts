@@ -3,31 +3,37 @@ import { type Entry, isConfChange, type Message } from "#raft";
 import { EntryParts } from "./entry-parts.ts";
 import type { StateMachine } from "./state-machine.ts";
 
-/** What applying asks of the replica. */
+/** The services that `Applier` needs from its replica. */
 export interface ApplierHost {
-  /** What this replica has proposed in parts, by the index of the last one. */
+  /**
+   * Returns the whole payload of a proposal that this replica split into parts, by the index of its
+   * last part.
+   */
   findWhole(index: number): Uint8Array | undefined;
   /** Puts a membership change into effect; resolves when the new membership is durable. */
   applyChange(entry: Entry): Promise<void>;
-  /** Everything in the message is applied, or stands in a snapshot. */
+  /** Called when all entries of the message are applied, or covered by a snapshot. */
   finishApply(message: Message): void;
-  /** Nothing is being applied right now, or what was has just ended. */
+  /** Called at the end of each `run`, when applying has finished or has begun to wait. */
   onPause(): void;
-  /** Runs a step after a wait; nothing happens when the replica has stopped meanwhile. */
+  /** Runs a step after an asynchronous wait, unless the replica has stopped meanwhile. */
   resume(run: () => void): void;
-  /** Runs a step after the input and output that are waiting. */
+  /** Runs a step after the pending I/O has been handled. */
   defer(run: () => void): void;
   fail(error: unknown): void;
   nowMs(): number;
-  /** Entries were applied at once: those were committed, and that began, at these times. */
+  /**
+   * Reports entries that were applied synchronously, with the times of their commit and of the
+   * start of applying.
+   */
   onApplied(count: number, committedMs: number, startMs: number): void;
 }
 
-/** Takes over a snapshot; resolves when the state machine holds it durably. */
+/** A task that restores a snapshot. `run` resolves when the state machine holds it durably. */
 export interface RestoreWork {
   readonly index: number;
   run(): Promise<void>;
-  /** Called once that is done. */
+  /** Called once `run` has resolved. */
   finish(): void;
 }
 
@@ -35,44 +41,44 @@ export interface RestoreWork {
 interface Slice {
   readonly entries: readonly Entry[];
   readonly bytes: number;
-  /** Set for the last slice of a message. */
+  /** The message that this slice completes. Set only for a message's last slice. */
   readonly ends: Message | undefined;
   readonly committedMs: number;
 }
 
 /**
- * After this many bytes of entries, applying gives way to the rest of the node. They hold about 400
- * calls; a backlog that is applied in one go would keep the node from answering pings.
+ * The applier yields to the event loop after this many bytes of entries, about 400 calls. Applying
+ * a whole backlog without yielding would keep the node from responding to pings.
  */
 const SLICE_BYTES = 128 * 1024;
-/** Portions of entries in one tick from which a follower gathers them. */
+/** A follower that gets at least this many apply messages in one tick starts to batch them. */
 const BUSY_PORTIONS = 3;
-/** Portions that wait at most. */
+/** The most slices that may wait for the next tick. */
 const GATHERED_PORTIONS_MAX = 64;
 
 /**
- * Hands committed entries to the state machine in order, one batch at a time, and snapshots in
- * between.
+ * Passes committed entries to the state machine in order, one batch at a time, and restores
+ * snapshots between batches.
  *
- * A membership change is durable in the log before the state machine hears of its index: otherwise
- * a crash could leave a state machine that is past a change which would not be applied again.
+ * A membership change is durable in the log before the state machine is given its index. Otherwise
+ * a crash could leave the state machine past a change that would never be applied again.
  */
 export class Applier {
   appliedIndex: number;
   readonly #machine: StateMachine;
   readonly #host: ApplierHost;
   readonly #queue: Slice[] = [];
-  /** Applied since applying last gave way. */
+  /** Bytes applied since the applier last yielded to the event loop. */
   #bytesInOneGo = 0;
   #restore: RestoreWork | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
-  /** Portions since the last tick, and whether there were many before that. */
+  /** Apply messages since the last tick. `#isBusy` is true if the previous tick had many. */
   #portions = 0;
   #isBusy = false;
   #hasChange = false;
   readonly #parts = new EntryParts();
-  /** How far the state machine was told that the log has come. */
+  /** The last log index that was reported to the state machine. */
   #toldIndex: number;
 
   constructor(machine: StateMachine, host: ApplierHost) {
@@ -82,12 +88,18 @@ export class Applier {
     this.#toldIndex = machine.appliedIndex;
   }
 
-  /** True while the state machine has not finished what it was given. */
+  /**
+   * True while applying waits for asynchronous work, such as an unfinished batch of the state
+   * machine.
+   */
   get isBusy(): boolean {
     return this.#running !== undefined;
   }
 
-  /** True while entries wait for the next tick, which has to come even if the group rests. */
+  /**
+   * True while entries wait for the next tick, which must then happen even if the group is
+   * quiescent.
+   */
   get isWaiting(): boolean {
     return this.#queue.length > 0 && this.#running === undefined;
   }
@@ -96,7 +108,7 @@ export class Applier {
     return this.#restore !== undefined;
   }
 
-  /** Queues committed entries; `run` starts them. */
+  /** Queues committed entries. `run` applies them. */
   push(message: Message): void {
     const { entries } = message;
     const committedMs = this.#host.nowMs();
@@ -113,30 +125,29 @@ export class Applier {
   }
 
   /**
-   * Applies what is queued, or leaves it for the next tick: a follower of a busy leader gets many
-   * small portions, and to apply them together costs less.
-   *
-   * @param mayWait true if no caller waits for what is queued
+   * Applies the queued entries, or leaves them for the next tick. A follower of a busy leader gets
+   * many small batches, and applying them together costs less.
+   * @param mayWait true if no caller waits for the queued entries
    */
   proceed(mayWait: boolean): void {
     const isGathering = mayWait && this.#isBusy && !this.#hasChange;
     if (!isGathering || this.#queue.length >= GATHERED_PORTIONS_MAX) this.run();
   }
 
-  /** Applies what was left. */
+  /** Applies the entries that were left for this tick. */
   tick(): void {
     this.#isBusy = this.#portions >= BUSY_PORTIONS;
     this.#portions = 0;
     this.run();
   }
 
-  /** Takes over a snapshot next; entries that were queued before and are in it are left out. */
+  /** Schedules a snapshot to be restored next. Queued entries that it covers are skipped. */
   pushRestore(work: RestoreWork): void {
     this.#restore = work;
     this.run();
   }
 
-  /** Applies what is queued, until the state machine wants to be waited for. */
+  /** Applies queued work until the queue is empty or a step has to be awaited. */
   run(): void {
     this.#hasChange = false;
     while (this.#running === undefined && !this.#isStopped) {
@@ -162,13 +173,15 @@ export class Applier {
     this.#host.onPause();
   }
 
-  /** Applies nothing more; resolves when the state machine has finished what it had begun. */
+  /** Stops applying. Resolves when the state machine has finished the work in progress. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
   }
 
-  /** As `stop`, when what runs is what failed. */
+  /**
+   * Stops applying without waiting for the work in progress. Used when that work is what failed.
+   */
   abandon(): void {
     this.#isStopped = true;
     this.#running = undefined;
@@ -203,7 +216,10 @@ export class Applier {
     if (message !== undefined) this.#host.finishApply(message);
   }
 
-  /** Entries with membership changes among them: rare, so each change may wait for the disk. */
+  /**
+   * Applies entries that include membership changes. These are rare, so each change may wait for
+   * the disk.
+   */
   async #applyChanges(entries: readonly Entry[]): Promise<void> {
     let from = 0;
     for (let at = 0; at < entries.length; at++) {
@@ -228,7 +244,10 @@ export class Applier {
     return this.#parts.take(entries, (index) => this.#host.findWhole(index));
   }
 
-  /** After a restart the first part of what is not complete has to come again. */
+  /**
+   * Passes proposals to the state machine. The reported index stays before the first part of an
+   * incomplete proposal, so that a restart replays all parts.
+   */
   #hand(proposals: readonly Entry[], last: number): void | Promise<void> {
     const firstPart = this.#parts.firstIndex;
     const told = firstPart === undefined ? last : firstPart - 1;
@@ -237,7 +256,7 @@ export class Applier {
     return this.#machine.applyBatch(proposals, told);
   }
 
-  /** Applies nothing else until `work` is done, and then goes on. */
+  /** Pauses applying until `work` is done, then calls `finish` and continues. */
   #wait(work: Promise<void>, finish: () => void): void {
     const goOn = (): void => {
       this.#running = undefined;
@@ -251,7 +270,10 @@ export class Applier {
   }
 }
 
-/** What is in a list: proposals only, empty entries or parts among them, or changes, too. */
+/**
+ * Classifies entries: `proposals` if all are plain proposals, `gaps` if some are empty or parts,
+ * and `changes` if any changes the membership.
+ */
 function kindOf(entries: readonly Entry[]): "proposals" | "gaps" | "changes" {
   let kind: "proposals" | "gaps" = "proposals";
   for (const { type, data } of entries) {

@@ -4,7 +4,7 @@ import type { GroupMembers } from "./group-members.ts";
 import type { CutReason } from "./partition-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-/** The parts of the replica whose log is cut. */
+/** The parts of a replica that log compaction needs. */
 export interface CompactedGroup {
   readonly log: GroupLog;
   readonly members: GroupMembers;
@@ -12,20 +12,24 @@ export interface CompactedGroup {
 }
 
 /**
- * Decides how far a log is cut, of what its state machine holds durably.
+ * Decides how far a log is compacted, up to the index that its state machine holds durably.
  *
- * The only member keeps nothing. In a group of several a short tail stays, since the next leader
- * may find a member a little behind. A leader keeps what a member lacks, up to a bound beyond which
- * a snapshot is cheaper. If the member's node is down, it does that for as long as a restart takes.
+ * The only member of a group keeps nothing. A larger group keeps a short tail, since the next
+ * leader may find a member slightly behind. A leader also keeps the entries that a member lacks, up
+ * to a limit beyond which a snapshot is cheaper. If the member's node is down, it keeps them for
+ * about as long as a restart takes.
  */
 export class Compaction {
   readonly #host: ReplicaHost;
   readonly #group: CompactedGroup;
   /** The state machine holds everything up to here durably. */
   #flushedIndex = 0;
-  /** Bytes up to there that stay for others. */
+  /** Bytes up to `#flushedIndex` that are kept for other members. */
   #heldBytes = 0;
-  /** A cut up to here was requested, so it does not wait for nodes that are down. */
+  /**
+   * Compaction up to this index was explicitly requested, so it does not wait for nodes that are
+   * down.
+   */
   #requestedIndex = 0;
   #isHolding = false;
 
@@ -34,27 +38,33 @@ export class Compaction {
     this.#group = group;
   }
 
-  /** True while something stays that can go when a member has caught up or its node is lost. */
+  /**
+   * True while entries are kept that can be dropped once a member has caught up or its node is
+   * given up.
+   */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
-  /** Payload bytes that the state machine could make superfluous by flushing. */
+  /** Payload bytes that could be compacted if the state machine flushed. */
   get pendingBytes(): number {
     const { log } = this.#group;
-    // A group that pins old segments for others is not helped by a flush.
+    // A flush does not help a group that pins old segments for other members.
     if (this.#heldBytes === 0) return this.#host.store.bytesToCompact(log);
     return Math.max(0, log.appendedBytes - this.#heldBytes);
   }
 
-  /** Notes what is durable, and cuts; true if something went. */
+  /**
+   * Records the index that the state machine holds durably, and compacts. Returns true if entries
+   * were dropped.
+   */
   flushed(index: number, reason: CutReason): boolean {
     if (reason === "request") this.#requestedIndex = Math.max(this.#requestedIndex, index);
     this.#flushedIndex = Math.max(this.#flushedIndex, index);
     return this.cut();
   }
 
-  /** Cuts what has become superfluous since; true if something went. */
+  /** Compacts the entries that are no longer needed. Returns true if any were dropped. */
   cut(): boolean {
     const { log } = this.#group;
     const limit = this.#limit();
@@ -79,7 +89,7 @@ export class Compaction {
       let needed = Math.max(match, pendingSnapshot, boundary);
       if (!members.isAlive(id)) {
         needed = Math.max(needed, this.#requestedIndex, log.compacted.index);
-        // A new leader does not know how far the member has come.
+        // `match` is 0 if a new leader does not know the member's progress yet.
         const needsSnapshot = match > 0 && needed > match;
         const pinnedBytesMax = Math.min(limits.pinnedForDownNodesBytesMax, store.spareBytes);
         if (needsSnapshot || store.bytesPinnedBy(log) > pinnedBytesMax) members.giveUpOn(id);

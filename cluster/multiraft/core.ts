@@ -2,7 +2,7 @@ import { RawNode } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-/** Makes the core of a replica from its log, which starts behind what is applied. */
+/** Creates a replica's Raft core from its log, starting after the applied index. */
 export function createCore(
   host: Pick<ReplicaHost, "limits" | "random">,
   log: GroupLog,

@@ -1,26 +1,29 @@
 import { type Entry, isConfChange } from "#raft";
 
-/** Keeps what was proposed as a whole, where it was. */
+/**
+ * Returns the whole payload of a proposal, by the index of its last part, if this replica proposed
+ * it.
+ */
 export type FindWhole = (index: number) => Uint8Array | undefined;
 
 /**
- * Puts large proposals together again, which stand in the log as parts.
+ * Reassembles large proposals, which the log stores as several parts.
  *
- * A leader writes all parts of one proposal before the next; changes of the membership may stand in
- * between. Only a new term leaves one unfinished: no caller was told that it was accepted.
+ * A leader writes all parts of one proposal before the next proposal; only membership changes may
+ * come in between. A proposal stays incomplete only if the term changes. It is then dropped, and no
+ * caller was told that it was accepted.
  */
 export class EntryParts {
   #waiting: Entry[] = [];
 
-  /** Index of the first part whose proposal is not complete. */
+  /** Index of the first part of the proposal that is still incomplete, if any. */
   get firstIndex(): number | undefined {
     return this.#waiting[0]?.index;
   }
 
   /**
-   * The proposals among entries, the empty ones left out.
-   *
-   * @param findWhole knows what this replica has proposed itself, by the index of the last part
+   * Returns the complete proposals among the entries, without empty entries and membership changes.
+   * @param findWhole returns this replica's own proposals, by the index of the last part
    */
   take(entries: readonly Entry[], findWhole: FindWhole): readonly Entry[] {
     const proposals: Entry[] = [];
@@ -41,7 +44,7 @@ export class EntryParts {
     return proposals;
   }
 
-  /** A snapshot takes the place of what came before. */
+  /** Drops the collected parts, because a snapshot replaces all earlier entries. */
   clear(): void {
     this.#waiting = [];
   }

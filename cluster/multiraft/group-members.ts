@@ -17,7 +17,9 @@ export class GroupMembers {
   #confState: ConfState = EMPTY_CONF_STATE;
   #peers: readonly number[] = [];
   #isMember = false;
-  /** Nodes that the directory does not know yet, as learned from messages. */
+  /**
+   * The nodes of replicas that the host does not know yet, by replica id, as learned from messages.
+   */
   #learnedNodes: Map<number, number> | undefined;
 
   constructor(host: ReplicaHost, group: number, replicaId: number) {
@@ -34,7 +36,7 @@ export class GroupMembers {
     return this.#peers;
   }
 
-  /** True if this replica is one. */
+  /** True if this replica is a member of the group. */
   get isMember(): boolean {
     return this.#isMember;
   }
@@ -48,12 +50,13 @@ export class GroupMembers {
     for (const id of this.#downAtMs.keys()) if (!all.has(id)) this.#downAtMs.delete(id);
   }
 
-  /** True for a change after which this replica, a voter now, is none. */
+  /** Whether a change takes the vote away from this replica, which is a voter now. */
   endsOwnVote({ operations, transition }: ConfChange): boolean {
     const { voters, votersOutgoing } = this.#confState;
     if (votersOutgoing.length > 0) return !voters.includes(this.#replicaId);
     const [only] = operations;
-    // A change of several, or one that asks for it, is a joint one and keeps the vote for now.
+    // A change with several operations, or an explicitly joint one, enters a joint configuration,
+    // which keeps the vote for now.
     if (operations.length !== 1 || transition !== "auto") return false;
     return only?.nodeId === this.#replicaId && only.kind !== "add-voter";
   }
@@ -62,23 +65,26 @@ export class GroupMembers {
     return this.#host.nodeOf(this.#group, replicaId) ?? this.#learnedNodes?.get(replicaId);
   }
 
-  /** Member that a node holds, other than this replica. */
+  /** Returns the member on a node, other than this replica. */
   on(nodeId: number): number | undefined {
     return this.#peers.find((id) => this.nodeOf(id) === nodeId);
   }
 
-  /** True if the node of a member answers. */
+  /** Whether a member's node is alive. */
   isAlive(replicaId: number): boolean {
     const nodeId = this.nodeOf(replicaId);
     return nodeId !== undefined && this.#host.isAlive(nodeId);
   }
 
-  /** The other members, if the nodes of all of them answer. */
+  /** Returns the other members if all of their nodes are alive, otherwise `undefined`. */
   livePeers(): readonly number[] | undefined {
     return this.#peers.every((id) => this.isAlive(id)) ? this.#peers : undefined;
   }
 
-  /** What a leader knows of the others; `undefined` if there are no others. */
+  /**
+   * Returns the leader's progress records of the other members. The result is empty on a
+   * non-leader, and `undefined` if there are no other members.
+   */
   followers(node: RawNode | undefined): readonly ProgressStatus[] | undefined {
     if (this.#peers.length === 0) return undefined;
     if (node?.role !== "leader") return [];
@@ -103,9 +109,9 @@ export class GroupMembers {
     return this.#host.nowMs() - downAtMs < this.#host.limits.keptForDownNodesMs;
   }
 
-  /** Remembers where a message came from. */
+  /** Remembers the node from which a replica's message came. */
   learn({ from, type }: Message, fromNode: number): void {
-    // A request for a transfer names its target as the sender.
+    // In a `transfer-leader` message, `from` is the transfer's target, not the sender.
     const isKnown = this.#host.nodeOf(this.#group, from) !== undefined;
     if (isKnown || type === "transfer-leader") return;
     this.#learnedNodes ??= new Map();

@@ -1,12 +1,13 @@
 /**
- * Histories of a partition. It has one, until a survivor goes on alone without what only others
- * had; from there on it has another, and what the others have left is of the former.
+ * The histories of a partition. A partition has one history until a survivor continues alone,
+ * losing the entries that only other replicas had. That starts a new history, and the other
+ * replicas' data belongs to the former one.
  *
- * The term says which: each history has a range of terms of its own. So the higher term is always
- * of the later history, although the survivor may have missed elections of the others.
+ * Each history has its own range of terms, so a term identifies its history. A later history thus
+ * always has higher terms, even if the survivor missed elections among the other replicas.
  */
 
-/** More than all elections that a replica can miss. */
+/** This is more than the number of elections that a replica can miss. */
 const TERMS_PER_HISTORY = 2 ** 20;
 
 /** Number of the history that a term belongs to, from zero. */
@@ -14,7 +15,7 @@ export function historyOf(term: number): number {
   return Math.floor(term / TERMS_PER_HISTORY);
 }
 
-/** Term that a replica begins another history with, after the last one that it knows. */
+/** Returns the first term of the history that follows the given term's history. */
 export function termOfNextHistory(term: number): number {
   return (historyOf(term) + 1) * TERMS_PER_HISTORY;
 }

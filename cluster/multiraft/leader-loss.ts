@@ -4,20 +4,23 @@ import type { GroupMembers } from "./group-members.ts";
 import type { Replica } from "./replica.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-/** Milliseconds between two replicas that could campaign: one asks first, so votes do not split. */
+/**
+ * Milliseconds between the campaigns of two replicas. One requests votes first, so votes do not
+ * split.
+ */
 const STAGGER_MS = 60;
-/** The first asks within this time, so that many groups do not ask at the same moment. */
+/** Random jitter of each campaign, so that many groups do not campaign at the same moment. */
 const SPREAD_MS = 20;
-/** Milliseconds before it is tried again. */
+/** Milliseconds before a campaign is retried, in addition to the previous delay. */
 const RETRY_MS = 180;
 const ATTEMPTS_MAX = 3;
-/** One part in so many of the time in which a node answers counts against its replicas. */
+/** While a node is alive, only one in this many ticks counts toward timeouts of its replicas. */
 const LENIENT_PART = 4;
 
 /**
- * Campaigns without waiting for the election timeout, when something else has shown that there is
- * no leader. Replicas take turns, in an order that differs by group, so that the groups of a lost
- * node spread over the others. After some attempts the election timeout takes over.
+ * Starts an election without waiting for the election timeout, when something else has shown that
+ * there is no leader. Replicas take turns, in an order that differs by group, so that the groups of
+ * a lost node spread over the other nodes. After a few attempts, the election timeout takes over.
  */
 export class LeaderLoss {
   readonly #host: ReplicaHost;
@@ -33,8 +36,7 @@ export class LeaderLoss {
   }
 
   /**
-   * Starts; an earlier start is forgotten.
-   *
+   * Schedules this replica's campaign, and cancels any earlier one.
    * @param leaderId the replica that led; 0 for none
    */
   start(node: RawNode, members: ConfState, leaderId: number): void {
@@ -48,22 +50,22 @@ export class LeaderLoss {
   }
 
   /**
-   * Looks at the core after it changed: a known leader ends the loss. An attempt that is still to
-   * come would otherwise get in the way of whomever that leader hands over to.
+   * Cancels the pending campaign once the core knows a leader. The campaign could otherwise disturb
+   * the replica to which that leader transfers leadership.
    */
   note(node: RawNode): void {
     if (node.leaderId !== 0) this.cancel();
   }
 
   /**
-   * Ticks the core, mostly as if no replica had been silent whose node answers: messages are
-   * late behind large entries, and while one of the nodes waits for its processor.
+   * Ticks the Raft core, but ignores most of the silence of replicas whose node is alive. Their
+   * messages may be delayed by large entries, or because a node is short of CPU time.
    */
   tick(node: RawNode): void {
     const { electionTicks } = this.#host.limits;
     this.#ticks++;
     if (node.role === "leader") {
-      // Long enough at a time for the core to miss those whose replica has ended.
+      // Each strict phase lasts long enough for the core to detect replicas that have stopped.
       const isStrict = Math.floor(this.#ticks / (2 * electionTicks)) % LENIENT_PART === 0;
       if (!isStrict) this.#vouchForPeers(node);
     } else if (this.#members.isAlive(node.leaderId) && this.#ticks % LENIENT_PART !== 0) return;

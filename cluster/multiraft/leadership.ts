@@ -4,8 +4,8 @@ import type { LeadershipChange, StateMachine } from "./state-machine.ts";
 const NO_LEADER: LeadershipChange = { isLeader: false, term: 0, leaderNode: undefined };
 
 /**
- * Tells a state machine who leads: that it leads itself only once every entry of earlier terms is
- * applied.
+ * Notifies a state machine of leadership changes. It announces this replica as leader only once
+ * every entry of earlier terms is applied.
  */
 export class Leadership {
   readonly #machine: StateMachine;
@@ -13,30 +13,36 @@ export class Leadership {
   #isLeader = false;
   /** Term in which this replica leads; zero when it does not. */
   #term = 0;
-  /** First index of that leadership: everything below is of earlier terms. */
+  /** First index of this replica's leadership. All entries below it are from earlier terms. */
   #since = Number.POSITIVE_INFINITY;
 
   constructor(machine: StateMachine) {
     this.#machine = machine;
   }
 
-  /** True while proposals are taken. */
+  /** True while proposals are accepted. */
   get isLeader(): boolean {
     return this.#isLeader;
   }
 
-  /** Looks at the core after it changed; true if a leadership of this replica began or ended. */
+  /**
+   * Checks the core after it has changed. Returns false only if this replica still leads in the
+   * same term.
+   */
   note(node: RawNode): boolean {
     const isLeading = node.role === "leader";
     if (isLeading && node.term === this.#term) return false;
     this.#isLeader = false;
-    // A new leader has appended its empty entry, and nothing after it: proposals are refused.
+    // A new leader's last entry is its empty entry, since proposals are still refused.
     this.#term = isLeading ? node.term : 0;
     this.#since = isLeading ? node.lastIndex : Number.POSITIVE_INFINITY;
     return true;
   }
 
-  /** Tells what changed since `note`; to be called while the state machine is not applying. */
+  /**
+   * Notifies the state machine of changes since `note`. Call it only while the state machine is not
+   * applying.
+   */
   announce(appliedIndex: number, coreTerm: number, leaderNode: number | undefined): void {
     const isLeader = appliedIndex >= this.#since;
     const term = isLeader ? this.#term : coreTerm;
@@ -48,12 +54,15 @@ export class Leadership {
     this.#tell({ isLeader, term, leaderNode });
   }
 
-  /** Refuses proposals from now on; nothing is told. */
+  /** Refuses proposals from now on, without notifying the state machine. */
   suspend(): void {
     this.#isLeader = false;
   }
 
-  /** Ends it for good, after a failure. */
+  /**
+   * Ends leadership permanently after a failure, and notifies the state machine if this replica
+   * led.
+   */
   end(term: number): void {
     this.#isLeader = false;
     if (this.#announced.isLeader) this.#tell({ ...NO_LEADER, term });

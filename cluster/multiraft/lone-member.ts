@@ -3,23 +3,23 @@ import type { GroupLog } from "../log-store/group-log.ts";
 import type { LogStore } from "../log-store/log-store.ts";
 import { termOfNextHistory } from "./histories.ts";
 
-/** Bytes of entries that are read at once. */
+/** Bytes of entries per read. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 
 /**
- * Makes a replica that does not run the only member of its group. Returns the sequence of the batch
- * that makes it durable.
+ * Makes a stopped replica the only member of its group. Returns the sequence number of the batch
+ * that makes this durable.
  *
- * Changes of members above the applied index, committed or not, would bring back members that are
- * lost, and the replica would wait for their votes. So they become empty entries. Another history
- * of the group begins, whose terms are later than all that the others have.
+ * Membership changes above the applied index, committed or not, would bring back lost members, and
+ * the replica would wait for their votes. So they become empty entries. The group begins a new
+ * history, whose terms are higher than all terms of the other replicas.
  */
 export function makeLoneMember(
   store: LogStore,
   log: GroupLog,
   { replicaId, appliedIndex }: { readonly replicaId: number; readonly appliedIndex: number },
 ): number {
-  // A snapshot may be here that the state machine has not taken over yet.
+  // The log may start at a snapshot that the state machine has not restored yet.
   const index = Math.max(appliedIndex, log.compacted.index);
   const first = firstChange(log, index + 1);
   if (first !== undefined) {

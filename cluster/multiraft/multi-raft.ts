@@ -27,46 +27,48 @@ import { SnapshotStaging } from "./snapshot-staging.ts";
 export interface ReplicaDirectory {
   nodeOf(group: number, replicaId: number): number | undefined;
   replicaOn(group: number, nodeId: number): number | undefined;
-  /** True if the replica was given up: the node passes it no messages any more. */
+  /** Whether a replica was given up. The node then drops all messages from it. */
   isGone?(group: number, replicaId: number): boolean;
 }
 
-/** What running many groups on one node takes. */
 export interface MultiRaftOptions {
   readonly logDirectory: string;
   readonly segmentBytes?: number;
   readonly disk?: LogDisk;
-  /** Where received snapshots are kept; default `snapshots` beside the log. */
+  /** Directory for received snapshots; default `snapshots` beside the log. */
   readonly snapshotDirectory?: string;
   /** Replaces the disk of received snapshots. */
   readonly snapshotDisk?: LogDisk;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Runs a function in the next turn of the event loop, after pending input was handled. */
+  /** Runs a function in the next turn of the event loop, after pending I/O has been handled. */
   readonly defer: (run: () => void) => void;
   readonly random: Random;
   readonly logger: Logger;
   readonly transport: RaftTransport;
-  /** Carries snapshots; a node alone has no use for it. */
+  /** Transfers snapshots. A single node does not need it. */
   readonly snapshotTransport?: SnapshotTransport;
-  /** Tells which nodes answer. Without it groups never rest, and lost leaders take their time. */
+  /**
+   * The failure detector. Without it, groups never quiesce, and only the election timeout detects a
+   * lost leader.
+   */
   readonly peers?: Pick<NodePeers, "isAlive" | "onPeerChange">;
   readonly replicas: ReplicaDirectory;
   readonly limits?: Partial<ReplicaLimits>;
   readonly metrics: RaftMetrics;
-  /** False while a node may not read large proposals in parts; default true. */
+  /** Returns false while some node may be unable to read large proposals in parts; default true. */
   writesParts?(): boolean;
   /** Milliseconds per tick; default 100. */
   readonly tickMs?: number;
   /** Called after each write of the log, for measurements. */
   onLogWritten?(batch: { readonly bytes: number; readonly durationMs: number }): void;
-  /** There is no space for the log any more, or there is again. */
+  /** Called when the log's disk becomes full, and when it has space again. */
   onDiskFull?(isFull: boolean): void;
   onFatal(error: Error): void;
 }
 
 const TICK_MS = 100;
-/** Bytes of one batch beyond which further groups wait for the next. */
+/** Once a batch has this many bytes, further groups wait for the next batch. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 const DEFAULT_LIMITS: ReplicaLimits = {
   pendingBytesMax: 32 * 1024 * 1024,
@@ -97,11 +99,12 @@ interface AwaitedBeginning {
 }
 
 /**
- * Runs the groups of one node over one shared log.
+ * Runs all Raft groups of one node over one shared log.
  *
- * Work is done in turns: replicas with something to do are collected, their appends share one
- * write, and what depends on it follows when it is durable. While a write is under way proposals
- * gather; the next write starts when it is done. One timer ticks all groups that are not idle.
+ * It works in rounds. A round collects the output of every replica that has work, and writes all
+ * their appends in one batch. Steps that depend on an append follow once it is durable. Proposals
+ * accumulate during a write, and the next write starts when it completes. One timer ticks all
+ * groups that are not idle.
  */
 export class MultiRaft implements ReplicaHost {
   readonly random: Random;
@@ -115,7 +118,7 @@ export class MultiRaft implements ReplicaHost {
   proposedBytes = 0;
   appliedRecords = 0;
   appliedBytes = 0;
-  /** Ticks of single groups, and messages to other nodes, since the process started. */
+  /** Counts of group ticks and of messages sent to other nodes, since the process started. */
   tickedGroups = 0;
   sentMessages = 0;
   readonly #options: MultiRaftOptions;
@@ -128,7 +131,7 @@ export class MultiRaft implements ReplicaHost {
   #awaited: AwaitedAppend[] = [];
   #beginnings: AwaitedBeginning[] = [];
   #isTurnDeferred = false;
-  /** The write before was left to small proposals: a huge one is next. */
+  /** True if the previous write was left to small proposals, so a huge proposal goes next. */
   #isHugeDue = false;
   #isCollecting = false;
   #isDiskFull = false;
@@ -221,12 +224,11 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Adds a replica of a group, which is created when the log does not know it.
-   *
-   * @param bootstrap the first members of the group, the same on each of their nodes; empty for a
-   *                  replica that joins later and learns of the members by a snapshot
-   * @throws ClusterError `REPLICA_DESTROYED` when it or a later one was destroyed here, or when the
-   *         log is that of another replica, which has to be destroyed first
+   * Adds a replica of a group, and creates its log if there is none.
+   * @param bootstrap the group's first members, the same on each of their nodes; empty for a
+   *   replica that joins later and learns the members from a snapshot
+   * @throws ClusterError `REPLICA_DESTROYED` if this replica or a later one was destroyed here, or
+   *   if the log belongs to another replica, which must be destroyed first
    */
   addReplica(group: number, replicaId: number, bootstrap: ConfState): Replica {
     assert(!this.#replicas.has(group), "a node holds one replica of a group");
@@ -250,7 +252,7 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Lets the log of a new group begin behind an image that its state machine has; resolves when
+   * Starts a new group's log after an image that its state machine already holds. Resolves when
    * that is durable.
    */
   beginBehind(replica: Replica, { index, term }: LogPosition): Promise<void> {
@@ -261,8 +263,8 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Makes a replica that has not started the only member of its group, whatever the others have;
-   * resolves when that is durable.
+   * Makes a replica that has not started the only member of its group, discarding entries that only
+   * other replicas have. Resolves when that is durable.
    */
   leaveOthersBehind(replica: Replica, appliedIndex: number): Promise<void> {
     const { log, replicaId } = replica;
@@ -359,7 +361,7 @@ export class MultiRaft implements ReplicaHost {
     this.#sendMessages();
   }
 
-  /** Messages of all groups leave together, once per turn. */
+  /** Flushes the messages of all groups together, once per round. */
   #sendMessages(): void {
     if (!this.#hasUnsentMessages) return;
     this.#hasUnsentMessages = false;
@@ -367,8 +369,9 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Collects from scheduled replicas, up to the size of a batch; the rest waits for the next. Their
-   * heartbeats do not: a leader is not given up because a disk is slow. Huge proposals come last.
+   * Collects the output of scheduled replicas until the batch is full. The remaining replicas wait
+   * for the next batch, but their heartbeats are still sent, so that a slow disk does not cost a
+   * leader its leadership. Huge proposals come last.
    */
   #collect(): void {
     this.#isCollecting = true;
@@ -390,8 +393,8 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Takes the first of the huge proposals when a write is about to start. What is small and came
-   * before goes first, in a write of its own, and the huge one right behind it.
+   * Collects the first huge proposal when a write is about to start. Small records that are already
+   * waiting go first, in a separate write, and the huge proposal goes into the write after it.
    */
   #collectHuge(waiting: Replica[]): void {
     if (waiting.length === 0 || this.store.isWriting) return;
@@ -421,7 +424,10 @@ export class MultiRaft implements ReplicaHost {
     this.#sendMessages();
   }
 
-  /** Resolves when the batch with what a replica that does not run yet has written is durable. */
+  /**
+   * Resolves when batch `sequence` is durable. Used for writes of a replica that has not started
+   * yet.
+   */
   #written(replica: Replica, sequence: number): Promise<void> {
     this.schedule(replica);
     return new Promise((resolve) => this.#beginnings.push({ sequence, resolve }));
@@ -433,7 +439,10 @@ export class MultiRaft implements ReplicaHost {
     for (const beginning of waiting) if (beginning.sequence <= sequence) beginning.resolve();
   }
 
-  /** Ticks all groups that need it; the next work starts it again. */
+  /**
+   * Schedules one tick of all groups that need it. The timer is restarted when a replica is next
+   * scheduled.
+   */
   #startTimer(): ScheduledCall {
     return this.#options.scheduler.after(this.#options.tickMs ?? TICK_MS, () => {
       this.#timer = undefined;

@@ -1,19 +1,19 @@
 import type { CommittedEntry } from "./state-machine.ts";
 
-/** Some entries of a log, as its state machine has got them. */
+/** A page of committed entries, in the form in which the state machine received them. */
 export interface CommittedPage {
   readonly entries: readonly CommittedEntry[];
-  /** Where the next page begins behind. */
+  /** The last index that this page covers. The next page begins after it. */
   readonly lastIndex: number;
 }
 
-/** What became of a proposal: see `PartitionLog.propose`. */
+/** The outcome of `PartitionLog.propose`. */
 export type ProposeResult = "accepted" | "not-leader" | "overloaded" | "storage-full";
 
 /** The replicated log of one partition, as this node sees it. */
 export interface PartitionLog {
   readonly partitionId: number;
-  /** Id of this replica in its group; never used again when the replica is gone. */
+  /** Id of this replica in its group. It is never reused after the replica is removed. */
   readonly replicaId: number;
   /** True while this replica leads and has applied every entry of earlier terms. */
   readonly isLeader: boolean;
@@ -23,18 +23,19 @@ export interface PartitionLog {
   /** Index of the last entry handed to the state machine, or skipped for it. */
   readonly appliedIndex: number;
   /**
-   * Asks for an entry; synchronous and without acknowledgement, the commit is the answer.
+   * Proposes an entry. The call is synchronous and is not acknowledged: the caller learns of
+   * success when the entry is applied.
    *
-   * Proposals made in one turn of the event loop share a batch and keep their order. The log owns
-   * `data` from now on: the caller must not change it. An accepted proposal may still be lost when
-   * leadership is (`onLeadership` then says so); `overloaded` means that the bytes that wait for
-   * disk or for the state machine are at their limit, `storage-full` that the disk is full. After
-   * either `StateMachine.onRoom` tells when it is worth another try.
+   * Proposals made in one turn of the event loop share a batch and keep their order. The log takes
+   * ownership of `data`, so the caller must not change it. An accepted proposal may still be lost
+   * if leadership is lost, which `onLeadership` reports. `overloaded` means that the bytes waiting
+   * for the disk or the state machine are at their limit, and `storage-full` that the disk is full.
+   * After either, `StateMachine.onRoom` signals when to retry.
    */
   propose(data: Uint8Array): ProposeResult;
   /**
-   * False if a proposal of that size would be refused now, which spares encoding it; counts as a
-   * refusal. Small proposals have room of their own, whatever large ones are under way.
+   * Returns false if a proposal of this size would be refused now, which saves encoding it. That
+   * counts as a refusal. Small proposals have a separate limit, which large ones do not affect.
    */
   hasRoom(bytes: number): boolean;
   /**
@@ -44,17 +45,26 @@ export interface PartitionLog {
    */
   readIndex(): Promise<number>;
   /**
-   * Reads the next entries behind `after`, at most up to `upTo`, which must be committed. Undefined
-   * if the log was cut there.
+   * Reads a page of the entries after `after`, at most up to `upTo`, which must be committed.
+   * Returns undefined if they have been compacted.
    */
   read(after: number, upTo: number): CommittedPage | undefined;
-  /** Asks the leader to hand over to the replica on `nodeId`; no effect when it cannot. */
+  /**
+   * Requests that the leader transfer leadership to the replica on `nodeId`. Does nothing if that
+   * is not possible.
+   */
   transferLeadership(nodeId: number): void;
-  /** States that the store has durably flushed everything up to `index`: the log below may go. */
+  /**
+   * Reports that the store has durably flushed everything up to `index`, so the log may be
+   * compacted up to there.
+   */
   compact(index: number, reason?: CutReason): void;
   /** Payload bytes appended above the last `compact` index. */
   appendedBytesSinceCompaction(): number;
 }
 
-/** A cut for `size` keeps the entries for a node that has just gone down. Default: `request`. */
+/**
+ * The reason for a compaction; default `request`. Compaction for `size` keeps the entries that a
+ * recently failed node still needs.
+ */
 export type CutReason = "request" | "size";

@@ -3,12 +3,18 @@ import type { ProposeResult } from "./partition-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { RoomWaiter } from "./room-waiters.ts";
 
-/** Payload bytes that one group adds to a batch at once, so that others have their turn. */
+/**
+ * The most payload bytes that one group adds to a batch at a time, so that other groups are not
+ * starved.
+ */
 const PROPOSED_BYTES_MAX = 1024 * 1024;
-/** Larger proposals share a room of their own, and take none from small ones. */
+/**
+ * Proposals above this size have a separate limit, and do not count against the limit of small
+ * ones.
+ */
 const SMALL_PROPOSAL_BYTES_MAX = 64 * 1024;
 
-/** A piece of a proposal that is an entry of its own. */
+/** A piece of a large proposal, which becomes a separate log entry. */
 interface ProposedPart {
   readonly data: Uint8Array;
   readonly isLast: boolean;
@@ -16,20 +22,21 @@ interface ProposedPart {
 
 /** Proposals that went into the log together. */
 interface ProposedBatch {
-  /** Index of the last one. */
+  /** Log index of the batch's last proposal. */
   readonly index: number;
   readonly count: number;
   readonly bytes: number;
-  /** When the first one was made. */
+  /** Time at which the batch's first proposal was made. */
   readonly startMs: number;
 }
 
 /**
- * Proposals of one group that the core has not taken, and the bytes that are not applied yet.
+ * Queues one group's proposals until the Raft core takes them, and limits the bytes that are
+ * accepted but not applied yet.
  *
- * Small and large proposals have a bound each: however many large values are on their way, a small
- * call finds room. One large proposal is taken while there are fewer bytes than the bound, so that
- * a value above it passes alone.
+ * Small and large proposals have separate limits, so a small call is accepted however many large
+ * values are in flight. A large proposal is accepted whenever the pending bytes are below the
+ * limit, so that a value above the limit can pass on its own.
  */
 export class ProposalQueue implements RoomWaiter {
   readonly #host: ReplicaHost;
@@ -39,16 +46,16 @@ export class ProposalQueue implements RoomWaiter {
   #largeBytes = 0;
   /** Size of the smallest proposal that was refused since `onRoom` was called. */
   #refusedBytes: number | undefined;
-  /** Bytes of the first proposal that stand in the log, as parts. */
+  /** Bytes of the first queued proposal that are already in the log, as parts. */
   #writtenBytes = 0;
   /** Proposals that were written in parts, by the index of the last one, until they are applied. */
   readonly #wholes = new Map<number, Uint8Array>();
-  /** When the first of `#proposals` was made. */
+  /** Time at which the first of `#proposals` was made. */
   #startMs = 0;
   /** Batches that are not committed yet, oldest first; bounded by the pending bytes. */
   #batches: ProposedBatch[] = [];
 
-  /** @param onRoom called when it is worth proposing again what was refused */
+  /** @param onRoom called when a refused proposal is worth retrying */
   constructor(host: ReplicaHost, onRoom: () => void) {
     this.#host = host;
     this.#onRoom = onRoom;
@@ -58,13 +65,13 @@ export class ProposalQueue implements RoomWaiter {
     return this.#proposals.length === 0;
   }
 
-  /** True if the next proposal is more than a message takes with others. */
+  /** True if the next proposal is larger than `messageBytesMax`. */
   get isHugeNext(): boolean {
     const [next] = this.#proposals;
     return next !== undefined && next.length > this.#host.limits.messageBytesMax;
   }
 
-  /** True if a proposal of that size would be taken now; otherwise `onRoom` follows. */
+  /** Whether a proposal of this size would be accepted now. If not, `onRoom` is called later. */
   hasRoom(bytes: number): boolean {
     if (this.#host.isAccepting && this.#fits(bytes)) return true;
     this.#host.roomWaiters.add(this);
@@ -72,7 +79,7 @@ export class ProposalQueue implements RoomWaiter {
     return false;
   }
 
-  /** True when what was refused would be taken now, or refused for another reason. */
+  /** True if the refused proposal would be accepted now, or refused for another reason. */
   get isRoomFree(): boolean {
     const bytes = this.#refusedBytes;
     return bytes === undefined || !this.#host.isAccepting || this.#fits(bytes);
@@ -83,7 +90,7 @@ export class ProposalQueue implements RoomWaiter {
     this.#onRoom();
   }
 
-  /** Adds a proposal unless too much waits. */
+  /** Queues a proposal, or refuses it if too many bytes are pending or the node accepts none. */
   push(data: Uint8Array): Exclude<ProposeResult, "not-leader"> {
     const host = this.#host;
     if (!this.hasRoom(data.length)) return this.#refuse();
@@ -97,8 +104,9 @@ export class ProposalQueue implements RoomWaiter {
   }
 
   /**
-   * Gives the core what goes into this batch; a huge proposal goes in parts, between which others
-   * have their turn. False if the core takes nothing now: it stays here.
+   * Passes the proposals for this batch to the Raft core. A huge proposal goes in parts, so that
+   * other groups can write in between. Returns false if the core accepts nothing now; the proposals
+   * then stay queued.
    */
   proposeTo(node: Pick<RawNode, "proposeBatch" | "proposePart" | "lastIndex">): boolean {
     const part = this.#nextPart();
@@ -113,7 +121,7 @@ export class ProposalQueue implements RoomWaiter {
     return true;
   }
 
-  /** What goes into this batch, at least one; it stays here until `accept`. */
+  /** Returns the proposals for this batch, at least one. They stay queued until `accept`. */
   next(): readonly Uint8Array[] {
     const proposals = this.#proposals;
     if (this.#smallBytes + this.#largeBytes <= PROPOSED_BYTES_MAX) return proposals;
@@ -121,7 +129,7 @@ export class ProposalQueue implements RoomWaiter {
     return count === proposals.length ? proposals : proposals.slice(0, count);
   }
 
-  /** The part of a huge proposal that is next; undefined if it goes as a whole. */
+  /** Returns the next part of a huge proposal, or undefined if the next proposal is not split. */
   #nextPart(): ProposedPart | undefined {
     const [next] = this.#proposals;
     if (next === undefined || !this.isHugeNext || !this.#host.writesParts()) return undefined;
@@ -129,7 +137,7 @@ export class ProposalQueue implements RoomWaiter {
     return { data: next.subarray(this.#writtenBytes, end), isLast: end >= next.length };
   }
 
-  /** Notes that the core has that part. */
+  /** Records that the core has accepted a part at `index`. */
   #acceptPart({ data, isLast }: ProposedPart, index: number): void {
     this.#writtenBytes += data.length;
     if (!isLast) return;
@@ -139,7 +147,7 @@ export class ProposalQueue implements RoomWaiter {
     this.accept(taken, index);
   }
 
-  /** What was written in parts, the last one at `index`; it is forgotten here. */
+  /** Removes and returns the whole proposal whose last part is at `index`. */
   takeWhole(index: number): Uint8Array | undefined {
     const whole = this.#wholes.get(index);
     this.#wholes.delete(index);
@@ -154,7 +162,7 @@ export class ProposalQueue implements RoomWaiter {
         this.#largeBytes < pendingLargeBytesMax && pendingLargeBytes < nodePendingLargeBytesMax
       );
     }
-    // A proposal that is larger than the limit itself is taken when nothing else waits.
+    // Accept any size if nothing is pending, so that a proposal above the limit can pass.
     if (this.#smallBytes === 0) return true;
     const { pendingBytesMax, nodePendingBytesMax } = limits;
     const nodeSmallBytes = pendingBytes - pendingLargeBytes;
@@ -181,9 +189,8 @@ export class ProposalQueue implements RoomWaiter {
   }
 
   /**
-   * Forgets what `next` returned, for the core has it.
-   *
-   * @param index where the last of them is in the log
+   * Removes the proposals that `next` returned, once the core has accepted them.
+   * @param index the log index of the last of them
    */
   accept(taken: readonly Uint8Array[], index: number): void {
     let bytes = 0;
@@ -209,7 +216,10 @@ export class ProposalQueue implements RoomWaiter {
     else batches.splice(0, done);
   }
 
-  /** Notes that entries are applied, also those that other nodes proposed. */
+  /**
+   * Frees the pending bytes of applied entries. It is also called for entries that other nodes
+   * proposed.
+   */
   applied(entries: readonly Entry[]): void {
     const host = this.#host;
     let smallBytes = 0;
@@ -235,7 +245,7 @@ export class ProposalQueue implements RoomWaiter {
     host.roomWaiters.offer();
   }
 
-  /** Forgets everything: leadership is lost. */
+  /** Drops all proposals, because leadership is lost. */
   drop(): void {
     const { dropped } = this.#host.metrics.proposals;
     for (const { count } of this.#batches) dropped.add(count);
@@ -248,7 +258,7 @@ export class ProposalQueue implements RoomWaiter {
   }
 }
 
-/** How many of the first proposals fit into one round; at least one. */
+/** Returns how many of the first proposals fit into one round; at least one. */
 function fitting(proposals: readonly Uint8Array[]): number {
   let bytes = 0;
   let count = 0;

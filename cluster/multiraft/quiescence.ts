@@ -1,37 +1,39 @@
 import { createMessage, type Message, type RawNode } from "#raft";
 
-/** What resting asks of the replica. */
+/** The services that `Quiescence` needs from its replica. */
 export interface QuiescenceHost {
-  /** Ticks without work before the group rests; 0 for never. */
+  /** Ticks without work before the group quiesces; 0 for never. */
   readonly quietTicks: number;
-  /** Ids of the other members; `undefined` when the node of one of them does not answer. */
+  /** Returns the ids of the other members, or `undefined` if the node of any of them is down. */
   livePeers(): readonly number[] | undefined;
   send(message: Message): void;
-  /** The rest has ended: ticks are needed again. */
+  /** Called when the group stops resting, and needs ticks again. */
   onWake(): void;
 }
 
 /**
- *   awake     heartbeats as usual
- *   settling  a leader asks its followers to rest: by each heartbeat, until all have answered
- *   resting   no ticks and no messages
+ * The state of a group's quiescence.
+ *
+ * - `awake`: heartbeats are sent as usual.
+ * - `settling`: each heartbeat of the leader asks the followers to rest, until all have confirmed.
+ * - `resting`: there are no ticks and no messages.
  */
 type RestState = "awake" | "settling" | "resting";
 
 /**
- * Lets a group rest while there is nothing to do: no ticks, no heartbeats.
+ * Lets an idle group rest (quiesce), without ticks or heartbeats.
  *
- * A leader whose members have everything, and whose nodes answer, asks them to rest: its heartbeats
- * carry the end of the log as their `index`. A follower that has all of that, committed, rests and
- * says so by the `index` of its answer. When all have said so the leader rests too. Anything else
- * that happens in the group ends the rest; the leader's next heartbeats then wake the followers.
- * While it lasts, the failure detector of the nodes stands in for heartbeats.
+ * When all members have the whole log and their nodes are alive, the leader asks them to rest: its
+ * heartbeats carry the last log index as their `index`. A follower that has committed up to that
+ * index rests, and confirms this in the `index` of its response. When all have confirmed, the
+ * leader rests too. Any other event in the group ends the rest, and the leader's next heartbeats
+ * then wake the followers. While the group rests, the nodes' failure detector replaces heartbeats.
  */
 export class Quiescence {
   readonly #host: QuiescenceHost;
   #state: RestState = "awake";
   #idleTicks = 0;
-  /** Followers that have said that they rest. */
+  /** Followers that have confirmed that they rest. */
   readonly #rested = new Set<number>();
 
   constructor(host: QuiescenceHost) {
@@ -61,8 +63,9 @@ export class Quiescence {
   }
 
   /**
-   * What leaves instead of a message of the core: heartbeats ask for rest while the group settles,
-   * and so does the one of the tick in which the leader comes to rest. It would wake the followers.
+   * Returns the message to send for a message of the core. While the group settles, heartbeats are
+   * marked as requests to rest. So is the heartbeat of the tick in which the leader starts to rest,
+   * since a plain one would wake the followers.
    */
   outgoing(node: RawNode, message: Message): Message {
     if (this.#state === "awake" || message.type !== "heartbeat") return message;
@@ -70,7 +73,10 @@ export class Quiescence {
     return isPlain ? { ...message, index: node.lastIndex } : message;
   }
 
-  /** Handles what comes with resting; true if the core need not hear of the message. */
+  /**
+   * Handles the part of an incoming message that concerns resting. Returns true if the message need
+   * not be passed to the core.
+   */
   step(node: RawNode, message: Message): boolean {
     if (message.type === "heartbeat" && message.index > 0) {
       this.#stepRequest(node, message);
@@ -86,7 +92,7 @@ export class Quiescence {
     return false;
   }
 
-  /** Ends the rest, if there is one. */
+  /** Resets the idle count, and wakes the group if it is settling or resting. */
   wake(node: RawNode): void {
     this.#idleTicks = 0;
     if (this.#state === "awake") return;
@@ -100,7 +106,7 @@ export class Quiescence {
   #stepRequest(node: RawNode, request: Message): void {
     if (!hasEverything(node, request)) {
       this.wake(node);
-      // The core learns the commit index, which may be all that was missing, and answers.
+      // The core learns the commit index, which may be all that was missing, and responds.
       node.step(request);
       return;
     }
@@ -113,7 +119,10 @@ export class Quiescence {
   }
 }
 
-/** True for a follower whose log ends, all of it committed, where its leader says it ends. */
+/**
+ * Whether this replica is a follower whose log ends at the leader's last index, and is fully
+ * committed.
+ */
 function hasEverything(node: RawNode, request: Message): boolean {
   return (
     node.role === "follower" &&

@@ -1,22 +1,25 @@
 import type { Counter, Summary } from "#base/metric";
 import type { Role } from "#raft";
 
-/** Where the groups of a node report what they measure. Durations are in seconds. */
+/** The metrics that a node's Raft groups record. Durations are in seconds. */
 export interface RaftMetrics {
   /** Bytes of each accepted proposal. */
   readonly recordBytes: Summary;
-  /** From the first proposal of a batch until the batch is committed. */
+  /** Time from the first proposal of a batch until the batch is committed. */
   readonly commitDuration: Summary;
   readonly applyBatchEntries: Summary;
-  /** Only of batches whose rows were in memory: others wait, too. */
+  /**
+   * Time to apply a batch. Only batches whose rows were in memory count, since the time of other
+   * batches includes waiting.
+   */
   readonly applyDuration: Summary;
   readonly groupsPerWrite: Summary;
-  /** Proposals by what became of them. */
+  /** Proposals by outcome. */
   readonly proposals: {
     readonly committed: Counter;
     readonly committedBytes: Counter;
     readonly notLeader: Counter;
-    /** Accepted, and given up since leadership was lost. */
+    /** Proposals that were accepted, and then dropped because leadership was lost. */
     readonly dropped: Counter;
     readonly overloaded: Counter;
     readonly storageFull: Counter;
@@ -27,18 +30,20 @@ export interface RaftMetrics {
   readonly reads: Counter;
   readonly confChanges: Counter;
   readonly replicasDestroyed: Counter;
-  /** Entries written to the log, of whatever leader. */
+  /** Entries written to the local log, whichever replica led. */
   readonly entriesStored: Counter;
-  /** From commit until the state machine is given the entries, by whether this replica leads. */
+  /**
+   * Time from commit until the state machine is given the entries, by whether this replica leads.
+   */
   readonly commitToApply: { readonly leader: Summary; readonly follower: Summary };
   onSnapshot(direction: "sent" | "received", isOk: boolean): void;
-  /** A defect has stopped a group on this node. */
+  /** Called when a bug has stopped a group on this node. */
   onFailed(group: number): void;
-  /** A group has a leader that it did not have before. */
+  /** Called when a group gets a different leader. */
   onLeaderChange(group: number): void;
 }
 
-/** Entries that were applied at once, just now. Times are in milliseconds. */
+/** A batch of entries that has just been applied synchronously. Times are in milliseconds. */
 export interface AppliedPortion {
   readonly isLeader: boolean;
   readonly count: number;
@@ -46,7 +51,7 @@ export interface AppliedPortion {
   readonly startMs: number;
 }
 
-/** Reports how long entries waited and took. */
+/** Records how long a batch waited after its commit, its size, and how long applying took. */
 export function observeApply(
   host: { readonly metrics: RaftMetrics; nowMs(): number },
   { isLeader, count, committedMs, startMs }: AppliedPortion,
@@ -70,7 +75,7 @@ export class ElectionWatch {
     this.#group = group;
   }
 
-  /** To be called when role, term or leader may have changed. */
+  /** Call this whenever role, term or leader may have changed. */
   note({ role, leaderId }: { readonly role: Role; readonly leaderId: number }): void {
     if (role !== this.#role) {
       const wasCandidate = this.#role === "candidate" || this.#role === "pre-candidate";

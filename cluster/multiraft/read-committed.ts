@@ -27,7 +27,10 @@ export function readCommitted(
   return undefined;
 }
 
-/** The first parts of a proposal that a page begins within; undefined if they may be gone. */
+/**
+ * Returns the earlier parts of the proposal in which a page begins, or undefined if they may have
+ * been compacted.
+ */
 function partsBefore(log: GroupLog, page: readonly Entry[]): Entry[] | undefined {
   const [first] = page;
   const parts: Entry[] = [];

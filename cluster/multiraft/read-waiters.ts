@@ -3,11 +3,11 @@ import { ClusterError } from "#base/cluster-error";
 interface Waiter {
   readonly resolve: (index: number) => void;
   readonly reject: (error: Error) => void;
-  /** False for one who only asks whether the leader still leads. */
+  /** False for a caller that only checks whether the leader still leads. */
   readonly needsApplied: boolean;
 }
 
-/** Callers that asked before the same request to the leader was sent. */
+/** The callers that share one read request to the leader. */
 interface ReadRound {
   readonly waiters: Waiter[];
   /** Confirmed read point; `undefined` until a leader has confirmed it. */
@@ -15,25 +15,25 @@ interface ReadRound {
   ticks: number;
 }
 
-/** Mark of this process, and number of the round. */
+/** Size of a read request's context, which holds this process's mark and the round's number. */
 const CONTEXT_BYTES = 16;
 const MARK_BYTES = 8;
 
 /**
- * Callers that wait for a linearizable read point, and then for it to be applied.
+ * Tracks callers that wait for a linearizable read index, and then for it to be applied.
  *
- * Those who ask in the same turn share one request: it is sent after all of them have asked, so its
- * answer holds for each.
+ * Callers in the same event loop turn share one request. It is sent after all of them have called,
+ * so its response is valid for each.
  */
 export class ReadWaiters {
-  /** Rounds on their way, by id. */
+  /** Rounds in flight, by id. */
   readonly #rounds = new Map<number, ReadRound>();
   /** Callers whose round has not started. */
   #gathering: Waiter[] = [];
   #nextId = 1;
   /**
-   * Tells rounds apart from those of earlier runs of the process: a leader may answer one of them
-   * now, and its answer says nothing about a round of the same number.
+   * Distinguishes rounds from those of earlier runs of the process. A leader may still respond to
+   * an earlier run's round, and that must not confirm a current round with the same number.
    */
   readonly #mark: Uint8Array;
 
@@ -51,12 +51,18 @@ export class ReadWaiters {
     return this.#add(true);
   }
 
-  /** As `add`, but answered as soon as a quorum has confirmed the leader. */
+  /**
+   * Adds a caller that is resolved as soon as a quorum has confirmed the leader, without waiting
+   * for entries to be applied.
+   */
   addConfirmation(): Promise<number> {
     return this.#add(false);
   }
 
-  /** Starts a round for those who have asked; returns what identifies it to the core. */
+  /**
+   * Starts a round for the waiting callers, if any. Returns the context that identifies it to the
+   * Raft core.
+   */
   startRound(): Uint8Array | undefined {
     if (this.#gathering.length === 0) return undefined;
     const id = this.#nextId++;
@@ -68,7 +74,7 @@ export class ReadWaiters {
     return context;
   }
 
-  /** Notes the read point of a round. */
+  /** Records the confirmed read index of a round. */
   confirm(context: Uint8Array, index: number): void {
     if (!this.#mark.every((byte, at) => context[at] === byte)) return;
     const view = new DataView(context.buffer, context.byteOffset, context.byteLength);
@@ -78,7 +84,7 @@ export class ReadWaiters {
     for (const waiter of round.waiters) if (!waiter.needsApplied) waiter.resolve(index);
   }
 
-  /** Answers the callers whose read point is applied. */
+  /** Resolves the callers whose read index has been applied. */
   release(appliedIndex: number): void {
     if (this.#rounds.size === 0) return;
     for (const [id, { waiters, index }] of this.#rounds) {
@@ -118,7 +124,7 @@ export class ReadWaiters {
   }
 }
 
-/** The refusal of a request that only a leader can answer. */
+/** Creates the error for a request that only a leader can serve. */
 export function notLeader(group: number): ClusterError {
   return new ClusterError("NOT_LEADER", `Group ${group} has no confirmed leader here`, {
     details: { group },

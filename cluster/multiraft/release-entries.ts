@@ -2,14 +2,17 @@ import type { RawNode } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
 import type { GroupMembers } from "./group-members.ts";
 
-/** Entries that followers may still need stay in memory up to this. */
+/** Applied entries stay cached up to this many bytes, since followers may still need them. */
 const CACHED_BYTES_MAX = 1024 * 1024;
-/** As above, for what a follower that answers has not got yet: large entries on their way to it. */
+/**
+ * The higher cache limit for entries that a live follower has not received yet, such as large
+ * entries in flight.
+ */
 const AWAITED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Drops applied entries from memory that no replica needs soon. Those can be read back from disk,
- * but the event loop stands still for that, which large entries make long.
+ * Evicts applied entries that no replica needs soon. They can be read back from disk, but that
+ * blocks the event loop, and for a long time if they are large.
  */
 export function releaseEntries(
   log: GroupLog,

@@ -8,18 +8,18 @@ import type { Replica } from "./replica.ts";
 import type { RoomWaiters } from "./room-waiters.ts";
 import type { SnapshotStaging } from "./snapshot-staging.ts";
 
-/** What a replica asks of the node it runs on. */
+/** The services that a replica needs from its node. */
 export interface ReplicaHost {
   readonly store: LogStore;
-  /** Images received and not yet taken over. */
+  /** Holds the snapshots that were received and are not restored yet. */
   readonly staging: SnapshotStaging;
   readonly random: Random;
   readonly logger: Logger;
-  /** True while proposals may be taken: the disk has space and the node is not stopping. */
+  /** True while proposals may be accepted: the disk has space and the node is not stopping. */
   readonly isAccepting: boolean;
   /** Bytes of accepted proposals, over all groups, that are not applied yet. */
   pendingBytes: number;
-  /** Those of them that belong to large proposals. */
+  /** The part of `pendingBytes` that belongs to large proposals. */
   pendingLargeBytes: number;
   /** Totals since the process started, over all groups. */
   proposedRecords: number;
@@ -30,61 +30,83 @@ export interface ReplicaHost {
   readonly metrics: RaftMetrics;
   /** True while the log waits for space. */
   readonly isDiskFull: boolean;
-  /** A clock that never goes backwards. */
+  /** Reads a monotonic clock. */
   nowMs(): number;
-  /** Sees to it that `collect` is called in this turn of the event loop or the next. */
+  /** Ensures that the replica's `collect` is called in this turn of the event loop or the next. */
   schedule(replica: Replica): void;
-  /** As `schedule`, but what arrives while the log writes waits for that write and is batched. */
+  /**
+   * Schedules the replica's `collect`. During a log write it waits for that write, so that
+   * proposals are batched.
+   */
   scheduleBatched(replica: Replica): void;
-  /** Groups that wait until there is room for their proposals. */
+  /** Groups that wait for capacity for their proposals. */
   readonly roomWaiters: RoomWaiters;
-  /** Sees to it that `finishAppends` is called when batch `sequence` is durable. */
+  /** Ensures that the replica's `finishAppends` is called when batch `sequence` is durable. */
   awaitDurable(replica: Replica, sequence: number): void;
   send(nodeId: number, group: number, message: Message): void;
-  /** Sends an image of the replica's state, which the core has asked for by this message. */
+  /** Sends the snapshot that the Raft core has requested with this message. */
   sendSnapshot(replica: Replica, message: Message): void;
   /** Runs a function once after some milliseconds. */
   after(delayMs: number, run: () => void): ScheduledCall;
-  /** Runs a function after the input and output that are waiting. */
+  /** Runs a function after the pending I/O has been handled. */
   defer(run: () => void): void;
   nodeOf(group: number, replicaId: number): number | undefined;
   replicaOn(group: number, nodeId: number): number | undefined;
-  /** True if a node answers; always false where nodes are not watched. */
+  /** Whether a node is alive. Always false without a failure detector. */
   isAlive(nodeId: number): boolean;
-  /** True if all nodes read proposals that stand in the log as several entries. */
+  /** Whether all nodes can read proposals that are split into several log entries. */
   writesParts(): boolean;
   /** Forgets a replica that has been destroyed. */
   removeReplica(replica: Replica): void;
 }
 
-/** Bounds of the work that waits. */
+/** The limits and timeouts of a node's replicas. */
 export interface ReplicaLimits {
   /** Payload bytes of one group's small proposals that wait for disk or state machine. */
   readonly pendingBytesMax: number;
-  /** As above, over all groups of the node. */
+  /** Pending payload bytes of small proposals, over all groups of the node. */
   readonly nodePendingBytesMax: number;
-  /** Bytes of one group's large proposals from which another one waits. */
+  /**
+   * Once one group's pending large proposals total this many bytes, further large proposals are
+   * refused.
+   */
   readonly pendingLargeBytesMax: number;
-  /** As above, over all groups of the node. */
+  /**
+   * Once the pending large proposals of all groups total this many bytes, further ones are refused.
+   */
   readonly nodePendingLargeBytesMax: number;
   /** Entry bytes handed to a state machine at once. */
   readonly applyingBytesMax: number;
   /** Entry bytes of one message to a follower. */
   readonly messageBytesMax: number;
-  /** Entry bytes on their way to a follower from which more wait until it has some. */
+  /**
+   * Once this many entry bytes are in flight to a follower, further entries wait for its
+   * acknowledgement.
+   */
   readonly inflightBytesMax: number;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Ticks without work after which a group stops ticking; 0 for never. */
   readonly quietTicks: number;
-  /** Proposals in one tick from which the commit index leaves with further entries. */
+  /**
+   * With at least this many proposals in a tick, the leader sends the commit index with the next
+   * entries instead of separately.
+   */
   readonly busyProposals: number;
-  /** Log bytes that any replica of several keeps for members that are a little behind. */
+  /**
+   * Log bytes that every replica of a replicated group keeps for members that are slightly behind.
+   */
   readonly keptTailBytes: number;
   /** Log bytes that a leader keeps for a member that lags; beyond that, it sends a snapshot. */
   readonly keptForFollowersBytesMax: number;
-  /** How long it keeps them after the node of that member has gone down. */
+  /**
+   * Time for which a leader keeps the entries of a lagging member after that member's node has gone
+   * down.
+   */
   readonly keptForDownNodesMs: number;
-  /** It stops sooner if they pin this many bytes of segments, which all groups share. */
+  /**
+   * A leader stops keeping entries for a down node once they pin this many bytes of segments, which
+   * all groups share.
+   */
   readonly pinnedForDownNodesBytesMax: number;
 }

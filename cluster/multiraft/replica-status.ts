@@ -1,7 +1,9 @@
 import type { ConfState, ProgressStatus, RawNode, Role } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
 
-/** Where a replica stands, for operators and for the code that changes the group's members. */
+/**
+ * The Raft status of a replica, for operators and for the code that changes the group's members.
+ */
 export interface ReplicaStatus {
   readonly group: number;
   readonly replicaId: number;
@@ -16,19 +18,19 @@ export interface ReplicaStatus {
   readonly lastIndex: number;
   /** Term of the last entry; 0 in an empty log. */
   readonly lastTerm: number;
-  /** Membership as of the applied index: it is durable here. */
+  /** The membership at the applied index. It is durable on this node. */
   readonly confState: ConfState;
-  /** What the leader knows of every member; empty on the others. */
+  /** The leader's progress record of every member; empty on other replicas. */
   readonly progress: readonly ProgressStatus[];
   /** Target of a leadership transfer in progress; 0 for none. */
   readonly transferTarget: number;
   /** True while the group rests: it exchanges no messages. */
   readonly isQuiescent: boolean;
-  /** True while the state machine takes over a snapshot. */
+  /** True while the state machine restores a snapshot. */
   readonly isRestoring: boolean;
-  /** True after a failure, until the process restarts, and once destroyed. */
+  /** True after a failure, until the process restarts, and after the replica was destroyed. */
   readonly isStopped: boolean;
-  /** What stopped it, if it was a defect. */
+  /** The error that stopped the replica, if a bug did. */
   readonly failure: Error | undefined;
 }
 
@@ -45,7 +47,9 @@ type CoreStatus = Pick<
   | "transferTarget"
 >;
 
-/** What the core knows; of one that has not started, what its log holds. */
+/**
+ * Returns the Raft core's status or, if the core has not started, the values that its log holds.
+ */
 export function coreStatusOf(log: GroupLog, node: RawNode | undefined): CoreStatus {
   const status = node?.status();
   const lastTerm = log.term(log.lastIndex());

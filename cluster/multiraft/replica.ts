@@ -34,18 +34,17 @@ import { splitResponses, takeOver } from "./snapshot-takeover.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /**
- * One replica of a group: connects the pure core with log, transport and state machine.
+ * One replica of a group: connects the pure Raft core with log, transport and state machine.
  *
- * `collect` carries out what the core has decided: appends go to the shared log, messages that
- * claim nothing about the disk leave at once, committed entries (durable by then) are applied.
- * `finishAppends` tells the core when appends are durable. An exception inside stops this replica
- * and no other.
+ * `collect` carries out the core's output: appends go to the shared log, messages that do not
+ * depend on the disk are sent immediately, and committed entries (durable by then) are applied.
+ * `finishAppends` notifies the core of durable appends. An exception stops only this replica.
  */
 export class Replica implements PartitionLog {
   readonly group: number;
   readonly replicaId: number;
   readonly log: GroupLog;
-  /** True while the replica is in its host's list of work. */
+  /** True while the replica is in its host's list of scheduled replicas. */
   isScheduled = false;
   readonly #host: ReplicaHost;
   readonly #logger: Logger;
@@ -61,7 +60,7 @@ export class Replica implements PartitionLog {
   #parts: RunningParts | undefined;
   /** The core of `#parts`, for the hot path. */
   #node: RawNode | undefined;
-  /** Takes over a staged snapshot before the core starts. */
+  /** The restore of a staged snapshot that is running before the core starts, if any. */
   #recovering: Promise<void> | undefined;
   #isStopped = false;
   #failure: Error | undefined;
@@ -110,18 +109,18 @@ export class Replica implements PartitionLog {
     return this.#parts?.applier.appliedIndex ?? this.#machine?.appliedIndex ?? 0;
   }
 
-  /** True when this replica does nothing any more, until the process restarts. */
+  /** True once this replica has stopped. It stays stopped until the process restarts. */
   get isStopped(): boolean {
     return this.#isStopped;
   }
 
-  /** True while ticks change nothing: a lone leader, a resting group, or no member. */
+  /** True while ticks change nothing: for a sole leader, a resting group, or a non-member. */
   get isQuiescent(): boolean {
     const { node, applier } = this.#parts ?? {};
     if (this.#isStopped || node === undefined || applier === undefined) return true;
     if (!this.#reads.isEmpty || !this.#proposals.isEmpty || applier.isWaiting) return false;
     if (this.#quiescence.isResting) return true;
-    // A lease that was given to a leader runs out by ticks.
+    // A non-member still needs ticks until the lease that it granted to a leader expires.
     if (!this.#members.isMember) return node.role === "follower" && !node.isInLease;
     return this.#members.peers.length === 0 && node.role === "leader";
   }
@@ -131,7 +130,7 @@ export class Replica implements PartitionLog {
     return this.#members.nodeOf(replicaId);
   }
 
-  /** Images of the state for followers; `undefined` while the replica does not run. */
+  /** Exchanges snapshots with other replicas; `undefined` while the replica does not run. */
   get snapshots(): SnapshotExchange | undefined {
     return this.#isStopped ? undefined : this.#parts?.snapshots;
   }
@@ -152,8 +151,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * Starts taking part in the group. A lone voter elects itself at once. A snapshot that the state
-   * machine had not taken over when the process ended is taken over first.
+   * Starts taking part in the group. A sole voter elects itself immediately. A received snapshot
+   * that the previous process had not restored yet is restored first.
    */
   start(machine: StateMachine): void {
     assert(this.#machine === undefined, "a replica starts once");
@@ -191,8 +190,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * Asks for a membership change. What became of it is seen in the membership: one that is not
-   * possible now, for instance while another is under way, is accepted and has no effect.
+   * Proposes a membership change. Check the membership for the outcome: a change that is not
+   * possible now, for instance during another change, is accepted but has no effect.
    */
   proposeConfChange(change: ConfChange): ProposeResult {
     const node = this.#node;
@@ -237,12 +236,11 @@ export class Replica implements PartitionLog {
     return this.#compaction.pendingBytes;
   }
 
-  /** One unit of logical time. */
   tick(): void {
     this.#guard(() => {
       if (this.#parts === undefined) return;
       const { node, applier, snapshots } = this.#parts;
-      // Requests that wait are ticked while the group rests; a follower must not count the silence.
+      // Waiting requests cause ticks in a resting group; they must not time out a follower.
       if (!this.#quiescence.isResting) this.#leaderLoss.tick(node);
       applier.tick();
       snapshots.tick();
@@ -256,7 +254,7 @@ export class Replica implements PartitionLog {
     });
   }
 
-  /** Takes a message from another replica, which `fromNode` sent. */
+  /** Handles a message from another replica, which was sent by node `fromNode`. */
   step(message: Message, fromNode?: number): void {
     if (message.to !== this.replicaId) return;
     this.#guard(() => {
@@ -264,30 +262,30 @@ export class Replica implements PartitionLog {
       if (node === undefined) return;
       if (fromNode !== undefined) this.#members.learn(message, fromNode);
       const isVoteRequest = message.type === "pre-vote" || message.type === "vote";
-      // While the group rests its members are known: one that was removed gets no vote here.
+      // A resting group's members are settled, so ignore vote requests of removed replicas.
       const isStranger = isVoteRequest && !this.#members.peers.includes(message.from);
       if (isStranger && this.#quiescence.isResting) return;
-      // A leader that asks for votes has restarted, and does not lead any more.
+      // A leader that requests votes has restarted, and no longer leads.
       if (isVoteRequest && message.from === node.leaderId) node.forgetLeader();
       if (!this.#quiescence.step(node, message)) node.step(message);
       this.#host.schedule(this);
     });
   }
 
-  /** Starts an election, unless most others hear from a leader. */
+  /** Starts an election. It has no effect if a majority is still in contact with a leader. */
   campaign(): void {
     this.#guard(() => this.#node?.campaign());
     this.#host.schedule(this);
   }
 
-  /** A node answers: a leader tells it what it misses, and a majority may have lacked it. */
+  /** Called when a node is up. It may lack entries, or complete the quorum for an election. */
   peerUp(nodeId: number): void {
     const node = this.#members.on(nodeId) === undefined ? undefined : this.#node;
     if (node !== undefined) this.#quiescence.wake(node);
     if (node?.leaderId === 0) this.#leaderLoss.start(node, this.#members.confState, 0);
   }
 
-  /** A node does not answer any more: its process has ended, or it has been silent for long. */
+  /** Called when a node is down: its process has ended, or it was silent for too long. */
   peerDown(nodeId: number): void {
     this.#guard(() => {
       const node = this.#node;
@@ -297,7 +295,7 @@ export class Replica implements PartitionLog {
       this.#quiescence.wake(node);
       if (node.role === "leader") node.reportUnreachable(peerId);
       else if (node.leaderId === peerId) {
-        // Others may still hear from it: they refuse before anything is disturbed.
+        // Replicas that still reach the leader reject the pre-vote, so nothing is disturbed.
         node.forgetLeader();
         this.#leaderLoss.start(node, this.#members.confState, peerId);
       }
@@ -305,12 +303,12 @@ export class Replica implements PartitionLog {
     });
   }
 
-  /** True if a huge proposal is next, which waits for its turn. */
+  /** True if the next queued proposal is huge, and waits for its own write. */
   get holdsHuge(): boolean {
     return this.#proposals.isHugeNext;
   }
 
-  /** Carries out what the core has decided; without room in the log only messages leave. */
+  /** Carries out the Raft core's output. If the log batch is full, it only sends messages. */
   collect(hasRoom: boolean, takesHuge = false): void {
     this.#guard(() => {
       const parts = this.#parts;
@@ -325,7 +323,7 @@ export class Replica implements PartitionLog {
     });
   }
 
-  /** Tells the core that all appends up to batch `sequence` are durable. */
+  /** Notifies the core that all appends up to batch `sequence` are durable. */
   finishAppends(sequence: number): void {
     this.#appends.release(sequence);
     this.#guard(() => {
@@ -337,7 +335,7 @@ export class Replica implements PartitionLog {
     });
   }
 
-  /** Tells the core what became of a snapshot that it asked for by `message`. */
+  /** Reports to the core whether the snapshot that it requested with `message` was sent. */
   reportSnapshot(message: Message, isSent: boolean): void {
     this.#guard(() => {
       this.snapshots?.report(message, isSent);
@@ -356,8 +354,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * Ends this replica's part: pending reads fail, nothing is proposed or applied any more. Resolves
-   * when the state machine has finished what it had begun.
+   * Stops this replica: pending reads fail, and nothing more is proposed or applied. Resolves when
+   * the state machine has finished the work in progress.
    */
   async stop(): Promise<void> {
     this.#end();
@@ -367,8 +365,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * Ends this replica for good: its log goes, and neither it nor an older replica of the group can
-   * be added on this node again. Resolves when that is durable; the caller then removes the state.
+   * Removes this replica and its log for good: neither it nor an older replica of the group can be
+   * added here again. Resolves when that is durable; the caller then deletes the state.
    */
   async destroy(): Promise<void> {
     await this.stop();
@@ -430,12 +428,12 @@ export class Replica implements PartitionLog {
     if (this.#proposals.isEmpty) return;
     this.#quiescence.wake(node);
     if (this.#proposals.proposeTo(node)) {
-      // The rest comes after what other groups have for this batch.
+      // The remaining proposals follow after other groups have added theirs to this batch.
       if (!this.#proposals.isEmpty) this.#host.schedule(this);
       return;
     }
-    // Still the leader, so a transfer is under way: it ends with a new leader, or they go through
-    // when it is given up after one election timeout.
+    // If this replica still leads, a transfer is in progress. Either it ends with a new leader, or
+    // it is aborted after one election timeout and the proposals then go through.
     if (node.role !== "leader") this.#proposals.drop();
   }
 
@@ -484,8 +482,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * A snapshot is durable here, and so is the log that continues after it. Other replicas may know;
-   * the core hears of it when the state machine has taken it over, and does not campaign before.
+   * Runs once a snapshot and the log after it are durable, and notifies other replicas. The core is
+   * notified only after the state machine has restored it, and does not campaign before.
    */
   #install(responses: readonly Message[], snapshot: Snapshot): void {
     const { index } = snapshot;
@@ -530,7 +528,7 @@ export class Replica implements PartitionLog {
 
   async #applyConfChange(entry: Entry): Promise<void> {
     const node = assertPresent(this.#node, "a started replica has a core");
-    // The membership of a snapshot that is being taken over has it already.
+    // The membership of the snapshot that is being restored already includes this change.
     if (entry.index <= node.pendingSnapshotIndex) return;
     const change = assertPresent(decodeConfChange(entry), "a committed change can be decoded");
     if (node.role === "leader" && this.#members.endsOwnVote(change)) await this.#spreadCommit();
@@ -544,8 +542,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * A leader that is about to lose its vote steps down. Before, a quorum hears that this is
-   * committed: otherwise one of two could wait for the vote of the other for ever.
+   * Waits until a quorum knows the commit index, before a leader that loses its vote steps down.
+   * Otherwise, in a group of two, one replica could wait forever for the other's vote.
    */
   async #spreadCommit(): Promise<void> {
     const confirmed = this.#reads.addConfirmation();
@@ -553,11 +551,11 @@ export class Replica implements PartitionLog {
     await confirmed.catch(() => undefined);
   }
 
-  /** Tells the state machine what changed, never while it is applying. */
+  /** Notifies the state machine of leadership changes, but never while it is applying. */
   #announce(): void {
     const parts = this.#parts;
     if (parts === undefined || parts.applier.isBusy || this.#isStopped) return;
-    // The core may have changed since its last work was carried out.
+    // The core may have changed since its output was last carried out.
     if (parts.leadership.note(parts.node)) this.#proposals.drop();
     parts.leadership.announce(parts.applier.appliedIndex, parts.node.term, this.leaderNode);
   }

@@ -1,14 +1,14 @@
-/** A group that was refused room for a proposal. */
+/** A group whose proposal was refused for lack of capacity. */
 export interface RoomWaiter {
-  /** True if what was refused would be taken now. */
+  /** True if the refused proposal would be accepted now. */
   readonly isRoomFree: boolean;
-  /** Called when it is: proposes as much as is taken. */
+  /** Called when capacity is available. The group then proposes as much as is accepted. */
   useRoom(): void;
 }
 
 /**
- * Groups that wait for room in the log of a node, in the order in which they were refused. A
- * group that had its turn and wants more stands behind the others.
+ * The groups that wait for capacity in a node's log, in the order in which they were refused. A
+ * group that was served and is refused again goes to the back.
  */
 export class RoomWaiters {
   readonly #defer: (run: () => void) => void;
@@ -24,7 +24,10 @@ export class RoomWaiters {
     this.#waiting.add(waiter);
   }
 
-  /** Room may have become free: those who wait hear so in the next turn. */
+  /**
+   * Signals that capacity may have become free. Waiters are notified in the next turn of the event
+   * loop.
+   */
   offer(): void {
     if (this.#waiting.size === 0 || this.#isOffering) return;
     this.#isOffering = true;
@@ -32,7 +35,7 @@ export class RoomWaiters {
       this.#isOffering = false;
       for (const waiter of [...this.#waiting]) {
         if (!waiter.isRoomFree) continue;
-        // Before it proposes: who is refused again then goes to the end.
+        // Remove the waiter before it proposes, so that it goes to the back if it is refused again.
         this.#waiting.delete(waiter);
         waiter.useRoom();
       }

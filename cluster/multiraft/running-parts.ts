@@ -3,7 +3,7 @@ import type { Applier } from "./applier.ts";
 import type { Leadership } from "./leadership.ts";
 import type { SnapshotExchange } from "./snapshot-exchange.ts";
 
-/** What a replica consists of once it has started. */
+/** The components of a replica that exist once it has started. */
 export interface RunningParts {
   readonly node: RawNode;
   readonly applier: Applier;

@@ -11,7 +11,7 @@ export interface SnapshotExchangeParts {
   readonly staging: SnapshotStaging;
 }
 
-/** The replica, as far as snapshots go. */
+/** The part of a replica that `SnapshotExchange` uses. */
 export interface SnapshotOwner {
   readonly group: number;
   readonly replicaId: number;
@@ -46,7 +46,10 @@ export class SnapshotExchange {
     if (this.#pauseTicks > 0) this.#pauseTicks--;
   }
 
-  /** What the core announces; the image itself is made when its turn to be sent comes. */
+  /**
+   * Returns the snapshot metadata for the core to announce. The image itself is made only when it
+   * is about to be sent.
+   */
   offer(): Snapshot | undefined {
     const { node, replica } = this.#parts;
     const { log, appliedIndex } = replica;
@@ -54,7 +57,7 @@ export class SnapshotExchange {
     return isBusy || appliedIndex === 0 ? undefined : describe(log, appliedIndex);
   }
 
-  /** True while the core still wants the snapshot that it asked for by `message`. */
+  /** Whether the core still needs the snapshot that it requested with `message`. */
   isWanted(message: Message): boolean {
     const { node, replica } = this.#parts;
     if (replica.isStopped || node.term !== message.term) return false;
@@ -67,18 +70,21 @@ export class SnapshotExchange {
     return this.#parts.machine.snapshot();
   }
 
-  /** The message that goes with an image at `index`; `undefined` when it is of no use any more. */
+  /**
+   * Returns the message to send with an image at `index`, or `undefined` if the image is no longer
+   * useful.
+   */
   async announce(message: Message, index: number): Promise<Message | undefined> {
-    // The image may be of a batch whose end has not been reported here yet.
+    // The image may include a batch whose completion has not been reported to this replica yet.
     await this.#whenApplied(index);
     if (!this.isWanted(message)) return undefined;
     const snapshot = describe(this.#parts.replica.log, index);
-    // A receiver that is no member would ignore it.
+    // A receiver that is not a member in the snapshot would ignore it.
     const isUsable = snapshot !== undefined && isMember(snapshot.confState, message.to);
     return isUsable ? { ...message, snapshot } : undefined;
   }
 
-  /** Tells the core what became of a snapshot. */
+  /** Reports to the core whether a snapshot was sent. */
   report(message: Message, isSent: boolean): void {
     const { node } = this.#parts;
     if (node.term !== message.term) return;
@@ -87,9 +93,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Receives an image; resolves when it is durable here and the core knows of it, or when it was
-   * not needed. The state machine takes it over afterwards.
-   *
+   * Receives an image. Resolves when it is durable here and the core has been notified, or when it
+   * is not needed. The state machine restores it afterwards.
    * @throws ClusterError `SNAPSHOT_REFUSED`, or the error of `chunks` or of the disk
    */
   async receive(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -98,7 +103,7 @@ export class SnapshotExchange {
     const { snapshot } = message;
     if (message.to !== replicaId || snapshot === undefined) throw refused(group, "no such replica");
     if (snapshot.index <= node.commit || message.term < node.term) {
-      // The core answers how far this replica is.
+      // The snapshot is outdated. The core responds with this replica's progress.
       replica.step(message);
       return;
     }
@@ -114,7 +119,7 @@ export class SnapshotExchange {
     }
   }
 
-  /** Lets images go on that waited for a batch. */
+  /** Resumes the outgoing snapshots that waited for `index` to be applied. */
   noteApplied(index: number): void {
     if (this.#waiters.length === 0) return;
     const due = this.#waiters.filter((waiter) => waiter.index <= index);
@@ -134,7 +139,7 @@ export class SnapshotExchange {
   }
 }
 
-/** The refusal of a snapshot, which its sender hears. */
+/** Creates the error that the sender of a refused snapshot receives. */
 export function refused(group: number, reason: string): ClusterError {
   return new ClusterError("SNAPSHOT_REFUSED", `A snapshot of group ${group}: ${reason}`, {
     details: { group },

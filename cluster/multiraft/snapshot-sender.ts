@@ -18,10 +18,11 @@ interface SnapshotJob {
 }
 
 /**
- * Sends images of state machines, one at a time over all groups of the node.
+ * Sends snapshots, one at a time over all groups of the node.
  *
- * The image is made when its turn comes, so that waiting ones hold nothing. Each is reported to the
- * core once, whatever became of it. At most one waits per member, for the core asks for one.
+ * An image is made only when it is about to be sent, so queued snapshots hold no resources. The
+ * outcome of each is reported to the core exactly once. At most one is queued per member, since the
+ * core requests only one.
  */
 export class SnapshotSender {
   readonly #transport: SnapshotTransport | undefined;
@@ -39,14 +40,14 @@ export class SnapshotSender {
     this.#metrics = options.metrics;
   }
 
-  /** Queues what a core asked for by a message of kind `snapshot`. */
+  /** Queues the snapshot that a Raft core has requested with a message of type `snapshot`. */
   push(replica: Replica, message: Message): void {
     if (this.#isClosed) return;
     this.#waiting.push({ replica, message });
     this.#sending ??= this.#sendAll();
   }
 
-  /** Makes no more images; what is under way ends with the connections. */
+  /** Stops making images. A transfer in progress ends when the connections close. */
   stop(): void {
     this.#isClosed = true;
     this.#waiting = [];

@@ -7,25 +7,26 @@ import type { DiskCallback, LogDisk, LogFile } from "../log-store/log-disk.ts";
 /** An image of a group's state that is completely and durably on this node's disk. */
 export interface StagedSnapshot {
   readonly group: number;
-  /** Log index that the image is of. */
+  /** Log index at which the image was taken. */
   readonly index: number;
 }
 
 const PARTIAL_SUFFIX = ".partial";
 const COMPLETE_SUFFIX = ".snapshot";
 const COMPLETE_NAME = /^(\d+)-(\d+)\.snapshot$/;
-/** Length and checksum. */
+/** Size of a frame's header, which holds its length and checksum. */
 const FRAME_HEADER_BYTES = 8;
 /** Each write waits for the disk, so frames are written together. */
 const WRITE_BYTES = 4 * 1024 * 1024;
 const WRITE_PARTS_MAX = 512;
 
 /**
- * Images that have been received and not yet been taken over by their state machines, one file per
- * group and index.
+ * Stores images that were received and that their state machines have not restored yet, in one file
+ * per group and index.
  *
- * A file is a sequence of frames: length, checksum of all bytes of the image so far, bytes; a frame
- * of length zero ends it. It carries its final name once all of it is durable.
+ * A file is a sequence of frames. Each has a length, the checksum of all image bytes so far, and
+ * its bytes. A frame of length zero ends the file. The file gets its final name once all of it is
+ * durable.
  */
 export class SnapshotStaging {
   readonly #disk: LogDisk;
@@ -48,9 +49,8 @@ export class SnapshotStaging {
   }
 
   /**
-   * Writes an image; resolves when it is durable under its final name.
-   *
-   * One at a time per group. When `chunks` or the disk fail, nothing is left and the error passes.
+   * Writes an image, and resolves when it is durable under its final name. Only one call may run
+   * per group. If `chunks` or the disk fail, the partial file is removed and the error is rethrown.
    */
   async stage(staged: StagedSnapshot, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const partial = nameOf(staged, PARTIAL_SUFFIX);
@@ -95,8 +95,8 @@ export class SnapshotStaging {
   }
 
   /**
-   * Removes the images of a group, except that at index `kept`. What cannot be removed does
-   * no harm: it goes with the next image, or at the next start.
+   * Removes the images of a group, except the one at index `kept`. A failed removal is harmless: it
+   * is retried with the next image, or at the next start.
    */
   async removeAll(group: number, kept?: number): Promise<void> {
     for (const staged of this.#staged()) {
@@ -118,7 +118,9 @@ export class SnapshotStaging {
   }
 }
 
-/** The next frames arrive while the ones before them are written. */
+/**
+ * Writes chunks as frames. It receives the next chunks while the previous ones are being written.
+ */
 async function writeFrames(file: LogFile, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   let [position, checksum, bytesWaiting] = [0, 0, 0];
   let waiting: Uint8Array[] = [];
@@ -140,7 +142,7 @@ async function writeFrames(file: LogFile, chunks: AsyncIterable<Uint8Array>): Pr
   };
   try {
     for await (const chunk of chunks) {
-      // A frame without bytes would be the end.
+      // Skip empty chunks, since an empty frame marks the end.
       if (chunk.length > 0) add(chunk);
       if (bytesWaiting >= WRITE_BYTES || waiting.length >= WRITE_PARTS_MAX) await startWrite();
     }

@@ -3,15 +3,17 @@ import type { Message } from "#raft";
 import type { SnapshotStaging, StagedSnapshot } from "./snapshot-staging.ts";
 import type { StateMachine } from "./state-machine.ts";
 
-/** What storage answers to a write with a snapshot, by when it may be told. */
+/** The storage responses to an append with a snapshot, split by when they may be delivered. */
 export interface SnapshotResponses {
-  /** Once log and image are durable. */
+  /** Responses to deliver once the log and the image are durable. */
   readonly written: readonly Message[];
-  /** Once the state machine holds the image too. */
+  /** The response to deliver once the state machine has restored the image too. */
   readonly installed: Message;
 }
 
-/** Separates the acknowledgement of a snapshot from that of what was written with it. */
+/**
+ * Separates the acknowledgement of a snapshot from that of the entries and state written with it.
+ */
 export function splitResponses(responses: readonly Message[]): SnapshotResponses {
   const answer = assertPresent(
     responses.find(({ snapshot }) => snapshot !== undefined),
@@ -23,7 +25,7 @@ export function splitResponses(responses: readonly Message[]): SnapshotResponses
   return { written, installed: { ...answer, index: 0, logTerm: 0 } };
 }
 
-/** Lets a state machine take over a staged image, which is not needed afterwards. */
+/** Restores a state machine from a staged image, and then removes the image. */
 export async function takeOver(
   staging: SnapshotStaging,
   machine: StateMachine,

@@ -16,19 +16,22 @@ export interface LeadershipChange {
 
 /** A consistent image of a state machine, to be read once. */
 export interface SnapshotSource {
-  /** The applied index that the image is of: everything up to it is in, nothing above. */
+  /**
+   * The applied index at which the image was taken. It includes everything up to that index, and
+   * nothing later.
+   */
   readonly index: number;
   /** The image in pieces of any size; the receiver must not change them. */
   chunks(): AsyncIterable<Uint8Array>;
-  /** Releases what the image holds; called exactly once, after an error too. */
+  /** Frees the image's resources. Called exactly once, even after an error. */
   close(): Promise<void>;
 }
 
 /**
- * What a partition's log drives: implemented by the product, called by the cluster.
+ * The consumer of a partition's log. The product implements it, and the cluster calls it.
  *
  * Calls for one partition never overlap. An exception from `applyBatch` stops the partition on this
- * node: it is a defect, since a committed entry can be neither refused nor skipped.
+ * node. It is a bug, since a committed entry can be neither refused nor skipped.
  */
 export interface StateMachine {
   /** Index up to which the store already holds the effects; read once, when the group starts. */
@@ -36,42 +39,45 @@ export interface StateMachine {
   /**
    * Applies entries in order, each exactly once per run of the process.
    *
-   * May return a promise when rows have to be loaded: the next batch waits for it. Returning
-   * nothing is the hot path.
-   *
-   * @param entries   proposals only; empty and configuration entries are left out, so gaps in the
-   *                  indexes are normal and the array may be empty
-   * @param lastIndex how far the log has come with this batch, left-out entries included
+   * It may return a promise if rows have to be loaded, and the next batch then waits for it.
+   * Returning nothing is the hot path.
+   * @param entries proposals only; empty and configuration entries are left out, so gaps in the
+   *   indexes are normal and the array may be empty
+   * @param lastIndex the last log index that this batch covers, including the entries that were
+   *   left out
    */
   applyBatch(entries: readonly CommittedEntry[], lastIndex: number): void | Promise<void>;
-  /** Tells of a leadership change; `isLeader` only after all earlier entries are applied. */
+  /**
+   * Called on a leadership change. `isLeader` is true only after all earlier entries are applied.
+   */
   onLeadership(change: LeadershipChange): void;
   /**
-   * The log may take what it has refused as `overloaded` or `storage-full`, or refuses it for
-   * another reason now. Once per refusal at most; it is not called when leadership ends.
+   * Called when a proposal that was refused as `overloaded` or `storage-full` may be accepted now,
+   * or would be refused for another reason. It is called at most once per refusal, and not when
+   * leadership ends.
    */
   onRoom?(): void;
   /**
-   * This replica is about to go on alone: what the others had behind `lastIndex` is lost, though
-   * its effects may have left. Called before the start; the promise resolves when that is noted
-   * durably. Everything up to `lastIndex` is still applied as ever.
+   * Called before this replica starts as its group's only survivor. Entries that other replicas had
+   * after `lastIndex` are lost, although their effects may have reached the outside. It must
+   * resolve once that is recorded durably. Entries up to `lastIndex` are still applied as usual.
    */
   onSetBack?(lastIndex: number): Promise<void>;
   /**
    * Takes a consistent image of the state for another replica.
    *
-   * Called between batches. Batches go on while the image is read, and must not change it. Several
-   * images may be open at once. A rejection means: not now, it is tried again.
+   * It is called between batches. Batches continue while the image is read, and must not change it.
+   * Several images may be open at the same time. If the promise rejects, the cluster retries later.
    */
   snapshot(): Promise<SnapshotSource>;
   /**
-   * Replaces the whole state by an image that was taken at `index`; resolves when that is durable.
+   * Replaces the whole state with an image that was taken at `index`. Resolves when that is
+   * durable.
    *
-   * No batch is applied meanwhile. Crash safe: unless it has resolved, `appliedIndex` must be below
-   * `index` at the next start, whatever was written by then; the same image is then offered again.
-   * A rejection stops the partition on this node until it restarts.
-   *
-   * @param chunks to be read once, in order; how they are cut has no meaning
+   * No batch is applied meanwhile. It must be crash safe: unless it has resolved, `appliedIndex`
+   * must be below `index` at the next start, whatever was written by then. The same image is then
+   * offered again. A rejection stops the partition on this node until the node restarts.
+   * @param chunks to be read once, in order; their boundaries have no meaning
    */
   restore(chunks: AsyncIterable<Uint8Array>, index: number): Promise<void>;
 }

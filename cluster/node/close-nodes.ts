@@ -1,19 +1,21 @@
 import type { Replica } from "../multiraft/replica.ts";
 import { METADATA_GROUP } from "../placement/replica-places.ts";
 
-/** What of a replica tells who its group is. */
+/** The part of a replica that identifies its group's members. */
 export type GroupMember = Pick<Replica, "group" | "replicaId" | "appliedIndex" | "nodeOf"> & {
   readonly log: Pick<Replica["log"], "confStateAt">;
 };
 
 /**
- * Nodes whose silence this one has to notice at once: those that share a partition with it, and
- * those that vote with it on the metadata. Nodes that only follow the metadata wait for nobody.
+ * Returns the nodes whose failure this node must detect immediately: those that share a partition
+ * with it, and its fellow voters in the metadata group. A learner of the metadata group does not
+ * need to watch that group's nodes.
  */
 export function findCloseNodes(replicas: readonly GroupMember[]): ReadonlySet<number> {
   const nodes = new Set<number>();
   for (const replica of replicas) {
-    // A change counts as soon as it is in the log, and what was before until it is applied.
+    // Count both the newest membership in the log and the applied one, which holds until the change
+    // is applied.
     for (const index of [replica.appliedIndex, Number.POSITIVE_INFINITY]) {
       const confState = replica.log.confStateAt(index);
       const voters = [...confState.voters, ...confState.votersOutgoing];

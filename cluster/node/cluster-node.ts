@@ -40,15 +40,19 @@ import { answerReport, answerTransfer, drainLeadership, reportReplicas } from ".
 
 /** The delays between retries of work that failed in the background. */
 const BACKOFF = { firstMs: 100, maxMs: 5_000 };
-/** Time between two looks at whether a node without space leads anything. */
+/** Interval at which a node with a full disk checks for leaderships to hand over. */
 const YIELD_MS = 1_000;
 /**
- * A start that waits for the metadata says so every few seconds; not while a new cluster waits for
- * its nodes, which is shorter.
+ * Interval at which a starting node logs that it still waits for the metadata. It is longer than a
+ * new cluster's wait for its expected nodes, so that wait logs nothing.
  */
 const WAIT_TOLD_MS = 7_000;
 
-/** One member of a cluster, as the product sees it. */
+/**
+ * One member of a cluster: the implementation of `Cluster` that `startCluster` returns to the
+ * product. It starts and stops `NodeMachinery`, registers the node's services, and keeps the node's
+ * record in the nodes document up to date.
+ */
 export class ClusterNode implements Cluster {
   readonly engine: KeyValueEngine;
   readonly transport: NodeTransport;
@@ -62,7 +66,9 @@ export class ClusterNode implements Cluster {
   #operators: OperatorServices | undefined;
   #isStopping = false;
   #isClosed = false;
-  /** True until the documents say of this node what it is, as far as it knows. */
+  /**
+   * True until this node has checked, and if necessary updated, its record in the nodes document.
+   */
   #isSettling = true;
 
   constructor(foundation: NodeFoundation) {
@@ -135,7 +141,7 @@ export class ClusterNode implements Cluster {
     return this.#machinery?.multiRaft.replicas().map((replica) => replica.status()) ?? [];
   }
 
-  /** Nodes that share groups with this one; `undefined` while it starts. */
+  /** Returns the nodes that share groups with this node; `undefined` while it starts. */
   closeNodes(): ReadonlySet<number> | undefined {
     return this.#machinery && findCloseNodes(this.#machinery.multiRaft.replicas());
   }
@@ -144,7 +150,7 @@ export class ClusterNode implements Cluster {
     return this.#machinery === undefined ? [] : reportReplicas(this.#machinery.multiRaft);
   }
 
-  /** How this node is doing, for controllers and operators. */
+  /** Returns this node's status report, for the controller and for operators. */
   report(): NodeReport {
     const { directory, options } = this.#foundation;
     return {
@@ -188,7 +194,10 @@ export class ClusterNode implements Cluster {
     return node !== undefined && machineOf(node) === machineOf(this.membership.self);
   }
 
-  /** A node without space for its log accepts nothing: others lead until it has space. */
+  /**
+   * Hands over leaderships for as long as the log's disk is full, since this node accepts no
+   * proposals then.
+   */
   async #yieldWhileFull(): Promise<void> {
     const { scheduler } = this.#foundation.options;
     while (this.storageState === "disk-full" && !this.#isClosed) {
@@ -202,7 +211,10 @@ export class ClusterNode implements Cluster {
     await operators.recovery.rebuild({ partitionId, nodeId: this.#nodeId });
   }
 
-  /** Runs the metadata group, learns of the cluster, and runs the partitions that are here. */
+  /**
+   * Starts the metadata group, waits for the cluster's documents, and starts the partitions that
+   * are placed here.
+   */
   async start(): Promise<void> {
     const { options, directory, bootstrapped, seed } = this.#foundation;
     const machinery = await NodeMachinery.open(this.#foundation, {
@@ -247,23 +259,23 @@ export class ClusterNode implements Cluster {
     this.membership.close();
     await this.#machinery?.close();
     await this.transport.close();
-    // The engine may be closed next, and images are views of it.
+    // The engine may be closed next, so wait for open snapshot images, which read from it.
     await this.#machinery?.multiRaft.whenImagesClosed();
   }
 
-  /** Why another node may not take part; `undefined` when it may. */
+  /** Returns the error with which to refuse another node, or `undefined` if it may take part. */
   refusalOf(identity: NodeIdentity): ClusterError | undefined {
     const { nodeId } = identity;
     const isBurnt = this.#machinery?.documents.nodes?.burntIds.includes(nodeId) === true;
     return isBurnt ? removed(nodeId) : this.#incarnations.refusalOf(identity);
   }
 
-  /** What the cluster has started from, as far as this node knows. */
+  /** Returns the origin of the cluster's seed, according to this node's copy of the metadata. */
   async seedOrigin(): Promise<string | undefined> {
     return this.#machinery && seedOriginOf(this.#machinery.metadata);
   }
 
-  /** Answers the service `cluster.join`. */
+  /** Handles a call of the service `cluster.join`. */
   answerJoin(payload: Uint8Array): Promise<Uint8Array> {
     if (this.#machinery === undefined) {
       throw new ClusterError("NOT_LEADER", "This node is still starting; try again");
@@ -271,7 +283,10 @@ export class ClusterNode implements Cluster {
     return this.#machinery.admission.answer(payload);
   }
 
-  /** The documents come with the first contact to the leader of the metadata. */
+  /**
+   * Waits for the cluster's documents, and warns periodically. They arrive with the first contact
+   * with the metadata leader.
+   */
   async #wait(known: Promise<void>): Promise<void> {
     const { logger, scheduler, conditions } = this.#foundation.options;
     let next: ScheduledCall | undefined;
@@ -312,7 +327,8 @@ export class ClusterNode implements Cluster {
         partitionId: number;
         voters?: readonly number[];
       };
-      // By an older table, the replica would take the lost ones in again.
+      // Catch up with the latest table first. With an older table, the replica would add the lost
+      // replicas again.
       await machinery.metadata.getLatest(PARTITION_TABLE_DOCUMENT);
       await machinery.replicaKeeper.recoverAlone(partitionId, voters);
       return encodeJson({});
@@ -331,11 +347,15 @@ export class ClusterNode implements Cluster {
     this.membership.update(nodes);
     const own = nodes.find(({ nodeId }) => nodeId === this.#nodeId);
     if (own === undefined || own.storageState === "gone" || this.#isSettling) return;
-    // A node of an earlier build that edits the document forgets what it does not know.
+    // Register again if needed: a node of an earlier version drops unknown fields when it edits the
+    // document.
     if (!this.#isRegisteredAs(own)) void this.#settle(this.#parts);
   }
 
-  /** Where the cluster was created or recovered: writes the nodes, until that has worked. */
+  /**
+   * Writes the nodes document after this node has created or recovered the cluster. Retries until
+   * that succeeds.
+   */
   #writeNodes(founder: FounderOptions): Promise<void> {
     const { logger } = founder.options;
     return this.#insist(
@@ -346,7 +366,10 @@ export class ClusterNode implements Cluster {
     );
   }
 
-  /** After the start: tells the cluster what has changed here, and makes sure of the table. */
+  /**
+   * Runs after the start. Updates this node's registration, reads the partition table linearizably,
+   * and applies it.
+   */
   #settle(machinery: NodeMachinery): Promise<void> {
     this.#isSettling = true;
     const { logger } = this.#foundation.options;
@@ -379,14 +402,17 @@ export class ClusterNode implements Cluster {
     }
   }
 
-  /** Others may still run an earlier build; then an operator says when the upgrade is over. */
+  /**
+   * Enables the newest format if this is the only node. Other nodes might still run an earlier
+   * version, so in a larger cluster an operator finishes the upgrade.
+   */
   async #releaseAlone({ documents }: NodeMachinery): Promise<void> {
     const { nodes } = documents;
     if (nodes === undefined || this.format >= FORMAT_VERSION) return;
     if (isAlone(nodes, this.#nodeId)) await releaseFormat(this);
   }
 
-  /** Registers again when the document says something else than this node does. */
+  /** Registers again if this node's record in the nodes document differs from its configuration. */
   async #refreshRegistration({ documents, admission }: NodeMachinery): Promise<void> {
     const { options, directory } = this.#foundation;
     const registration = registrationOf(options, directory);

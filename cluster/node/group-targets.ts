@@ -9,11 +9,11 @@ import { METADATA_GROUP } from "../placement/replica-places.ts";
 
 export interface TargetFacts {
   isAlive(nodeId: number): boolean;
-  /** True if the node is given up. */
+  /** Whether a node has been given up. */
   isGone(record: NodeRecord): boolean;
 }
 
-/** Members that a group is to have; `undefined` while this is unknown. */
+/** Returns the members that a group should have, or `undefined` while that is unknown. */
 export function groupTarget(
   documents: ClusterDocuments,
   status: ReplicaStatus,
@@ -28,7 +28,10 @@ export function groupTarget(
   return { voters, learners: [], version };
 }
 
-/** Version of a group's target; `undefined` if it takes more than documents to tell. */
+/**
+ * Returns the version of a group's target membership, or `undefined` if the documents alone do not
+ * determine it.
+ */
 export function targetVersion({ placement }: ClusterDocuments, group: number): string | undefined {
   return group === METADATA_GROUP || placement === undefined
     ? undefined

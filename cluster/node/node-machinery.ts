@@ -26,31 +26,34 @@ import { groupTarget, targetVersion } from "./group-targets.ts";
 import { deferTurn } from "./runtime.ts";
 import { controllerSettings, raftLimits } from "./timing.ts";
 
-/** What a node is made of before its groups start. */
+/** The parts of a node that exist before its groups start. */
 export interface NodeFoundation {
   readonly options: ClusterOptions;
   readonly directory: DataDirectory;
   readonly engine: KeyValueEngine;
   readonly transport: NodeTransport;
-  /** What joining or creating a cluster told; `undefined` for a member that starts again. */
+  /** The result of joining or creating a cluster; `undefined` for a member that restarts. */
   readonly bootstrapped: Bootstrapped | undefined;
-  /** What the partitions of a cluster that is created here start with. */
+  /** The initial data of the partitions, if this node creates the cluster from a seed. */
   readonly seed: StagedSeed | undefined;
 }
 
 export interface MachineryHost {
   readonly membership: ClusterMembership;
-  /** What state machines get to see. */
+  /** The parts of the cluster that state machines may use. */
   readonly started: StartedParts;
-  /** There is no space for the log any more, or there is again. */
+  /** Called when the log's disk becomes full, and when it has space again. */
   onDiskFull(isFull: boolean): void;
-  /** True while the node gives its leaderships away. */
+  /** True while the node hands over its leaderships before it stops. */
   isStopping(): boolean;
   /** Called after the nodes of the cluster have changed. */
   onNodes(nodes: NodesDocument): void;
 }
 
-/** Everything that works by itself on a node: groups, metadata, and what keeps them in order. */
+/**
+ * The background components of a node: its Raft groups, the metadata, and the controllers that
+ * reconcile them with the cluster's documents. `ClusterNode` opens and closes it.
+ */
 export class NodeMachinery {
   readonly multiRaft: MultiRaft;
   readonly documents: ClusterDocuments;
@@ -88,7 +91,7 @@ export class NodeMachinery {
     const documents = new ClusterDocuments({
       onNodes: (nodes) => host.onNodes(nodes),
       onTable: (table) => {
-        // Failures are logged and tried again by the keeper.
+        // `follow` logs and retries its failures itself.
         machinery?.replicaKeeper.follow(table, false).catch(() => undefined);
       },
       onChange: () => machinery?.poke(),
@@ -106,7 +109,10 @@ export class NodeMachinery {
     }
   }
 
-  /** Something has changed: the keepers look now instead of at their next turn. */
+  /**
+   * Makes the group and placement controllers run now instead of at their next interval. Call it
+   * after any change.
+   */
   poke(): void {
     this.groupKeeper.poke();
     this.controller.poke();
@@ -162,8 +168,9 @@ export class NodeMachinery {
   }
 
   /**
-   * A node that leads the metadata alone cuts its log before it takes others in, so that they get a
-   * snapshot. After a recovery they may have a log that goes by members of another history.
+   * Whether a group may add members now. A node that leads the metadata alone first compacts its
+   * log, so that new members get a snapshot. After a recovery, their logs may hold the membership
+   * of another history.
    */
   #mayGrow({ group, term, confState }: ReplicaStatus, { voters, learners }: GroupTarget): boolean {
     if (group !== METADATA_GROUP) return true;
@@ -250,7 +257,7 @@ async function openMetadata(
 ): Promise<MetadataParts> {
   const { clock, scheduler, logger } = options;
   const { nodeId, isFounder, generation } = directory.identity;
-  // The founder is the first member; all others learn who the members are.
+  // The founder is the first member. All other nodes learn the members from the leader.
   const bootstrap = { ...EMPTY_CONF_STATE, voters: isFounder ? [nodeId] : [] };
   const replica = multiRaft.addReplica(METADATA_GROUP, nodeId, bootstrap);
   const group = await MetadataGroup.load({
@@ -279,8 +286,8 @@ async function openMetadata(
 }
 
 /**
- * Whether a lost node may still be missed. After a recovery none is: a start that is told of them
- * once more must not leave behind the nodes that vote since.
+ * Whether the metadata group may still need recovery from the loss of these nodes. After a recovery
+ * it does not, so a restart with the same setting must not drop the voters that have joined since.
  */
 function isLacking({ log, replicaId }: Replica, lostNodes: readonly number[]): boolean {
   const { voters, votersOutgoing } = log.configurations.at(-1)?.confState ?? EMPTY_CONF_STATE;

@@ -21,19 +21,23 @@ export function reportReplicas(multiRaft: MultiRaft): readonly ReplicaReport[] {
     );
 }
 
-/** Answers `cluster.report`. */
+/** Encodes the response of the service `cluster.report`. */
 export function answerReport(report: NodeReport): Uint8Array {
   return encodeJson(report);
 }
 
-/** Answers `cluster.transfer-leader`: starts the hand-over of a partition that is led here. */
+/**
+ * Handles the service `cluster.transfer-leader`: starts the leadership transfer of a partition that
+ * this node leads.
+ */
 export function answerTransfer(multiRaft: MultiRaft, payload: Uint8Array): Uint8Array {
   const { partitionId, nodeId } = decodeJson(payload) as { partitionId: number; nodeId: number };
   const replica = multiRaft.replica(groupOf(partitionId));
   if (replica?.isLeader !== true) {
     throw new ClusterError("NOT_LEADER", `Partition ${partitionId} is not led here`);
   }
-  // Nothing is accepted during a hand-over, which takes a second to fail.
+  // Refuse early: no proposals are accepted during a transfer, and one to a dead node takes a
+  // second to fail.
   if (!multiRaft.isAlive(nodeId)) {
     throw new ClusterError("NODE_UNREACHABLE", `Node ${nodeId} does not answer`);
   }
@@ -41,7 +45,6 @@ export function answerTransfer(multiRaft: MultiRaft, payload: Uint8Array): Uint8
   return encodeJson({});
 }
 
-/** What handing over all leaderships takes. */
 export interface DrainOptions {
   readonly multiRaft: MultiRaft;
   readonly nodeId: number;
@@ -49,17 +52,26 @@ export interface DrainOptions {
   readonly scheduler: Scheduler;
   readonly deadlineMs: number;
   isAlive(nodeId: number): boolean;
-  /** True if a node runs on the same machine, which probably stops or is full as a whole. */
+  /**
+   * Whether a node runs on this machine. Such a node is probably also stopping or out of disk
+   * space.
+   */
   isNeighbour(nodeId: number): boolean;
-  /** Asks some nodes how they are doing; those that do not answer in time are left out. */
+  /** Requests status reports from some nodes. Nodes that do not respond in time are left out. */
   reportsOf(nodeIds: readonly number[], timeoutMs: number): Promise<readonly NodeReport[]>;
 }
 
 const LOOK_MS = 10;
-/** A hand-over that has not happened by then is tried with the next best. */
+/**
+ * A transfer that has not completed within this time is retried, with the best candidate at that
+ * point.
+ */
 const REPEAT_MS = 300;
 
-/** Hands over every group that this node leads, all at once; resolves when none is left. */
+/**
+ * Transfers the leadership of every group that this node leads, concurrently. Resolves when no
+ * group with a suitable successor is left, or at the deadline.
+ */
 export async function drainLeadership(options: DrainOptions): Promise<void> {
   const { multiRaft, clock, scheduler } = options;
   const endMs = clock.monotonicMs() + options.deadlineMs;
@@ -97,7 +109,7 @@ interface Candidate {
   readonly match: number;
 }
 
-/** Living voters on other nodes, if this replica leads. */
+/** Returns the live voters on other nodes, if this replica leads. */
 function candidatesOf(replica: Replica, { nodeId, isAlive }: DrainOptions): readonly Candidate[] {
   if (!replica.isLeader || replica.isStopped) return [];
   const { confState, progress } = replica.status();
@@ -108,8 +120,8 @@ function candidatesOf(replica: Replica, { nodeId, isAlive }: DrainOptions): read
 }
 
 /**
- * One with the longest log, on another machine if there is any. Among equals it differs by group,
- * so that not one node gets them all.
+ * Picks the candidate with the longest log, preferring other machines. Ties are broken by group, so
+ * that no single node gets all leaderships.
  */
 function bestOf(
   candidates: readonly Candidate[],

@@ -8,12 +8,15 @@ export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
 };
 
-/** Random bytes fetched at once: each call into the system costs more than what it returns. */
+/**
+ * Random bytes are fetched in blocks of this size, since the overhead of a call exceeds the cost of
+ * a few bytes.
+ */
 const RANDOM_POOL_BYTES = 8 * 1024;
 const randomPool = new Uint8Array(RANDOM_POOL_BYTES);
 let randomTaken = RANDOM_POOL_BYTES;
 
-/** Bytes that were handed out are never handed out again. */
+/** Takes random bytes from the pool. No bytes are ever returned twice. */
 function takeRandomBytes(count: number): Uint8Array {
   if (count > RANDOM_POOL_BYTES / 8) return randomFillSync(new Uint8Array(count));
   if (randomTaken + count > RANDOM_POOL_BYTES) {
@@ -29,7 +32,7 @@ export const systemRandom: Random = {
   nextBytes: takeRandomBytes,
 };
 
-/** Runs a function in the next turn of the event loop, after pending input was handled. */
+/** Runs a function in the next turn of the event loop, after pending I/O has been handled. */
 export function deferTurn(run: () => void): void {
   setImmediate(run);
 }

@@ -18,19 +18,18 @@ import {
 import { ClusterNode } from "./cluster-node.ts";
 import { deferTurn } from "./runtime.ts";
 
-/** Another node refuses this one for a reason that time does not heal: it stops. */
+/** Refusals by other nodes that are permanent. They stop this node. */
 const FATAL_REFUSALS = new Set(["STALE_GENERATION", "NODE_REMOVED"]);
 
 /**
  * Starts this node: opens `dataDirectory`, finds its cluster or creates one, and runs its groups.
  *
- * Resolves when the node belongs to a cluster, knows the partition table and every partition that
- * is placed here has its state machine; partitions learn by `onLeadership` that they lead. Whether
- * an empty directory becomes a cluster of one, joins, or waits is up to `autoProvision` and
- * `seedAddresses`.
- *
+ * Resolves when the node belongs to a cluster and knows the partition table, and every partition
+ * that is placed here has its state machine. Partitions learn through `onLeadership` that they
+ * lead. `autoProvision` and `seedAddresses` determine whether an empty directory becomes a cluster
+ * of one, joins a cluster, or waits.
  * @throws ClusterError `DATA_DIRECTORY_LOCKED`, `DATA_DIRECTORY_MISMATCH`, `LOG_CORRUPTED`,
- *         `NODE_NAME_TAKEN`, `NODE_ID_TAKEN`, `CLUSTER_MISMATCH`, `INITIALIZATION_TIMED_OUT`
+ *   `NODE_NAME_TAKEN`, `NODE_ID_TAKEN`, `CLUSTER_MISMATCH`, `INITIALIZATION_TIMED_OUT`
  */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   const files = options.platform?.files ?? openDirectoryFiles(options.dataDirectory);
@@ -40,7 +39,10 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     const engine = await openEngine(options, directory);
     if (typeof options.engine === "function") cleanup.push(() => engine.close());
     let node: ClusterNode | undefined;
-    /** False while this node looks for its cluster, and once it has started. */
+    /**
+     * True while this node stages a seed or starts its groups, but not while it searches for its
+     * cluster.
+     */
     let isPreparing = true;
     const signs = new ClusterSigns(options.clock, options.conditions ?? UNHEARD_CONDITIONS);
     const transport = await openTransport(options, directory, {
@@ -49,7 +51,8 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       closeNodes: () => node?.closeNodes(),
     });
     cleanup.push(() => transport.close());
-    // Others hear meanwhile that this node is about to create the cluster.
+    // Stage in the background, so that other nodes can learn meanwhile that this node is about to
+    // create the cluster.
     const staging = stageSeed(options, { directory, engine }, () =>
       findSeedOrigins(transport, otherSeeds(options)),
     );
@@ -112,7 +115,8 @@ async function openTransport(
     ...(busyShare === undefined ? {} : { busyShare }),
     ...hooks,
     onRefused: (error, address) => {
-      // The transport warns of the others, which pass: a node has got another id, or is starting.
+      // The transport itself warns of other refusals. They are transient: a node has got another
+      // id, or is starting.
       if (!FATAL_REFUSALS.has(error.code)) return;
       logger.error("Another node turns this one away", { address, error });
       options.onFatal(error);
@@ -134,7 +138,8 @@ async function openEngine(
   directory: DataDirectory,
 ): Promise<KeyValueEngine> {
   if (typeof engine !== "function") return engine;
-  // Those images may have filled the disk, and then the engine cannot be opened to delete them.
+  // Abandoned images may have filled the disk, and the engine could then not be opened to delete
+  // them.
   if (hasAbandonedSeed(directory)) removeEngine?.(directory.enginePath);
   return engine(directory.enginePath);
 }

@@ -3,7 +3,7 @@ import type { ReplicaLimits } from "../multiraft/replica-host.ts";
 import type { ControllerSettings } from "../placement/controller.ts";
 
 const PENDING_BYTES_MAX = 32 * 1024 * 1024;
-/** The whole node may hold this many times what one group may. */
+/** The limit of pending bytes for the whole node, as a multiple of the limit for one group. */
 const NODE_PENDING_FACTOR = 4;
 const CHANGES_PER_NODE_MAX = 2;
 const BUSY_ROUND_MS = 100;

@@ -13,12 +13,12 @@ import type { NodeReport } from "../placement/node-report.ts";
 import type { ReleasedFormatReply } from "./replies.ts";
 
 /**
- * Lets all nodes write the newest format. From then on no earlier build opens their directories.
+ * Lets all nodes write the newest format. From then on, no earlier version can open their
+ * directories, and only nodes that know the format can join.
  *
- * The nodes are asked, for the document may have been written by an earlier build, which forgets
- * what it does not know. Once it is released, only nodes that know the format can join.
- *
- * @throws ClusterError `CONFLICT` when a node does not answer or does not know the format
+ * It queries the nodes for their formats instead of reading the nodes document, because an earlier
+ * version may have written that and dropped the fields that it does not know.
+ * @throws ClusterError `CONFLICT` if a node does not respond or does not know the format
  */
 export async function releaseFormat(
   cluster: Pick<Cluster, "calls" | "membership" | "metadata">,
@@ -36,7 +36,10 @@ export async function releaseFormat(
   return { format: Math.max(previousFormat, FORMAT_VERSION), previousFormat };
 }
 
-/** A single node need not wait for others. */
+/**
+ * Whether this node is the only one that is not gone. It then need not wait for other nodes to
+ * upgrade.
+ */
 export function isAlone({ nodes }: NodesDocument, nodeId: number): boolean {
   return nodes.every((node) => node.nodeId === nodeId || node.storageState === "gone");
 }

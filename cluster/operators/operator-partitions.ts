@@ -45,7 +45,7 @@ import {
 
 const CALL_TIMEOUT_MS = 3_000;
 
-/** Operators' calls about partitions and cluster-wide settings. */
+/** Handles operators' calls about partitions and cluster-wide settings. */
 export class OperatorPartitions {
   readonly #options: OperatorOptions;
 
@@ -60,15 +60,18 @@ export class OperatorPartitions {
     return { partitions, nodes };
   }
 
-  /** One row per partition: what the table says, and what leader and replicas report. */
+  /**
+   * Returns one row per partition, which combines the partition table with the reports of leader
+   * and replicas.
+   */
   async rows(reports: readonly NodeReport[]): Promise<readonly PartitionReply[]> {
     const document = await this.#options.cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
-    // Right after provisioning the table waits for the nodes that are expected.
+    // Right after provisioning there is no table yet, since it waits for the expected nodes.
     if (document === undefined) return [];
     const table = decodePartitionTable(document.contents, document.version);
     const leaders = leadersOf(reports);
     const { replication } = table;
-    // Fewer machines than copies: they are missing all the same.
+    // With fewer machines than configured copies, the partitions still count as under-replicated.
     const voterCount = voterCountFor(replication, onePerMachine(this.#eligible()).length);
     const wantedCount = Math.max(voterCount, replication.nodeCopies);
     return table.partitions.map((partition) =>
@@ -96,7 +99,10 @@ export class OperatorPartitions {
     });
   }
 
-  /** Pins a leader to a node (or, with `null`, frees it), or freezes and unfreezes it. */
+  /**
+   * Pins a partition's leader to a node, or unpins it with `null`. Also freezes and unfreezes the
+   * leadership.
+   */
   async pin(request: JsonRequest): Promise<ChangedPartitionReply> {
     const partitionId = idOf(request, "partitionId");
     const { nodeId, isFrozen } = request;
@@ -111,7 +117,10 @@ export class OperatorPartitions {
     return result;
   }
 
-  /** A pin counts once it is stored: what has no leader now, the controller moves home later. */
+  /**
+   * Transfers leadership if the partition has a leader. Otherwise the stored pin suffices: the
+   * controller moves the leader to the pinned node later.
+   */
   async #transferIfLed(request: JsonRequest): Promise<void> {
     try {
       await this.transfer(request);
@@ -120,7 +129,7 @@ export class OperatorPartitions {
     }
   }
 
-  /** Asks the leader to hand over to a node now. */
+  /** Requests that a partition's leader transfer leadership to a node now. */
   async transfer(request: JsonRequest): Promise<TransferReply> {
     const { cluster } = this.#options;
     const partitionId = idOf(request, "partitionId");
@@ -139,7 +148,10 @@ export class OperatorPartitions {
     return { partitionId, fromNode: leader.nodeId, toNode: nodeId };
   }
 
-  /** Spreads leaders with the next round, wherever the controller is. */
+  /**
+   * Makes the controller balance leaders in its next round. The call is forwarded to the
+   * controller's node.
+   */
   async balance(): Promise<OperatorReplies["partitions.balance"]> {
     const { cluster, controller } = this.#options;
     const leader = leadersOf(await collectReports(cluster)).get(METADATA_PARTITION);
@@ -164,7 +176,9 @@ export class OperatorPartitions {
     };
   }
 
-  /** Changes the number of copies; refused when the nodes cannot keep them, unless forced. */
+  /**
+   * Changes the number of copies. Unless forced, it refuses a number that the nodes cannot hold.
+   */
   async setConfig(request: JsonRequest): Promise<ChangedConfigReply> {
     const nodeCopies = idOf(request, "nodeCopies");
     const zoneCopies = request["zoneCopies"] === undefined ? 1 : idOf(request, "zoneCopies");
@@ -207,7 +221,10 @@ function weaknessOn(replication: Replication, nodes: readonly NodeInfo[]): strin
   return weaknessOfReplication(replication, onePerMachine(nodes).length, hostWord(nodes));
 }
 
-/** A new replica would take the place of the one that leaves, maybe the only one with data. */
+/**
+ * Refuses nodes that the partition is moving away from. A new replica there would replace the
+ * leaving replica, which may be the only one with data.
+ */
 function checkNotLeaving(
   { partitionId, leaving }: PartitionPlacement,
   nodeIds: readonly number[],
@@ -236,10 +253,10 @@ function describePartition(
       .get(nodeId)
       ?.find((replica) => replica.partitionId === partitionId && replica.replicaId === replicaId);
   const isLiving = (replica: PartitionReplica) => reportOf(replica)?.isStopped === false;
-  // A replica that is about to join has no vote yet: the newest log says which ones have.
+  // A replica that is about to join has no vote yet. The newest log determines which replicas vote.
   const present = survivorsAmong(replicasOf(partition, reports));
   const [newest] = present;
-  // A replica counts once it votes, and until another one does in its place.
+  // A replica counts from when it votes until another replica takes over its vote.
   const voters = allReplicas(partition).filter(
     (each) => isLiving(each) && leader?.voters.includes(each.replicaId) !== false,
   );

@@ -20,12 +20,14 @@ import {
   readTable,
 } from "./table-editor.ts";
 
-/** Loading the state of a partition may take a while; tools wait a little longer. */
+/**
+ * Loading a partition's state may take a while. The timeout of tools is slightly longer than this.
+ */
 const RECOVER_TIMEOUT_MS = 8_000;
-/** Name of the document that remembers unsafe recoveries. */
+/** Name of the document that records unsafe recoveries. */
 const RECOVERIES_DOCUMENT = "unsafe_recoveries";
 
-/** Operators' calls for replicas that are spoilt or lost. */
+/** Handles operators' calls for replicas that are corrupt or lost. */
 export class OperatorRecovery {
   readonly #options: OperatorOptions;
 
@@ -34,9 +36,10 @@ export class OperatorRecovery {
   }
 
   /**
-   * Replaces a replica by an empty one on the same node, which fetches everything anew.
-   *
-   * @throws ClusterError `CONFLICT` when the others are too few, or already changing
+   * Replaces a replica with an empty one on the same node, which then copies all data from the
+   * leader.
+   * @throws ClusterError `CONFLICT` if too few other replicas are alive, or the members are already
+   *   changing
    */
   async rebuild(request: JsonRequest): Promise<ChangedPartitionReply> {
     const partitionId = idOf(request, "partitionId");
@@ -65,17 +68,16 @@ export class OperatorRecovery {
   }
 
   /**
-   * Last resort after a majority of a partition's replicas is lost for good: the surviving replica
-   * with the longest log goes on alone, and others are made anew from it.
+   * Last resort after a majority of a partition's replicas is permanently lost. The surviving
+   * replica with the newest log continues alone, and new replicas are created from it.
    *
-   * No node listens any more to replicas that are given up. Should a majority of them come back and
-   * find together, what they accept before they have seen the new table is lost.
+   * All nodes then ignore the replicas that were given up. If a majority of those returns and forms
+   * a quorum, anything that they accept before they have seen the new table is lost.
    *
-   * Whatever interrupts it, it can be asked for again: the group itself says whether it still lacks
-   * its majority. Other survivors keep what they have until the chosen one leads.
-   *
+   * The call can be repeated after any interruption, since the group's own membership shows whether
+   * it still lacks a majority. Other survivors keep their data until the chosen replica leads.
    * @throws ClusterError `CONFLICT` while a majority is reachable, `INVALID_REQUEST` without
-   *         consent
+   *   `acceptDataLoss`
    */
   async unsafeRecover(request: JsonRequest): Promise<RecoverReply> {
     const { cluster } = this.#options;
@@ -95,7 +97,7 @@ export class OperatorRecovery {
     if (best === undefined) {
       throw new ClusterError("NODE_UNREACHABLE", `No replica of partition ${partitionId} answers`);
     }
-    // The newest log says who the members are; another one may go by those of before.
+    // Use the membership of the newest log, since other logs may hold an outdated one.
     if (hasMajority(found[0] ?? best, found)) {
       const text = `A majority of partition ${partitionId} is reachable: it needs no recovery`;
       throw new ClusterError("CONFLICT", text);
@@ -130,7 +132,10 @@ function describeSurvivor({ nodeId, replicaId, lastTerm, lastIndex }: Survivor):
   return { nodeId, replicaId, lastTerm, lastIndex };
 }
 
-/** Refuses a list that is not that of the replicas that answer; empty ones may be in it. */
+/**
+ * Refuses an operator's list of survivors that does not match the responding replicas. The list may
+ * include empty replicas.
+ */
 function checkNames(
   names: unknown,
   {
@@ -144,7 +149,7 @@ function checkNames(
   if (missing !== undefined) {
     throw new ClusterError("NODE_UNREACHABLE", `No replica answers on node ${missing}`);
   }
-  // Those that are to leave need not be named: not every build of the command knows of them.
+  // Leaving replicas need not be named, since not every version of the command knows about them.
   const unnamed = survivors.find(
     ({ nodeId, replicaId }) =>
       !names.includes(nodeId) && replicas.some((replica) => replica.replicaId === replicaId),
@@ -154,7 +159,10 @@ function checkNames(
   throw new ClusterError("CONFLICT", text, { details: { ...unnamed } });
 }
 
-/** The record of what was given up, one JSON line each; one that is repeated is in it already. */
+/**
+ * Appends a recovery to the document as one JSON line. Returns `undefined` for a repeated recovery,
+ * whose line is already there.
+ */
 function appendRecovery(
   document: MetadataDocument | undefined,
   recovery: object,

@@ -35,7 +35,7 @@ import { OperatorRecovery } from "./operator-recovery.ts";
 import type { ChangedNodeReply, DocumentReply, OperatorReplies, StatusReply } from "./replies.ts";
 import { idOf, type JsonRequest, tableOf } from "./table-editor.ts";
 
-/** What operators' calls work on. */
+/** The dependencies of the handlers of operators' calls. */
 export interface OperatorOptions {
   readonly cluster: Cluster;
   readonly controller: PlacementController;
@@ -45,14 +45,19 @@ export interface OperatorOptions {
   readonly secretDocuments?: readonly string[] | undefined;
 }
 
-/** How often, and how long apart, it is asked whether a node has given up its vote. */
+/**
+ * The most checks of whether a node has given up its metadata vote. They are `VOTE_CHECK_MS` apart.
+ */
 const VOTE_CHECKS_MAX = 40;
 const VOTE_CHECK_MS = 200;
 
-/** Answered by a node that waits for its cluster, not here. */
+/**
+ * The services that are handled here. `cluster.provision` is handled by `Bootstrap`, on a node that
+ * has no cluster yet.
+ */
 type Handled = Exclude<keyof OperatorReplies, "cluster.provision">;
 
-/** A function for every service, which answers what tools expect of it. */
+/** A handler for every service, typed with the reply that tools expect. */
 type Handlers = {
   readonly [Service in Handled]: (request: JsonRequest) => Promise<OperatorReplies[Service]>;
 };
@@ -61,9 +66,10 @@ const WORKER_STATES: readonly WorkerState[] = ["active", "draining", "disabled"]
 const STORAGE_STATES: readonly StorageState[] = ["read-write", "read-only", "gone"];
 
 /**
- * The calls that tools make, on any node, with JSON in both directions.
+ * Handles the calls that tools make, on any node, with JSON requests and responses.
  *
- * All of them read and write documents; the controller and the groups' leaders then act on these.
+ * The handlers read and write metadata documents. The controller and the groups' leaders then act
+ * on those documents.
  */
 export class OperatorServices {
   readonly #options: OperatorOptions;
@@ -115,7 +121,10 @@ export class OperatorServices {
     }
   }
 
-  /** Everything at a glance: nodes with their reports, the table, the metadata group. */
+  /**
+   * Returns the cluster's overall status: nodes with their reports, partitions and the metadata
+   * group.
+   */
   async #status(): Promise<StatusReply> {
     const { cluster, clusterName, describeProgram } = this.#options;
     const reports = await collectReports(cluster);
@@ -143,7 +152,7 @@ export class OperatorServices {
   async #listNodes(): Promise<OperatorReplies["nodes.list"]> {
     const { cluster } = this.#options;
     const reports = await collectReports(cluster);
-    // What this node knows: the list is needed most when there is no majority to ask.
+    // Read the local copy, since the list is needed most when no majority is available.
     const document = await cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
     const table = document && decodePartitionTable(document.contents, document.version);
     return {
@@ -175,7 +184,8 @@ export class OperatorServices {
       return withNode(document, { ...record, workerState: "disabled" });
     });
     await this.#untilVoteless(nodeId);
-    // Before it was disabled, or after that was taken back, it may have been given replicas.
+    // Check again: the node may have been given replicas before it was disabled, or after it was
+    // enabled again.
     await this.#requireEmpty(nodeId);
     await this.#editNodes((document) => {
       if (nodeIn(document, nodeId).workerState === "disabled") return withoutNode(document, nodeId);
@@ -194,7 +204,10 @@ export class OperatorServices {
     );
   }
 
-  /** A node that went with its vote on the metadata could leave too few for any further change. */
+  /**
+   * Waits until a node no longer votes on the metadata. Removing a voter could leave too few voters
+   * for any further change.
+   */
   async #untilVoteless(nodeId: number): Promise<void> {
     const { cluster, scheduler } = this.#options;
     for (let i = 0; i < VOTE_CHECKS_MAX; i++) {
@@ -240,7 +253,10 @@ export class OperatorServices {
     return tableOf(await this.#options.cluster.metadata.getLatest(PARTITION_TABLE_DOCUMENT));
   }
 
-  /** A document: own formats as values, others as base64. */
+  /**
+   * Returns a document as base64. The nodes document and the partition table are also returned
+   * decoded.
+   */
   async #getMetadata(request: JsonRequest): Promise<DocumentReply> {
     const name = textOf(request, "name");
     if (this.#options.secretDocuments?.includes(name)) {
@@ -257,7 +273,7 @@ export class OperatorServices {
     return { name, version, base64, value };
   }
 
-  /** Replaces a document by bytes, or by a value of one of the formats that are known here. */
+  /** Replaces a document with the given bytes, or with the encoding of the given value. */
   async #putMetadata(request: JsonRequest): Promise<OperatorReplies["metadata.put"]> {
     const { metadata } = this.#options.cluster;
     const name = textOf(request, "name");
@@ -295,7 +311,10 @@ function nodeIn(document: NodesDocument, nodeId: number): NodeRecord {
   return record;
 }
 
-/** What a document is to hold; a value that does not survive the way there and back is refused. */
+/**
+ * Returns the contents that a request gives for a document. For the cluster's own documents, it
+ * refuses a value that is not valid in their format.
+ */
 function contentsOf(name: string, request: JsonRequest): Uint8Array {
   const { value } = request;
   if (value === undefined) return Buffer.from(textOf(request, "base64"), "base64");

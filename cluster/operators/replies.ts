@@ -1,9 +1,10 @@
 /**
- * What the services of operators answer, in JSON: nodes promise it, commands go by it. Types only,
- * so that a command starts without the cluster.
+ * The JSON responses of the operator services: the contract between nodes and commands. This file
+ * has only types, so that a command starts without loading the cluster's code.
  *
- * Both may be of different builds. What one does not know it ignores, and what an earlier build
- * leaves out is optional here, with what its absence means.
+ * Node and command may be of different versions. Each ignores the fields that it does not know. A
+ * field that an earlier version omits is optional here, and its comment says what its absence
+ * means.
  */
 import type { NodeInfo } from "../membership/membership.ts";
 import type {
@@ -14,7 +15,7 @@ import type {
 import type { NodeReport, ReplicaReport } from "../placement/node-report.ts";
 import type { Replication } from "../placement/replication.ts";
 
-/** Every service and its answer. */
+/** The response type of every service. */
 export interface OperatorReplies {
   readonly "cluster.provision": ProvisionReply;
   readonly "cluster.status": StatusReply;
@@ -37,17 +38,17 @@ export interface OperatorReplies {
   readonly "metadata.list": { readonly names: readonly string[] };
 }
 
-/** The settings of a new cluster, and its identity unless that was only asked for. */
+/** The settings of a new cluster, and its identity unless the request was a dry run. */
 export interface ProvisionReply {
   readonly settings: ProvisionedSettings;
   readonly nodeId?: number;
   readonly clusterFingerprint?: string;
 }
 
-/** What came of letting nodes write a newer format. */
+/** The result of letting nodes write a newer format. */
 export interface ReleasedFormatReply {
   readonly format: number;
-  /** Format before; the same if there was nothing to release. */
+  /** The format before the call. It equals `format` if nothing changed. */
   readonly previousFormat: number;
 }
 
@@ -55,17 +56,17 @@ export interface ReleasedFormatReply {
 export type NodeReply = NodeInfo;
 
 export interface StatusNodeReply extends NodeReply {
-  /** Missing when the node did not answer. */
+  /** Missing if the node did not respond. */
   readonly report?: NodeReport | undefined;
 }
 
 export interface ListedNodeReply extends NodeReply {
   readonly uptimeMs?: number | undefined;
-  /** State of its disk. */
+  /** State of the node's disk. */
   readonly storage?: string | undefined;
   readonly isStopping: boolean;
   readonly leaders?: number | undefined;
-  /** Replicas that the partition table places there, leaving ones included. */
+  /** Replicas that the partition table places on the node, including leaving ones. */
   readonly replicas: number;
 }
 
@@ -80,12 +81,12 @@ export interface ReplicaPlace {
   readonly nodeId: number;
 }
 
-/** A replica that the partition table knows; what its node reports, if it does. */
+/** A replica from the partition table, with its node's report if there is one. */
 export interface MemberReply extends Partial<ReplicaReport>, ReplicaPlace {
   readonly replicaId: number;
 }
 
-/** One partition: what the table says, and what is reported. */
+/** One partition: its entry in the partition table, and the state that its replicas report. */
 export interface PartitionReply {
   readonly partitionId: number;
   readonly startKey: string;
@@ -106,7 +107,7 @@ export interface PartitionReply {
 /** All partitions, and the nodes that they are on. */
 export interface PartitionsReply {
   readonly partitions: readonly PartitionReply[];
-  /** Missing from builds that do not tell the names here. */
+  /** Missing from versions that do not send the node names. */
   readonly nodes?: readonly Pick<NodeReply, "nodeId" | "nodeName">[];
 }
 
@@ -116,27 +117,27 @@ export interface ChangedPartitionReply {
   readonly version: number;
 }
 
-/** A leadership that moves. */
+/** A leadership transfer that has been started. */
 export interface TransferReply {
   readonly partitionId: number;
   readonly fromNode: number;
   readonly toNode: number;
 }
 
-/** A replica that is left of a partition, and how far its log goes. */
+/** A surviving replica of a partition, and the end of its log. */
 export interface SurvivorReply extends ReplicaPlace {
   readonly lastTerm: number;
   readonly lastIndex: number;
 }
 
-/** The survivors of a partition, and the one that goes on alone. */
+/** The survivors of a partition, and the replica that continues alone. */
 export interface RecoverReply {
   readonly partitionId: number;
   readonly survivors: readonly SurvivorReply[];
   readonly recoveredFrom: SurvivorReply;
 }
 
-/** Everything at a glance. */
+/** The overall status of the cluster. */
 export interface StatusReply {
   readonly clusterName: string;
   readonly clusterFingerprint: string;
@@ -152,7 +153,10 @@ export interface StatusReply {
       }
     | undefined;
   readonly partitions: readonly PartitionReply[];
-  /** Stored format in which the nodes write; missing from builds that write the first only. */
+  /**
+   * The storage format in which the nodes write. Missing from versions that write only
+   * `FIRST_FORMAT`.
+   */
   readonly format?: number;
 }
 
@@ -161,18 +165,18 @@ export interface ConfigReply {
   readonly version: number;
   readonly partitionCount: number;
   readonly replication: Replication;
-  /** What is lost with so few nodes, in words. */
+  /** A message that describes which guarantees are lost with so few nodes. */
   readonly weakness?: string | undefined;
 }
 
-/** Settings as they were changed. */
+/** The cluster's settings after a change. */
 export type ChangedConfigReply = Omit<ConfigReply, "partitionCount">;
 
 export interface DocumentReply {
   readonly name: string;
-  /** 0 when there is none. */
+  /** 0 if the document does not exist. */
   readonly version: number;
   readonly base64?: string;
-  /** The contents, where the node can decode them. */
+  /** The decoded contents, if the node can decode them. */
   readonly value?: unknown;
 }

@@ -1,13 +1,13 @@
-/** What is left of a partition, as the nodes report it. */
+/** Finds the surviving replicas of a partition in the nodes' reports. */
 import type { NodeReport, ReplicaReport } from "../placement/node-report.ts";
 import { allReplicas, type PartitionPlacement } from "../placement/placement-table.ts";
 
-/** A replica that is left, as its node reports it. */
+/** A surviving replica, as its node reports it. */
 export interface Survivor extends ReplicaReport {
   readonly nodeId: number;
 }
 
-/** Replicas that answer. */
+/** Returns the partition's replicas that their nodes report as running. */
 export function replicasOf(
   partition: PartitionPlacement,
   reports: readonly NodeReport[],
@@ -23,13 +23,13 @@ export function replicasOf(
 }
 
 /**
- * Those that may go on, the one with the most to tell first. One that was about to join and knows
- * of no members has nothing yet.
+ * Returns the replicas that could continue alone, with the newest log first. It leaves out replicas
+ * that were about to join and know no members, since they have no data yet.
  */
 export function survivorsAmong(answering: readonly Survivor[]): Survivor[] {
   const found = answering.filter((replica) => membersOf(replica).length > 0);
-  // As in an election: of all logs that survive, only the newest has all that was committed. A
-  // longer one of an older term may be the rest of a leader that had been cut off.
+  // Compare as in an election: of the surviving logs, only the newest has everything that was
+  // committed. A longer log of an older term may come from a leader that was cut off.
   return found.sort(
     (left, right) =>
       right.lastTerm - left.lastTerm ||
@@ -38,7 +38,9 @@ export function survivorsAmong(answering: readonly Survivor[]): Survivor[] {
   );
 }
 
-/** Whether the members that a replica goes by can elect a leader without those that are lost. */
+/**
+ * Whether the survivors are a quorum of a replica's membership, so that they can elect a leader.
+ */
 export function hasMajority(
   { voters, votersOutgoing }: Survivor,
   survivors: readonly Survivor[],
@@ -49,7 +51,7 @@ export function hasMajority(
     .every((half) => half.filter(isLiving).length > half.length / 2);
 }
 
-/** All voters, those of a change under way included. */
+/** Returns all voters, including the outgoing voters of a change in progress. */
 export function membersOf({ voters, votersOutgoing }: ReplicaReport): readonly number[] {
   return [...new Set([...voters, ...votersOutgoing])];
 }

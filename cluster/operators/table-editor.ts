@@ -14,7 +14,7 @@ import {
 } from "../placement/placement-table.ts";
 import type { ChangedPartitionReply } from "./replies.ts";
 
-/** What an operator's call asks for, before it is checked. */
+/** The JSON body of an operator's call, before it is validated. */
 export type JsonRequest = Readonly<Record<string, unknown>>;
 
 /** The partition table as this node has applied it. */
@@ -42,7 +42,7 @@ export function editTable(
   });
 }
 
-/** Changes one partition; resolves with what tools are told. */
+/** Changes one partition. Resolves with the reply for tools. */
 export async function editPartition(
   metadata: Metadata,
   partitionId: number,
@@ -69,7 +69,7 @@ export function checkHolds({ partitionId, replicas }: PartitionPlacement, nodeId
   );
 }
 
-/** A field that is a whole number. */
+/** Reads a field that must be a non-negative integer. */
 export function idOf(request: JsonRequest, name: string): number {
   const value = request[name];
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;

@@ -1,8 +1,8 @@
 /**
- * Which partition owns a key, and which nodes hold a partition.
+ * Maps keys to partitions, and partitions to the nodes that hold them.
  *
- * Pure: computes over values it is given. It does not know who leads, who is alive, or where the
- * table is stored. The caller gives unsigned 64-bit keys.
+ * This module is pure. It has no information about leaders or liveness, and does not store the
+ * table. Callers pass keys as unsigned 64-bit numbers.
  */
 export {
   equalKeyRange,

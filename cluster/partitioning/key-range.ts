@@ -6,7 +6,10 @@ export interface PartitionKeyRange {
   readonly end: bigint;
 }
 
-/** Most partitions of one cluster: keeps the arithmetic below within safe integers. */
+/**
+ * The maximum number of partitions in a cluster. It keeps the arithmetic in this file within safe
+ * integers.
+ */
 export const PARTITION_COUNT_MAX = 65_535;
 
 const KEY_SPACE_BITS = 64n;
@@ -27,7 +30,10 @@ export function equalPartitionOf(key: bigint, count: number): number {
   return Number((key * BigInt(count)) >> KEY_SPACE_BITS);
 }
 
-/** As `equalPartitionOf`, from the two 32-bit halves of the key; allocates nothing. */
+/**
+ * Computes the same index as `equalPartitionOf` from the key's two 32-bit halves, without
+ * allocating.
+ */
 export function equalPartitionOfHalves(high: number, low: number, count: number): number {
   const carry = Math.floor((low * count) / 2 ** 32);
   return Math.floor((high * count + carry) / 2 ** 32);

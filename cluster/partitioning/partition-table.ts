@@ -12,7 +12,7 @@ export interface PartitionReplica {
   readonly nodeId: number;
 }
 
-/** One partition: which keys it owns and where it lives. */
+/** A partition's key range and replicas. */
 export interface PartitionDescriptor {
   readonly partitionId: number;
   readonly keys: PartitionKeyRange;
@@ -21,9 +21,9 @@ export interface PartitionDescriptor {
 
 /** Immutable map from key range to partition to replicas; a change makes a new version. */
 export class PartitionTable {
-  /** Version of the metadata document it came from. */
+  /** The version of the metadata document that this table was read from. */
   readonly version: number;
-  /** By ascending key range. */
+  /** The partitions, sorted by ascending key range. */
   readonly partitions: readonly PartitionDescriptor[];
   readonly #byId: ReadonlyMap<number, PartitionDescriptor>;
   readonly #isEqual: boolean;
@@ -57,7 +57,10 @@ export class PartitionTable {
     return this.#searchByKey(key);
   }
 
-  /** As `partitionIdOf`, from the two unsigned 32-bit halves of the key; allocates nothing. */
+  /**
+   * Returns the id of the partition that owns a key given as two unsigned 32-bit halves. Does not
+   * allocate when the ranges are equal.
+   */
   partitionIdOfHalves(high: number, low: number): number {
     if (this.#isEqual) return equalPartitionOfHalves(high, low, this.partitions.length);
     return this.#searchByKey((BigInt(high) << 32n) | BigInt(low));

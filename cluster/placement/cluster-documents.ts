@@ -5,18 +5,18 @@ import { decodePartitionTable, PARTITION_TABLE_DOCUMENT } from "./partition-tabl
 import { type PlacementTable, routingTableOf } from "./placement-table.ts";
 import { ReplicaPlaces } from "./replica-places.ts";
 
-/** Listeners for changes. */
+/** Receives changes of the nodes document and the partition table. */
 export interface DocumentListener {
   onNodes(nodes: NodesDocument): void;
-  /** Called for every table but the first, which `follow` waits for. */
+  /** Called for every partition table except the first, which `follow` waits for. */
   onTable(table: PlacementTable): void;
-  /** Called after every change of either. */
+  /** Called after every change of the nodes document or the partition table. */
   onChange(): void;
 }
 
-/** The two documents that describe the cluster, as this node has applied them. */
+/** This node's current copy of the nodes document and the partition table. */
 export class ClusterDocuments {
-  /** Where replicas are, from the newest table. */
+  /** The node of each replica, according to the newest partition table. */
   readonly places = new ReplicaPlaces();
   readonly #listener: DocumentListener;
   readonly #tableListeners = new Set<(table: PartitionTable) => void>();
@@ -37,7 +37,7 @@ export class ClusterDocuments {
     return this.#placement;
   }
 
-  /** The table as routing sees it. */
+  /** The partition table in the form that routing uses. */
   get table(): PartitionTable | undefined {
     return this.#table;
   }
@@ -48,7 +48,7 @@ export class ClusterDocuments {
     return () => this.#tableListeners.delete(listener);
   }
 
-  /** Follows the documents from now on; resolves when both are known. */
+  /** Starts watching both documents, and resolves once both have been received. */
   follow(metadata: Metadata): Promise<void> {
     return new Promise((resolve) => {
       const look = () => {

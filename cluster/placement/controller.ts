@@ -27,22 +27,24 @@ import {
 import { type PlacementTable, routingTableOf } from "./placement-table.ts";
 import type { LeaderTransfer } from "./plan-leaders.ts";
 
-/** Service that makes a leader hand a partition over. */
+/** The node-to-node service that makes a partition's leader transfer its leadership. */
 export const TRANSFER_SERVICE = "cluster.transfer-leader";
 
 /** Service that makes a replica the only member of its group. */
 export const RECOVER_ALONE_SERVICE = "cluster.recover-alone";
 
-/** How often the controller looks, and what it then does. */
+/** The placement settings, plus the intervals between the controller's rounds. */
 export interface ControllerSettings extends PlacementSettings {
   readonly roundMs: number;
-  /** Milliseconds between rounds while something changes. */
+  /** Milliseconds between rounds shortly after the controller has changed the table. */
   readonly busyRoundMs: number;
-  /** Zero turns balancing off. */
+  /** Milliseconds between attempts to balance leaders across nodes. Zero disables balancing. */
   readonly leaderBalanceIntervalMs: number;
 }
 
-/** What the controller needs; it runs on every node and works where metadata is led. */
+/**
+ * Dependencies of the controller, which runs on every node but acts only on the metadata leader.
+ */
 export interface ControllerOptions {
   readonly metadata: Metadata;
   readonly membership: Membership;
@@ -57,21 +59,34 @@ export interface ControllerOptions {
 
 /** A node that does not report within this time is left out of the round. */
 const REPORT_TIMEOUT_MS = 1_000;
-/** Longer than a connection takes to come back, shorter than anybody waits to start a node. */
+/**
+ * A node counts as certainly dead after this time. It is longer than a reconnect takes, and shorter
+ * than an operator would wait for a node to start.
+ */
 const SURELY_DEAD_MS = 2_000;
-/** After the first table leaders are wherever elections put them: they are spread at once. */
+/**
+ * Leaders are balanced in every round for this long after the first table is written, because the
+ * first elections place them arbitrarily.
+ */
 const SPREADING_MS = 15_000;
-/** Rounds in a row that change nothing, after which they come less often: news interrupt them. */
+/**
+ * After this many rounds in a row without a change, the interval between rounds grows by
+ * `QUIET_FACTOR`. `poke` resets the count.
+ */
 const QUIET_ROUNDS = 10;
 const QUIET_FACTOR = 4;
-/** Rounds in a row at short intervals after a change: what follows from it is soon to be done. */
+/**
+ * The number of rounds that use the short interval after a change, since a change usually needs
+ * follow-up steps soon.
+ */
 const EAGER_ROUNDS = 10;
 
 /**
- * Edits the partition table: asks all nodes how they are doing, decides, writes.
+ * Maintains the partition table and balances leaders. In each round it collects reports from all
+ * live nodes, calls `decide`, writes the changed documents and requests leadership transfers.
  *
- * Everything that it knows comes from documents and reports, so any node can take over; a write of
- * a controller that has been overtaken fails on the document's version.
+ * Only the metadata leader acts. All input comes from documents and reports, so any node can take
+ * over. A write by a deposed controller fails the document's version check.
  */
 export class PlacementController {
   readonly #options: ControllerOptions;
@@ -91,33 +106,39 @@ export class PlacementController {
     this.#health = new NodeHealthLog(options.clock);
   }
 
-  /** Starts working, now and then, as long as this node leads the metadata group. */
+  /** Starts the periodic rounds. A round acts only while this node leads the metadata group. */
   start(): void {
     this.#schedule(0);
   }
 
-  /** Looks soon: something has changed. */
+  /** Runs a round as soon as possible, because something has changed. */
   poke(): void {
     this.#quietRounds = 0;
     if (this.#isRunning) this.#isPoked = true;
     else this.#schedule(0);
   }
 
-  /** Spreads leaders with the next round, whatever the interval. */
+  /** Balances leaders in the next round, without waiting for the balancing interval. */
   balanceNow(): void {
     this.#balancedAtMs = Number.NEGATIVE_INFINITY;
     this.poke();
   }
 
-  /** True once this node leads the metadata group and has seen another one dead for a while. */
+  /**
+   * True if this node leads the metadata group and has seen the given node dead for at least
+   * `SURELY_DEAD_MS`.
+   */
   isSurelyDead(nodeId: number): boolean {
-    // Quiet rounds are seconds apart, and a node that asks for its name gives up before long.
+    // Refresh liveness here: quiet rounds are seconds apart, and a joining node that requests the
+    // dead node's name gives up soon.
     this.#health.observe(this.#options.membership.nodes());
     const { isAlive, sinceMs } = this.#health.of(nodeId);
     return this.#ledSinceMs !== undefined && !isAlive && sinceMs >= SURELY_DEAD_MS;
   }
 
-  /** True if the node is given up: an operator said so, or it is dead for too long. */
+  /**
+   * True if an operator has marked the node as gone, or it has been dead for `replicaDeadAfterMs`.
+   */
   isGone(record: NodeRecord): boolean {
     const { settings } = this.#options;
     return placementNode(record, { health: (nodeId) => this.#health.of(nodeId), settings }).isGone;
@@ -155,6 +176,7 @@ export class PlacementController {
     this.#schedule(this.#isPoked ? 0 : pauseMs);
   }
 
+  /** Runs one round, and returns true if it has changed the partition table. */
   async #round(): Promise<boolean> {
     const { metadata, membership, clock, settings } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -208,7 +230,8 @@ export class PlacementController {
   }
 
   async #writeTable(table: PlacementTable): Promise<void> {
-    // Checks that every key has an owner before anybody relies on it.
+    // Building the routing table asserts that every key has a partition, before the table is
+    // stored.
     routingTableOf(table);
     const contents = encodePartitionTable(table);
     await this.#options.metadata.put(PARTITION_TABLE_DOCUMENT, contents, table.version);
@@ -228,7 +251,7 @@ export class PlacementController {
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Asks all living nodes how they are doing; those that do not answer in time are left out. */
+/** Requests a report from every live node. Nodes that do not respond in time are left out. */
 export function collectReports({
   membership,
   calls,
@@ -240,7 +263,7 @@ export function collectReports({
   );
 }
 
-/** Asks some nodes how they are doing; those that do not answer in time are left out. */
+/** Requests a report from each given node. Nodes that do not respond in time are left out. */
 export async function reportsOf(
   calls: NodeCalls,
   nodeIds: readonly number[],

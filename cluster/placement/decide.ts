@@ -20,25 +20,27 @@ import { allReplicas, nodeOfReplica, type PlacementTable } from "./placement-tab
 import { type LeaderTransfer, type LedPartition, planLeaderTransfers } from "./plan-leaders.ts";
 import { planPlacement } from "./plan-placement.ts";
 
-/** What the controller knows about the liveness of one node. */
+/** The liveness of one node, as the controller has observed it. */
 export interface NodeHealth {
   readonly isAlive: boolean;
-  /** Milliseconds that it has been dead, or alive since it came back; large when always so. */
+  /** Milliseconds since the node died or came back. Infinite if it has always been seen alive. */
   readonly sinceMs: number;
 }
 
-/** Times and bounds of placement. */
+/** Timeouts and bounds for replica and leader placement. */
 export interface PlacementSettings {
-  /** A node that is dead for so long has its replicas replaced. */
+  /** The replicas of a node are replaced once it has been dead for this long. */
   readonly replicaDeadAfterMs: number;
-  /** A node that came back gets no leaders for so long. */
+  /** Balancing gives no leaders to a node for this long after it comes back. */
   readonly returnCooldownMs: number;
   readonly changesPerNodeMax: number;
-  /** How long the first table waits for expected nodes. */
+  /**
+   * The maximum time to wait for the expected nodes before the first partition table is planned.
+   */
   readonly provisionWaitMs: number;
 }
 
-/** What the controller decides from: documents, reports and liveness. */
+/** The documents, node reports and liveness that `decide` works from. */
 export interface ControllerInput {
   readonly nodes: NodesDocument;
   readonly table: PlacementTable | undefined;
@@ -47,11 +49,14 @@ export interface ControllerInput {
   readonly settings: PlacementSettings;
   /** Milliseconds that this node has led the metadata group. */
   readonly ledForMs: number;
-  /** True when it is time to spread leaders. */
+  /** True if this round should balance leaders across nodes. */
   readonly isBalancing: boolean;
 }
 
-/** What is to be written and asked for; each part is left out when it stays as it is. */
+/**
+ * The documents to write and the leadership transfers to request. An unchanged document is
+ * `undefined`.
+ */
 export interface ControllerDecision {
   readonly table: PlacementTable | undefined;
   readonly nodes: NodesDocument | undefined;
@@ -88,7 +93,7 @@ export function decide(input: ControllerInput): ControllerDecision {
   };
 }
 
-/** A node as placement sees it now. */
+/** Combines a node's record with its current liveness into the form that the planners use. */
 export function placementNode(
   record: NodeRecord,
   { health, settings }: Pick<ControllerInput, "health" | "settings">,
@@ -104,7 +109,10 @@ export function placementNode(
   };
 }
 
-/** The first table, once the nodes it is to spread over are there or have been waited for. */
+/**
+ * Plans the first partition table, once the expected nodes have joined or the wait for them has
+ * timed out.
+ */
 function planFirstTable(input: ControllerInput): PlacementTable | undefined {
   const { nodes: document, settings, ledForMs } = input;
   const { partitionCount, nodeCopies, zoneCopies, expectedNodes } = document.settings;
@@ -119,7 +127,10 @@ function planFirstTable(input: ControllerInput): PlacementTable | undefined {
   });
 }
 
-/** Nodes that were replaced are forgotten when nothing of them is left. */
+/**
+ * Returns the nodes document without the nodes that are marked gone and hold neither a replica nor
+ * a metadata vote. Returns `undefined` if there are no such nodes.
+ */
 function withoutEmptyGoneNodes(
   { nodes: document, reports }: ControllerInput,
   table: PlacementTable,
@@ -135,13 +146,18 @@ function withoutEmptyGoneNodes(
   return next === document ? undefined : next;
 }
 
+/**
+ * Plans leadership transfers. A follower is a candidate if it is a caught-up voter that stays in
+ * the partition, on a live node that can lead.
+ */
 function planTransfers(
   input: ControllerInput,
   table: PlacementTable,
   leaders: ReadonlyMap<number, LeaderReport>,
 ): readonly LeaderTransfer[] {
-  // Those that stop or cannot write give their leaders away by themselves. A node that
-  // has not reported may have died since its health was looked at: its keys would wait for it.
+  // Nodes that are stopping or cannot write transfer their leaderships away themselves, so they are
+  // not targets. Neither is a node that sent no report: it may have died since the last liveness
+  // check, and the partition's keys would wait for it.
   const fit = new Set(input.reports.filter(canLead).map(({ nodeId }) => nodeId));
   const partitions: LedPartition[] = [];
   for (const partition of table.partitions) {

@@ -1,11 +1,11 @@
 import { isSameSet } from "#base/same-set";
 import { type ConfChange, type ConfChangeOperation, EMPTY_BYTES } from "#raft";
 
-/** What a leader knows about another member. */
+/** The replication progress of a group member, as the leader tracks it. */
 export interface MemberProgress {
   readonly replicaId: number;
   readonly match: number;
-  /** Heard from within the last election timeout. */
+  /** True if the member's node is alive and the leader is streaming entries to it. */
   readonly isActive: boolean;
 }
 
@@ -14,34 +14,36 @@ export interface GroupView {
   readonly ownReplica: number;
   readonly voters: readonly number[];
   readonly learners: readonly number[];
-  /** Two majorities decide: a change is being carried out. */
+  /** True during a membership change that uses joint consensus, which needs two majorities. */
   readonly isJoint: boolean;
   readonly isTransferring: boolean;
   readonly commit: number;
-  /** All members, this one included. */
+  /** The progress of all members, including the leader. */
   readonly progress: readonly MemberProgress[];
 }
 
-/** What a leader does next to make its group what it is to be. */
+/** A leader's next step toward the target membership of its group. */
 export type GroupStep =
   | { readonly kind: "none" }
-  /** Something is under way, or a member has to catch up: look again soon. */
+  /** A change or transfer is in progress, or a member has to catch up. Check again soon. */
   | { readonly kind: "wait" }
   | { readonly kind: "change"; readonly change: ConfChange }
   | { readonly kind: "transfer"; readonly replicaId: number };
 
-/** A learner that is so many entries behind is a voter as good as any other. */
+/** A member counts as caught up if it is at most this many entries behind the commit index. */
 export const CAUGHT_UP_ENTRIES = 1000;
 
 const NONE: GroupStep = Object.freeze({ kind: "none" });
 const WAIT: GroupStep = Object.freeze({ kind: "wait" });
 
 /**
- * The next step from the present members to exactly `target` as voters and `learners`.
+ * Returns the next step from the current membership to exactly `target` as voters and `learners` as
+ * learners.
  *
- * Newcomers are learners first and catch up; then one joint change brings in all of them and takes
- * out the others. A leader that is to go brings the newcomers in, hands over, and is taken out by
- * its successor. Nothing is taken out before a majority of what stays has caught up.
+ * New members join as learners and catch up. Then one joint change promotes all of them and removes
+ * the members that are leaving. If the leader itself is leaving, it promotes the new members and
+ * transfers leadership, and its successor removes it. No member is removed before a majority of
+ * `target` has caught up.
  */
 export function nextGroupStep(
   target: readonly number[],
@@ -66,7 +68,7 @@ export function nextGroupStep(
   return change(operations(target, learners, view));
 }
 
-/** Whether a step takes a voter out of the group, whose log is destroyed afterwards. */
+/** True if the step removes a voter from the group. That voter's log is destroyed afterwards. */
 export function removesVoter(step: GroupStep, { voters }: GroupView): boolean {
   const operations = step.kind === "change" ? step.change.operations : [];
   return operations.some(({ kind, nodeId }) => kind === "remove" && voters.includes(nodeId));
@@ -108,7 +110,7 @@ function isReached(
   );
 }
 
-/** The living voter of `target` with the longest log. */
+/** Returns the active voter in `target` that has the longest log. */
 function bestSuccessor(target: readonly number[], view: GroupView): number | undefined {
   return view.progress
     .filter(

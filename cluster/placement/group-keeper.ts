@@ -8,28 +8,40 @@ import { type GroupView, nextGroupStep, removesVoter } from "./group-change.ts";
 export interface GroupTarget {
   readonly voters: readonly number[];
   readonly learners: readonly number[];
-  /** Differs whenever the target does. */
+  /** Changes whenever the target voters or learners change. */
   readonly version: string;
 }
 
 export interface GroupKeeperOptions {
-  /** Replicas of this node, the metadata group's included. */
+  /** Returns this node's replicas, including the replica of the metadata group. */
   replicas(): readonly Replica[];
-  /** What a group is to be; `undefined` when that cannot be said yet, and is asked again soon. */
+  /**
+   * Returns a group's target membership, or `undefined` if it cannot be determined yet. In that
+   * case it is called again soon.
+   */
   targetOf(status: ReplicaStatus): GroupTarget | undefined;
-  /** Version of that target, where it does not depend on the state of the group. */
+  /**
+   * Returns the version of a group's target, or `undefined` if the target depends on the group's
+   * state.
+   */
   versionOf(group: number): string | undefined;
   isAlive(nodeId: number): boolean;
-  /** True once the replica on another node could lead: it has its state, and knows of its vote. */
+  /**
+   * True if the replica on another node can lead: it is not restoring a snapshot, and its own
+   * configuration lists it as a voter.
+   */
   mayLead(group: number, nodeId: number): Promise<boolean>;
-  /** False while a voter that is to be removed may be the last one with entries that are needed. */
+  /**
+   * False while a voter that is about to be removed may hold the last copy of entries that are
+   * still needed.
+   */
   mayShrink(group: number, change: string): boolean;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
 }
 
-/** What was last done for a group, so that it is not done twice while it takes effect. */
+/** The last step taken for a group, kept so that the step is not repeated while it takes effect. */
 interface GroupProgress {
   readonly term: number;
   readonly settledVersion: string | undefined;
@@ -37,16 +49,22 @@ interface GroupProgress {
 }
 
 const BUSY_MS = 100;
-/** Looks in a row at short intervals after news: this node may be handed a group meanwhile. */
+/**
+ * The number of checks that use the short interval after `poke`, because this node may become the
+ * leader of a group in that time.
+ */
 const EAGER_LOOKS = 20;
-/** Something that was asked for and has not shown within this time is asked for again. */
+/**
+ * A membership change or transfer that has not taken effect within this time is requested again.
+ */
 const REPEAT_MS = 2_000;
 
 /**
- * Leads the groups that this node leads to the members they are to have.
+ * Moves each Raft group that this node leads toward its target membership, one `nextGroupStep` at a
+ * time.
  *
- * Only a group's leader changes its members, so no other node has to agree: without leadership a
- * change is refused by the group itself.
+ * This needs no coordination with other nodes: only a group's leader changes its members, and the
+ * group refuses a change from any other replica.
  */
 export class GroupKeeper {
   readonly #options: GroupKeeperOptions;
@@ -59,7 +77,7 @@ export class GroupKeeper {
     this.#options = options;
   }
 
-  /** Looks now, and from then on at intervals. */
+  /** Checks all groups immediately, and periodically after that. */
   poke(): void {
     this.#eagerLooks = EAGER_LOOKS;
     this.#schedule(0);
@@ -83,14 +101,17 @@ export class GroupKeeper {
     });
   }
 
-  /** Does the next thing for one group; true when it is not what it is to be yet. */
+  /**
+   * Takes the next step for one group. Returns true if the group has not reached its target yet.
+   */
   #keep(replica: Replica): boolean {
     if (!replica.isLeader || replica.isStopped) return false;
     const { group, term } = replica;
     const known = this.#progress.get(group);
     const progress = known?.term === term ? known : undefined;
     const settled = progress?.settledVersion;
-    // Most of the time, and cheaper than asking for the state of the group.
+    // Fast path: the target is usually unchanged, and comparing versions is cheaper than reading
+    // the group's status.
     if (settled !== undefined && settled === this.#options.versionOf(group)) return false;
     const status = replica.status();
     const target = this.#options.targetOf(status);
@@ -119,7 +140,10 @@ export class GroupKeeper {
     return true;
   }
 
-  /** Nothing is accepted during a hand-over, and an impossible one takes a second to fail. */
+  /**
+   * Transfers leadership, after checking that the target can lead. The group accepts no proposals
+   * during a transfer, and an impossible transfer takes a second to fail.
+   */
   async #transfer(replica: Replica, replicaId: number): Promise<void> {
     const { group, term } = replica;
     const nodeId = replica.nodeOf(replicaId);

@@ -4,7 +4,7 @@ import { chooseNodes, machineCount, NodeLoads, type PlacementNode } from "./node
 import type { PartitionPlacement, PlacementTable } from "./placement-table.ts";
 import { type Replication, voterCountFor } from "./replication.ts";
 
-/** What a new cluster starts from. */
+/** The input for planning the first partition table of a new cluster. */
 export interface InitialPlacement {
   readonly partitionCount: number;
   readonly nodes: readonly PlacementNode[];
@@ -23,7 +23,8 @@ export function planInitialTable(input: InitialPlacement): PlacementTable {
     const rotation = partitionId;
     const nodes = chooseNodes({ count, candidates, taken: [], loads, rotation });
     for (const node of nodes) loads.add(node, 1);
-    // The first replica of a node may carry its id; later ones get fresh ids, never used before.
+    // Initial replicas use their node's id as replica id. Later replicas get ids that were never
+    // used.
     const replicas = nodes.map(({ nodeId }) => ({ replicaId: nodeId, nodeId }));
     const initialVoters = replicas.map(({ replicaId }) => replicaId);
     partitions.push({

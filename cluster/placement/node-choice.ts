@@ -2,16 +2,21 @@ export interface PlacementNode {
   readonly nodeId: number;
   /** Failure domain; nodes without one share the empty zone. */
   readonly zone: string;
-  /** Machine that it runs on; a partition has one replica there. */
+  /** The machine that the node runs on. A partition has at most one replica per machine. */
   readonly machine: string;
-  /** May hold replicas: has the roles, and an operator has not closed it. */
+  /**
+   * True if the node may hold replicas: it has the required roles, and no operator has excluded it.
+   */
   readonly isEligible: boolean;
   readonly isAlive: boolean;
-  /** Dead for so long, or given up by an operator, that its replicas are replaced. */
+  /**
+   * True if the node's replicas must be replaced, because it has been dead for too long or an
+   * operator has marked it as gone.
+   */
   readonly isGone: boolean;
 }
 
-/** Replicas per node, or per machine: what keeps them equally full. */
+/** Counts replicas per node, machine or zone, so that placement can balance them. */
 export class Loads<Place extends number | string> {
   readonly #counts = new Map<Place, number>();
 
@@ -24,7 +29,7 @@ export class Loads<Place extends number | string> {
   }
 }
 
-/** Replicas of every node, and of every machine. */
+/** The number of replicas on each node and on each machine. */
 export class NodeLoads {
   readonly #nodes = new Loads<number>();
   readonly #machines = new Loads<string>();
@@ -38,14 +43,20 @@ export class NodeLoads {
     return this.#nodes.of(nodeId);
   }
 
-  /** How much fuller one node is than another; between equals, how much fuller its machine is. */
+  /**
+   * Compares two nodes by replica count, and breaks ties by the counts of their machines. The
+   * result is positive if `left` has more.
+   */
   compare(left: PlacementNode, right: PlacementNode): number {
     const byNode = this.of(left) - this.of(right);
     if (byNode !== 0) return byNode;
     return this.#machines.of(left.machine) - this.#machines.of(right.machine);
   }
 
-  /** True if a replica that moves from one node to the other makes both equally full, or nearer. */
+  /**
+   * True if moving one replica improves the balance between the two nodes, or else keeps it and
+   * improves the balance between their machines.
+   */
   isWorthMoving(from: PlacementNode, to: PlacementNode): boolean {
     const difference = this.of(from) - this.of(to);
     if (difference !== 1) return difference > 1;
@@ -53,25 +64,28 @@ export class NodeLoads {
   }
 }
 
-/** Machines that nodes run on; copies on one of them are lost together. */
+/** Counts the distinct machines that the nodes run on. Replicas on one machine fail together. */
 export function machineCount(nodes: readonly PlacementNode[]): number {
   return new Set(nodes.map(({ machine }) => machine)).size;
 }
 
-/** What decides which nodes a partition gets. */
+/** The input of `chooseNodes`, which picks nodes for a partition. */
 export interface NodeChoice {
   readonly count: number;
   readonly candidates: readonly PlacementNode[];
-  /** Nodes with a replica of the partition, which stay. */
+  /** Nodes that already hold a replica of the partition and keep it. */
   readonly taken: readonly PlacementNode[];
   readonly loads: NodeLoads;
-  /** Among equals the one at this place comes first, so that partitions start differently. */
+  /**
+   * Ties are broken by candidate order, starting at this index, so that partitions prefer different
+   * nodes.
+   */
   readonly rotation: number;
 }
 
 /**
- * Picks nodes one by one, each on another machine: from the zone with the fewest replicas of the
- * partition, then the node with the fewest replicas at all.
+ * Picks nodes one by one, each on a different machine. It prefers the zone with the fewest replicas
+ * of the partition, and then the node with the fewest replicas overall.
  */
 export function chooseNodes(choice: NodeChoice): PlacementNode[] {
   const { candidates, loads, rotation, count } = choice;

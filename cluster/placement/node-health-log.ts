@@ -9,7 +9,7 @@ interface Observation {
 
 const ALWAYS = Number.NEGATIVE_INFINITY;
 
-/** Since when each node has been dead or alive, as this node sees it. */
+/** Tracks how long each node has been dead or alive, as seen from this node. */
 export class NodeHealthLog {
   readonly #clock: Clock;
   readonly #observations = new Map<number, Observation>();
@@ -18,7 +18,10 @@ export class NodeHealthLog {
     this.#clock = clock;
   }
 
-  /** Notes the present liveness. A node that is alive at first sight has always been. */
+  /**
+   * Records the current liveness. A node that is alive when first seen counts as having always been
+   * alive.
+   */
   observe(nodes: readonly NodeInfo[]): void {
     const nowMs = this.#clock.monotonicMs();
     for (const { nodeId, isAlive } of nodes) {
@@ -35,13 +38,16 @@ export class NodeHealthLog {
     }
   }
 
-  /** Starts over: who has just become responsible knows nothing of the past. */
+  /**
+   * Discards earlier observations. A node that has just become the controller starts without
+   * history.
+   */
   reset(nodes: readonly NodeInfo[]): void {
     this.#observations.clear();
     this.observe(nodes);
   }
 
-  /** A node that was never observed counts as dead since now. */
+  /** Returns a node's liveness. A node that was never observed counts as having just died. */
   of(nodeId: number): NodeHealth {
     const known = this.#observations.get(nodeId);
     if (known === undefined) return { isAlive: false, sinceMs: 0 };

@@ -2,13 +2,15 @@ import type { Condition } from "#base/conditions";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import type { ObservedGroup } from "./plan-placement.ts";
 
-/** Service under which every node tells how its replicas are doing. */
+/** The node-to-node service that returns a node's report on itself and its replicas. */
 export const NODE_REPORT_SERVICE = "cluster.report";
 
-/** Group of the metadata in reports; partitions count from zero. */
+/**
+ * The partition id that stands for the metadata group in reports. Real partitions start at zero.
+ */
 export const METADATA_PARTITION = -1;
 
-/** What a leader knows of a member of its group. */
+/** The replication progress of a group member, as its leader reports it. */
 export interface MemberReport {
   readonly replicaId: number;
   readonly nodeId?: number | undefined;
@@ -16,7 +18,7 @@ export interface MemberReport {
   readonly state: string;
 }
 
-/** One replica of one node; everything is a JSON value. */
+/** The status of one replica in a node's report. All fields are JSON values. */
 export interface ReplicaReport {
   /** -1 for the metadata group. */
   readonly partitionId: number;
@@ -28,7 +30,7 @@ export interface ReplicaReport {
   readonly applied: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Term of the last entry; with it, logs can be compared. */
+  /** The term of the last entry, which is needed to compare logs. */
   readonly lastTerm: number;
   readonly voters: readonly number[];
   readonly votersOutgoing: readonly number[];
@@ -40,36 +42,47 @@ export interface ReplicaReport {
   readonly isStopped: boolean;
 }
 
-/** One node as it sees itself. */
+/** A node's report on its own status and its replicas. */
 export interface NodeReport {
   readonly nodeId: number;
   readonly nodeName: string;
   readonly generation: number;
   readonly uptimeMs: number;
   readonly storageState: string;
-  /** True once the node gives its leaders away to stop. */
+  /** True once the node has begun to transfer its leaderships in order to stop. */
   readonly isStopping: boolean;
-  /** True until the node serves clients; builds before this field leave it out. */
+  /** True until the node serves clients. Older versions omit this field. */
   readonly isStarting?: boolean;
   /** Version of the partition table that the node has applied; zero for none. */
   readonly tableVersion: number;
   readonly replicas: readonly ReplicaReport[];
-  /** Its wall clock when it answered; builds before this field leave it out. */
+  /** The node's wall clock when it made the report. Older versions omit this field. */
   readonly clockMs?: number;
-  /** What is wrong there; builds before this field leave it out. */
+  /** The node's current problems. Older versions omit this field. */
   readonly conditions?: readonly Condition[];
-  /** Kept apart, since commands of earlier builds call a cluster with any condition degraded. */
+  /**
+   * Notices are separate from `conditions`, because the CLI of older versions reports a cluster
+   * with any condition as degraded.
+   */
   readonly notices?: readonly Condition[];
-  /** Newest stored format that it knows; builds before this field know the first one. */
+  /**
+   * The newest storage format that the node supports. Older versions omit this field and support
+   * only the first format.
+   */
   readonly format?: number;
 }
 
-/** Whether a node can take leaderships: it does not stop, and has space for its log. */
+/**
+ * True if the node can take over leaderships: it is not stopping, and has disk space for its log.
+ */
 export function canLead({ isStopping, storageState }: NodeReport): boolean {
   return !isStopping && storageState === "ready";
 }
 
-/** Whether a node's replica of a partition can lead: it has its state, and knows of its vote. */
+/**
+ * True if the node's replica of a partition can lead: it is not restoring a snapshot, and its own
+ * configuration lists it as a voter.
+ */
 export function mayLead(node: NodeReport, partitionId: number): boolean {
   const replica = node.replicas.find((each) => each.partitionId === partitionId);
   return replica?.isRestoring === false && replica.voters.includes(replica.replicaId);
@@ -112,7 +125,7 @@ export interface LeaderReport extends ReplicaReport {
   readonly nodeId: number;
 }
 
-/** The reports of leaders by partition; of two that claim to lead, that of the higher term. */
+/** Returns each partition's leader report. If two replicas claim to lead, the higher term wins. */
 export function leadersOf(reports: readonly NodeReport[]): ReadonlyMap<number, LeaderReport> {
   const leaders = new Map<number, LeaderReport>();
   for (const { nodeId, replicas } of reports) {
@@ -140,7 +153,10 @@ export function observedGroup(report: LeaderReport, reports: readonly NodeReport
   };
 }
 
-/** Whether the metadata may need the vote of a node; true while this is unknown. */
+/**
+ * True if the metadata group may need the node's vote. Also true while the group's membership is
+ * uncertain.
+ */
 export function holdsMetadataVote(nodeId: number, reports: readonly NodeReport[]): boolean {
   const leader = leadersOf(reports).get(METADATA_PARTITION);
   if (leader === undefined) return true;
@@ -148,7 +164,10 @@ export function holdsMetadataVote(nodeId: number, reports: readonly NodeReport[]
   return !isKnown || voters.includes(nodeId);
 }
 
-/** Whether the voters of a group go by the membership that its leader reports. */
+/**
+ * True if a majority of the group's voters has reported, and all of those reports show the same
+ * membership as the leader's.
+ */
 function isKnown(leader: LeaderReport, reports: readonly NodeReport[]): boolean {
   const asked = reports
     .flatMap(({ replicas }) => replicas)

@@ -6,7 +6,10 @@ import type { PartitionKeyRange, PartitionReplica } from "#partitioning";
 import type { PartitionPlacement, PlacementTable } from "./placement-table.ts";
 import { type Replication, SINGLE_COPY } from "./replication.ts";
 
-/** Version 1 held ranges and replicas only, and is read for ever; 2 is what is written. */
+/**
+ * The format that is written. Format 1, which held only ranges and replicas, must always stay
+ * readable.
+ */
 const FORMAT_VERSION = 2;
 const FIRST_FORMAT_VERSION = 1;
 const LOW_MASK = 0xffff_ffffn;
@@ -14,7 +17,7 @@ const LOW_MASK = 0xffff_ffffn;
 /** Name of the metadata document that holds the partition table. */
 export const PARTITION_TABLE_DOCUMENT = "partition_table";
 
-/** A key as its two halves: varints hold safe integers only. */
+/** Encodes a 64-bit key as two halves, because varints hold only safe integers. */
 const key: Codec<bigint> = {
   wireType: 2,
   write: (writer, value) => {
@@ -56,7 +59,10 @@ const contentsCodec = lasting<Omit<PlacementTable, "version">>({
   partitions: repeated(2, placement),
 });
 
-/** Encodes the contents of the partition table's document; the version is the document's. */
+/**
+ * Encodes the contents of the partition table document. The table's version is left out, since the
+ * document carries it.
+ */
 export function encodePartitionTable(table: PlacementTable): Uint8Array {
   const writer = new ByteWriter();
   writer.writeVarint(FORMAT_VERSION);

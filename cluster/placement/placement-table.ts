@@ -1,37 +1,45 @@
 import { type PartitionDescriptor, type PartitionReplica, PartitionTable } from "#partitioning";
 import type { Replication } from "./replication.ts";
 
-/** One partition with all that decides where it lives. */
+/** A partition's replicas, with all settings that affect their placement. */
 export interface PartitionPlacement extends PartitionDescriptor {
-  /** Replicas that are to go: members until their group has left them out, then destroyed. */
+  /**
+   * Replicas that are being removed. They stay members until the group drops them, and are then
+   * destroyed.
+   */
   readonly leaving: readonly PartitionReplica[];
-  /** Replica ids that founded the group; only these may start with a membership of their own. */
+  /**
+   * The ids of the replicas that founded the group. Only founders may start with an initial Raft
+   * configuration.
+   */
   readonly initialVoters: readonly number[];
   /** The next replica of the partition gets this id: ids are never used again. */
   readonly nextReplicaId: number;
-  /** Node that leads whenever it can. */
+  /** The node that leads the partition whenever it can. */
   readonly pinnedNode: number | undefined;
-  /** No transfers of leadership but those that an operator asks for. */
+  /** If true, leadership is transferred only at an operator's request. */
   readonly isLeadershipFrozen: boolean;
-  /** Replicas change only when an operator says so. */
+  /** If true, the replicas change only at an operator's request. */
   readonly isPlacementFrozen: boolean;
 }
 
-/** Where every partition lives; a change makes a new value. */
+/** The placement of all partitions. It is immutable, so a change creates a new table. */
 export interface PlacementTable {
-  /** Version of the metadata document it came from; zero while it is in none. */
+  /**
+   * The version of the metadata document that this table was read from, or zero if it is not stored
+   * yet.
+   */
   readonly version: number;
   readonly replication: Replication;
-  /** By ascending key range. */
+  /** The partitions, sorted by ascending key range. */
   readonly partitions: readonly PartitionPlacement[];
 }
 
-/** The table as routing sees it. */
+/** Converts the table to the form that routing uses. */
 export function routingTableOf({ version, partitions }: PlacementTable): PartitionTable {
   return new PartitionTable(version, partitions);
 }
 
-/** The partition with this id, if there is one. */
 export function findPlacement(
   { partitions }: PlacementTable,
   partitionId: number,
@@ -46,7 +54,7 @@ export function withPartition(table: PlacementTable, changed: PartitionPlacement
   return { ...table, partitions };
 }
 
-/** Every replica that may exist: those that stay and those that are to go. */
+/** Returns all replicas of a partition that may exist, including those that are leaving. */
 export function allReplicas(partition: PartitionPlacement): readonly PartitionReplica[] {
   return partition.leaving.length === 0
     ? partition.replicas
@@ -61,8 +69,8 @@ export function nodeOfReplica(
 }
 
 /**
- * Puts a partition on these nodes: replicas that are there stay, missing ones get fresh ids, the
- * others leave.
+ * Places a partition on the given nodes. Existing replicas on these nodes stay, new replicas get
+ * fresh ids, and all other replicas move to `leaving`.
  */
 export function withNodes(
   partition: PartitionPlacement,

@@ -2,20 +2,26 @@
 export interface LedPartition {
   readonly partitionId: number;
   readonly leaderNode: number;
-  /** Living nodes with a voter that could take over now, without the leader's. */
+  /** Live nodes, other than the leader's, with a voter that could take over immediately. */
   readonly followerNodes: readonly number[];
   readonly pinnedNode: number | undefined;
   readonly isFrozen: boolean;
 }
 
-/** A living node, as the balancer sees it. */
+/** A live node, as the leader balancer sees it. */
 export interface LeaderNode {
   readonly nodeId: number;
-  /** Between equally busy nodes the leader goes to the idler machine. */
+  /**
+   * The node's machine. Between equally busy nodes, balancing prefers the machine with fewer
+   * leaders.
+   */
   readonly machine: string;
-  /** May get leaders: not draining, and not back for too short a time. */
+  /**
+   * True if balancing may move leaders here: the node can lead, is not draining, and has not just
+   * come back.
+   */
   readonly isTarget: boolean;
-  /** Must give all of its leaders away. */
+  /** True if the node must transfer all its leaderships away. */
   readonly isDraining: boolean;
 }
 
@@ -25,19 +31,25 @@ export interface LeaderTransfer {
   readonly toNode: number;
 }
 
-/** Leaders per node may differ by this much. */
+/** The leader counts of two nodes may differ by this much without causing a transfer. */
 const HYSTERESIS = 1;
-/** One in so many surplus leaders moves per round: each move is a short pause for its keys. */
+/**
+ * Each round moves one in this many surplus leaders, because a transfer briefly pauses the
+ * partition's keys.
+ */
 const ROUNDS = 4;
 
 export interface LeaderInput {
   readonly partitions: readonly LedPartition[];
   readonly nodes: readonly LeaderNode[];
-  /** False: only pinned leaders and those of draining nodes move. */
+  /** If false, only pinned leaders and the leaders on draining nodes move. */
   readonly isBalancing: boolean;
 }
 
-/** Plans which leaders move now: pinned ones home, those of draining nodes away, others evenly. */
+/**
+ * Plans this round's leadership transfers. It moves pinned leaders to their pinned node, moves
+ * leaders off draining nodes, and balances the remaining leaders.
+ */
 export function planLeaderTransfers({
   partitions,
   nodes,
@@ -85,6 +97,10 @@ interface Balancing {
   readonly move: (partition: LedPartition, toNode: number) => void;
 }
 
+/**
+ * Evens out the leader counts of the target nodes. It takes the best transfer repeatedly, but moves
+ * only a fraction of the surplus per round.
+ */
 function balance({ partitions, targets, machines, counts, move }: Balancing): void {
   if (targets.length < 2) return;
   const countOf = (nodeId: number) => counts.get(nodeId) ?? 0;
@@ -118,16 +134,22 @@ interface LeaderLoad {
   readonly onMachine: number;
 }
 
-/** How much a move is worth: what nodes differ by counts first, then what their machines do. */
+/**
+ * Scores a transfer, where zero means that it is not worthwhile. The difference between the nodes'
+ * leader counts decides first, then the difference between their machines.
+ */
 function gainOf(from: LeaderLoad, to: LeaderLoad): number {
   const onNode = from.onNode - to.onNode;
   if (onNode > HYSTERESIS) return onNode;
-  // Nodes only change places: their machines come nearer to each other.
+  // The two nodes would only swap their counts, which helps if it evens out their machines.
   const isBetween = onNode === HYSTERESIS && from.onMachine - to.onMachine > HYSTERESIS;
   return isBetween ? onNode : 0;
 }
 
-/** The move with the largest difference between giver and taker, if that is worth a move. */
+/**
+ * Returns the transfer between the two nodes whose leader counts differ most, if any transfer is
+ * worthwhile.
+ */
 function bestMove(
   candidates: readonly LedPartition[],
   targets: readonly number[],

@@ -11,36 +11,42 @@ import { voterCountFor } from "./replication.ts";
 /** Membership of a partition's group, as its leader reports it. */
 export interface ObservedGroup {
   readonly leaderNode: number;
-  /** Voters, of both halves while the membership is joint. */
+  /**
+   * The voters. During joint consensus, this includes both the incoming and the outgoing voters.
+   */
   readonly voters: readonly number[];
   /** Voters and learners. */
   readonly members: readonly number[];
   readonly isJoint: boolean;
-  /** Every voter that can be asked has this membership, on disk; a majority of them at least. */
+  /** True if every reachable voter has this membership on disk, and those voters are a majority. */
   readonly isKnown: boolean;
 }
 
 export interface PlacementInput {
   readonly table: PlacementTable;
   readonly nodes: readonly PlacementNode[];
-  /** By partition id; partitions without a leader are missing, and are left as they are. */
+  /**
+   * The observed groups by partition id. Partitions without a leader are absent, and are not
+   * changed.
+   */
   readonly groups: ReadonlyMap<number, ObservedGroup>;
-  /** Partitions that may change on one node at a time. */
+  /** The maximum number of partitions that may be moving to or from one node at a time. */
   readonly changesPerNodeMax: number;
 }
 
 /**
- * Plans the next step of the partition table; `undefined` when there is nothing to do.
+ * Plans the next change of the partition table, or returns `undefined` if there is nothing to do.
  *
- * Replicas that groups have left out are forgotten, dead and drained nodes are replaced, missing
- * replicas are added, surplus ones go, and nodes are filled evenly; few at a time. A dead node is
- * replaced by a living one or not at all: fewer replicas never help.
+ * It drops leaving replicas that their group has removed, replaces replicas on dead and drained
+ * nodes, adds missing replicas and removes surplus ones. If none of that is needed, it balances
+ * replicas across nodes. Only a few partitions change per node at a time. A replica on a dead node
+ * is removed only if a live node replaces it, because fewer replicas never help.
  */
 export function planPlacement(input: PlacementInput): PlacementTable | undefined {
   return new Planner(input).plan();
 }
 
-/** True when a group is exactly what the table says. */
+/** True if the group's membership matches the partition table exactly. */
 export function isSettled(partition: PartitionPlacement, group: ObservedGroup): boolean {
   return (
     partition.leaving.length === 0 &&
@@ -57,13 +63,17 @@ interface ReplicaMove {
   readonly to: number;
 }
 
+/**
+ * Holds the state of one `planPlacement` run: the load of each node, the moves in progress, and the
+ * partitions changed so far.
+ */
 class Planner {
   readonly #input: PlacementInput;
   readonly #nodes: ReadonlyMap<number, PlacementNode>;
   readonly #eligible: readonly PlacementNode[];
   readonly #voterCount: number;
   readonly #loads = new NodeLoads();
-  /** Partitions under way per node. */
+  /** The number of partitions that are moving to or from each node. */
   readonly #changing = new Loads<number>();
   readonly #changed = new Map<number, PartitionPlacement>();
 
@@ -73,7 +83,7 @@ class Planner {
     this.#nodes = new Map(nodes.map((node) => [node.nodeId, node]));
     const eligible = nodes.filter((node) => node.isEligible);
     this.#eligible = eligible.filter((node) => !node.isGone);
-    // Dead nodes count: a loss is made good by another node, never by wanting fewer replicas.
+    // Count dead nodes too: a lost node must lead to a replacement, never to a lower replica count.
     this.#voterCount = voterCountFor(table.replication, machineCount(eligible));
     for (const partition of table.partitions) {
       for (const { nodeId } of partition.replicas) this.#addLoad(nodeId, 1);
@@ -98,8 +108,9 @@ class Planner {
   }
 
   /**
-   * Forgets replicas that are members no more, which lets their nodes destroy them. Before, the
-   * others have to know: who goes by an older membership after a crash needs their votes.
+   * Drops leaving replicas that are no longer members, which lets their nodes destroy them. The
+   * remaining voters must have stored the new membership first: a voter that restarts with the
+   * older membership needs the votes of the removed replicas.
    */
   #prune(partition: PartitionPlacement, group: ObservedGroup): PartitionPlacement {
     if (!group.isKnown) return partition;
@@ -110,12 +121,12 @@ class Planner {
     return pruned;
   }
 
-  /** Gives a partition the number of replicas it is to have, on nodes that may hold them. */
+  /** Brings a partition to its target number of replicas, on eligible nodes. */
   #improve(partition: PartitionPlacement, group: ObservedGroup): void {
     const current = partition.replicas.map(({ nodeId }) => nodeId);
     const keepable = current.filter((nodeId) => this.#isKeepable(nodeId));
     const isUnsettled = !isSettled(partition, group);
-    // While a change is under way only its own nodes may be given up.
+    // While a change is in progress, replan only if one of its target nodes is gone or ineligible.
     if (isUnsettled && keepable.length === current.length) return;
     const kept = isUnsettled ? keepable : this.#onePerMachine(keepable, group.leaderNode);
     const missing = Math.max(0, this.#voterCount - kept.length);
@@ -130,8 +141,8 @@ class Planner {
   }
 
   /**
-   * Living nodes that have nothing of the partition yet. The best ones, even when they are busy:
-   * the partition then waits, for a worse one would be there to stay.
+   * Picks live nodes that hold no replica of the partition. It picks the best nodes even if they
+   * are busy with other moves. The partition then waits, because a worse choice would be permanent.
    */
   #additions(
     partition: PartitionPlacement,
@@ -149,7 +160,10 @@ class Planner {
     return chosen.map(({ nodeId }) => nodeId);
   }
 
-  /** Keeps what ought to go as long as there is nothing to take its place; the living first. */
+  /**
+   * Keeps replicas that should leave while there is no replacement for them, preferring those on
+   * live nodes.
+   */
   #retain(wanted: number[], current: readonly number[]): void {
     const others = current.filter((nodeId) => !wanted.includes(nodeId));
     others.sort((left, right) => Number(this.#isAlive(right)) - Number(this.#isAlive(left)));
@@ -158,7 +172,10 @@ class Planner {
     }
   }
 
-  /** Of replicas on one machine that of the leader stays, else one that lives, on an empty node. */
+  /**
+   * Keeps one replica per machine. It prefers the leader, then live nodes, then the least loaded
+   * node.
+   */
   #onePerMachine(nodeIds: readonly number[], leaderNode: number): readonly number[] {
     const rank = (node: PlacementNode): number =>
       node.nodeId === leaderNode ? -1 : this.#loads.of(node) + (node.isAlive ? 0 : 1e9);
@@ -183,7 +200,10 @@ class Planner {
     }
   }
 
-  /** Crowded zones first, then full nodes; the leader last among equals. */
+  /**
+   * Ranks a replica for removal, highest first: by how many replicas share its zone, then by its
+   * node's load. In a tie, the leader is removed last.
+   */
   #surplusRank(nodeId: number, wanted: readonly number[], leaderNode: number): number {
     const zone = this.#zoneOf(nodeId);
     const sharing = wanted.filter((other) => this.#zoneOf(other) === zone).length;
@@ -191,7 +211,10 @@ class Planner {
     return sharing * 1e9 + load * 10 + (nodeId === leaderNode ? 0 : 1);
   }
 
-  /** Moves replicas from full nodes to empty ones, when everything else is in order. */
+  /**
+   * Moves replicas from the most loaded nodes to the least loaded. Runs only if no other change was
+   * planned.
+   */
   #fillEvenly(): void {
     const living = this.#eligible.filter(({ isAlive }) => isAlive);
     for (let round = 0; round < this.#input.changesPerNodeMax; round++) {
@@ -203,7 +226,10 @@ class Planner {
     }
   }
 
-  /** From the fullest node that has something for an emptier one; the emptiest of these. */
+  /**
+   * Finds a move from the most loaded node that can give up a replica to the least loaded node that
+   * can take it.
+   */
   #bestMove(nodes: readonly PlacementNode[]): ReplicaMove | undefined {
     const byLoad = nodes.toSorted((left, right) => this.#loads.compare(left, right));
     for (const from of byLoad.toReversed()) {
@@ -216,7 +242,10 @@ class Planner {
     return undefined;
   }
 
-  /** A settled partition that may move from one node to the other; one that is not led there. */
+  /**
+   * Finds a settled partition that can move between the two nodes, preferring a partition that
+   * `from` does not lead.
+   */
   #movable(from: PlacementNode, to: PlacementNode): PartitionPlacement | undefined {
     const { table, groups } = this.#input;
     const fitting = table.partitions.filter((partition) => {
@@ -250,7 +279,7 @@ class Planner {
     for (const node of this.#known([nodeId])) this.#loads.add(node, count);
   }
 
-  /** Counts a partition that is under way on the nodes that it comes to or goes from. */
+  /** Counts a partition's pending moves against the nodes that it is joining or leaving. */
   #countChanges(partition: PartitionPlacement): void {
     const group = this.#input.groups.get(partition.partitionId);
     for (const { nodeId } of partition.leaving) this.#changing.add(nodeId, 1);
@@ -269,7 +298,7 @@ class Planner {
     return node?.isEligible === true && !node.isGone;
   }
 
-  /** The nodes with these ids, as far as there are any. */
+  /** Returns the nodes with these ids, skipping unknown ids. */
   #known(nodeIds: readonly number[]): readonly PlacementNode[] {
     return nodeIds.flatMap((nodeId) => this.#nodes.get(nodeId) ?? []);
   }

@@ -16,18 +16,24 @@ export interface ReplicaKeeperOptions {
   readonly multiRaft: MultiRaft;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
-  /** True when the directory held groups before this start, so that rows may be left over. */
+  /**
+   * True if the data directory held Raft groups before this start, so rows of old replicas may
+   * remain.
+   */
   readonly hasHistory: boolean;
-  /** Where the log of a new group starts: behind an image that is in the engine. */
+  /**
+   * Returns the position after which a new group's log starts, if the storage engine already holds
+   * an image of the partition.
+   */
   seedOf?(partitionId: number): { readonly index: number; readonly term: number } | undefined;
   createStateMachine(partitionId: number, log: PartitionLog): Promise<StateMachine>;
   /** Deletes everything that a state machine of the partition has stored. */
   dropStateMachine(partitionId: number): Promise<void>;
-  /** Called after replicas came or went. */
+  /** Called after replicas were started or removed. */
   onChange(): void;
 }
 
-/** Group of a partition; group zero is the metadata's. */
+/** Returns the Raft group id of a partition. Group zero is the metadata group. */
 export function groupOf(partitionId: number): number {
   return partitionId + 1;
 }
@@ -35,15 +41,17 @@ export function groupOf(partitionId: number): number {
 const RETRY_MS = 2_000;
 
 /**
- * Runs on this node the replicas that the partition table places here, and no others.
+ * Starts and destroys replicas on this node, so that it runs exactly those that the partition table
+ * assigns to it.
  *
- * Rows of a replica are deleted before a new one of the same partition starts, and after its log is
- * gone: whenever the process ends in between, what is left of the old one is deleted later.
+ * A replica's log is deleted first, then its rows, and only then does a new replica of the same
+ * partition start. If the process dies between these steps, the remains of the old replica are
+ * deleted later.
  */
 export class ReplicaKeeper {
   readonly #options: ReplicaKeeperOptions;
   readonly #running = new Map<number, Replica>();
-  /** When it is durable that a replica goes on alone, by partition. */
+  /** By partition, a promise that resolves when the result of `recoverAlone` is durable. */
   readonly #alone = new Map<number, Promise<void>>();
   #wanted: PlacementTable | undefined;
   #isConfirmed = false;
@@ -55,17 +63,17 @@ export class ReplicaKeeper {
     this.#options = options;
   }
 
-  /** Running replicas by ascending partition. */
+  /** Returns the running replicas in ascending partition order. */
   replicas(): readonly Replica[] {
     return [...this.#running.values()].sort((left, right) => left.group - right.group);
   }
 
   /**
-   * Starts and destroys replicas until they are what the table says; resolves when they are.
+   * Starts and destroys replicas until they match the table, and then resolves.
    *
-   * @param isConfirmed the table is not older than the start of this process: only then is a log
-   *                    that is not wanted known to be a leftover
-   * @throws the first failure; it is tried again later, too
+   * @param isConfirmed true if the table is at least as recent as the start of this process. Only
+   *   then is a log that the table does not list certain to be a leftover.
+   * @throws the first failure. The work is also retried later.
    */
   follow(table: PlacementTable, isConfirmed: boolean): Promise<void> {
     this.#wanted = table;
@@ -77,27 +85,27 @@ export class ReplicaKeeper {
   }
 
   /**
-   * Makes this node's replica of a partition the only member of its group, whatever the others
-   * have: what they know and this one does not is lost. Resolves when that is durable, at once if
-   * it is so already.
+   * Makes this node's replica the only member of its partition's group. Entries that only the other
+   * replicas have are lost. Resolves when the change is durable, or immediately if it already is.
    *
-   * @param voters members of the group when that was decided
-   * @throws ClusterError `PARTITION_UNKNOWN` when it does not run here, `CONFLICT` when the group
-   *         has other members by now
+   * @param voters the group's voters at the time when the recovery was decided
+   * @throws ClusterError `PARTITION_UNKNOWN` if no replica of the partition runs here, `CONFLICT`
+   *   if the voters have changed since
    */
   async recoverAlone(partitionId: number, voters?: readonly number[]): Promise<void> {
     const work = (this.#working ?? Promise.resolve())
       .catch(() => undefined)
       .then(() => this.#recoverAlone(partitionId, voters));
     const goOn = () => undefined;
-    // Only the caller hears of a refusal: unheard by others, it would end the process.
+    // Only the caller sees a failure. The queued promise must not reject, because an unhandled
+    // rejection would end the process.
     this.#working = work.then(goOn, goOn);
-    // A disk without space holds up this recovery, and no other work.
+    // Wait for durability outside the queue, so that a full disk blocks only this recovery.
     const { isDurable } = await work;
     await isDurable;
   }
 
-  /** Starts nothing more; resolves when what was under way has ended. */
+  /** Stops starting new work, and resolves when the work in progress has ended. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#retry?.cancel();
@@ -146,12 +154,17 @@ export class ReplicaKeeper {
     await this.#start(partition, own.replicaId);
   }
 
+  /**
+   * Starts a replica, after deleting what an older replica of the partition has left on this node.
+   * Only a founder starts with voters. Any other replica gets its membership from the leader's
+   * snapshot.
+   */
   async #start(partition: PartitionPlacement, replicaId: number): Promise<void> {
     const { multiRaft, hasHistory, logger } = this.#options;
     const { partitionId, initialVoters } = partition;
     const group = groupOf(partitionId);
     const { store } = multiRaft;
-    // The table is older than what was done here before.
+    // The table is stale: this node has already destroyed this replica or a newer one.
     if (store.destroyedReplica(group) >= replicaId) return;
     const known = store.has(group) ? store.group(group).replicaId : undefined;
     if (known !== undefined && known !== 0 && known !== replicaId) {
@@ -195,7 +208,7 @@ export class ReplicaKeeper {
     }
     const { group, replicaId } = running;
     const { confState } = running.status();
-    // An earlier attempt went on after its caller had given up.
+    // An earlier attempt completed after its caller had given up.
     if (isLoneVoter(confState, replicaId)) return { isDurable: this.#alone.get(partitionId) };
     if (expected !== undefined && !isSameSet(expected, confState.voters)) {
       const text = `The members of partition ${partitionId} have changed meanwhile; try again`;
@@ -218,7 +231,7 @@ export class ReplicaKeeper {
       replica.start(machine);
       return { isDurable };
     } catch (error) {
-      // It starts again as it was, so that the recovery can be tried again.
+      // Restart the replica unchanged, so that the recovery can be retried.
       const left = multiRaft.replica(group);
       await left?.stop();
       if (left !== undefined) multiRaft.removeReplica(left);
@@ -235,7 +248,7 @@ export class ReplicaKeeper {
     await this.#options.dropStateMachine(partitionId);
   }
 
-  /** Removes a log that is there although its replica does not run. */
+  /** Destroys the stored log and state of a replica that is not running. */
   async #destroyStored(partitionId: number, replicaId: number): Promise<void> {
     const { multiRaft } = this.#options;
     const replica = multiRaft.addReplica(groupOf(partitionId), replicaId, EMPTY_CONF_STATE);
@@ -243,7 +256,7 @@ export class ReplicaKeeper {
     await this.#options.dropStateMachine(partitionId);
   }
 
-  /** Removes logs of replicas that the table does not have any more. */
+  /** Destroys the stored replicas that the table no longer assigns to this node. */
   async #dropStrangers(table: PlacementTable): Promise<void> {
     const { multiRaft, nodeId, logger } = this.#options;
     for (const partition of table.partitions) {
@@ -258,7 +271,9 @@ export class ReplicaKeeper {
   }
 }
 
-/** The newest replica of a partition that is placed on a node: an older one is to be replaced. */
+/**
+ * Returns the newest replica of the partition on a node. An older replica there is being replaced.
+ */
 function ownReplica(partition: PartitionPlacement, nodeId: number): PartitionReplica | undefined {
   return allReplicas(partition)
     .filter((replica) => replica.nodeId === nodeId)

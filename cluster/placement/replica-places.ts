@@ -2,7 +2,7 @@ import type { ReplicaDirectory } from "../multiraft/multi-raft.ts";
 import { allReplicas, type PlacementTable } from "./placement-table.ts";
 import { groupOf } from "./replica-keeper.ts";
 
-/** Group of the metadata; the replica of a node carries the node's id there. */
+/** The id of the metadata group. In this group, a replica's id equals its node's id. */
 export const METADATA_GROUP = 0;
 
 interface GroupPlaces {
@@ -10,15 +10,18 @@ interface GroupPlaces {
   replicaByNode: Map<number, number>;
   /** Replicas that the newest table lists. */
   listed: ReadonlySet<number>;
-  /** Smaller ids that are not listed are of replicas that are gone. */
+  /** A smaller id that is not in `listed` belongs to a removed replica. */
   nextReplicaId: number;
 }
 
-/** Where replicas are, from the newest partition table. */
+/** Maps replicas to nodes and back, according to the newest partition table. */
 export class ReplicaPlaces implements ReplicaDirectory {
   readonly #groups = new Map<number, GroupPlaces>();
 
-  /** Takes a newer table. Replicas that are gone stay known: they are never somewhere else. */
+  /**
+   * Applies a newer table. Removed replicas keep their mapping, since a replica never changes its
+   * node.
+   */
   update(table: PlacementTable): void {
     for (const partition of table.partitions) {
       const group = groupOf(partition.partitionId);
@@ -47,8 +50,8 @@ export class ReplicaPlaces implements ReplicaDirectory {
   }
 
   /**
-   * True for a replica that had left the group when the table was written. After an unsafe recovery
-   * those that were given up may come back, and elect a leader before they hear of it.
+   * True if the replica had left its group when the table was written. After an unsafe recovery,
+   * the abandoned replicas may come back and elect a leader before they learn of their removal.
    */
   isGone(group: number, replicaId: number): boolean {
     const places = this.#groups.get(group);

@@ -1,6 +1,9 @@
 import type { Host } from "../membership/machines.ts";
 
-/** How many replicas must have a record on disk before it is committed, and in how many zones. */
+/**
+ * The number of replicas that must have a record on disk before it is committed, and the number of
+ * zones.
+ */
 export interface Replication {
   /** The number of replicas, each on a different node. It is at least 1. */
   readonly nodeCopies: number;
@@ -11,7 +14,7 @@ export interface Replication {
 /** A single replica, which tolerates no failure. */
 export const SINGLE_COPY: Replication = Object.freeze({ nodeCopies: 1, zoneCopies: 1 });
 
-/** A majority of more voters would be slower, and no safer in practice. */
+/** The maximum number of copies. A larger majority would be slower, and no safer in practice. */
 const COPIES_MAX = 16;
 
 /**
@@ -27,7 +30,7 @@ export function voterCountFor({ nodeCopies }: Replication, eligibleCount: number
   return isUseless ? count - 1 : count;
 }
 
-/** Says why these hosts cannot hold so many replicas. Returns `undefined` if they can. */
+/** Returns the reason why the hosts cannot provide this replication, or `undefined` if they can. */
 export function refusalOfReplication(
   { nodeCopies, zoneCopies }: Replication,
   zonesOfEligibleHosts: readonly string[],
@@ -45,7 +48,9 @@ export function refusalOfReplication(
   return `replicas in ${zoneCopies} zones need nodes in as many zones; there are ${zoneCount}`;
 }
 
-/** Says how few failures so few hosts tolerate. Returns `undefined` if there are enough hosts. */
+/**
+ * Returns a warning if there are too few hosts for the intended fault tolerance, else `undefined`.
+ */
 export function weaknessOfReplication(
   { nodeCopies }: Replication,
   eligibleCount: number,

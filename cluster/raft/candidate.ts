@@ -6,7 +6,7 @@ import { type Message, NO_NODE } from "./messages.ts";
 import { hex, type Raft } from "./raft.ts";
 import { broadcastAppend } from "./replication.ts";
 
-/** Handles a message that the term rules let through to a candidate or pre-candidate. */
+/** Handles a message to a candidate or pre-candidate, after the term checks have passed it. */
 export function stepCandidate(raft: Raft, message: Message): ProposalOutcome {
   switch (message.type) {
     case "propose":
@@ -35,7 +35,7 @@ export function stepCandidate(raft: Raft, message: Message): ProposalOutcome {
       );
       break;
     default:
-      // There is no leader to pass requests to.
+      // A candidate has no leader to forward requests to.
       break;
   }
   return "accepted";
@@ -43,10 +43,11 @@ export function stepCandidate(raft: Raft, message: Message): ProposalOutcome {
 
 function stepVoteResponse(raft: Raft, message: Message): void {
   const isPreElection = raft.role === "pre-candidate";
-  // Late answers to the pre-election do not count in the election that followed it.
+  // Late pre-vote responses do not count in the election that follows the pre-vote.
   if (isPreElection !== (message.type === "pre-vote-response")) return;
-  // The same entry at the same place, so all before it is the same, and committed. It may change
-  // who votes: a candidate has to apply it first.
+  // The voter's committed entry matches this log in index and term, so all entries up to it are
+  // committed here too. They may change the set of voters, so the candidate steps down to apply
+  // them first.
   if (message.reject && raft.log.maybeCommit(message.commit, message.logTerm)) {
     raft.becomeFollower(raft.term, NO_NODE);
     return;

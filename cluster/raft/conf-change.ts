@@ -1,6 +1,9 @@
 import { EMPTY_BYTES, type Entry, type EntryType, isConfChange } from "./entry.ts";
 
-/** What happens to one member. "update" has no effect in the core; it marks an address change. */
+/**
+ * The kind of operation on one member. "update" marks an address change and has no effect in the
+ * Raft core.
+ */
 export type ConfChangeKind = "add-voter" | "remove" | "update" | "add-learner";
 
 /** One operation of a membership change. Operations on id 0 are skipped. */
@@ -10,11 +13,13 @@ export interface ConfChangeOperation {
 }
 
 /**
- * How a change of several members takes effect.
+ * Selects whether a membership change uses joint consensus.
  *
- * "auto" uses one step for at most one operation and a joint state, left automatically, for more.
- * "implicit" always uses a joint state that is left automatically, "explicit" one that is left by
- * proposing an empty change.
+ * - "auto" applies a single operation in one step. For more operations it enters a joint state and
+ *   leaves it automatically.
+ * - "implicit" always enters a joint state and leaves it automatically.
+ * - "explicit" always enters a joint state, which the application leaves by proposing an empty
+ *   change.
  */
 export type ConfChangeTransition = "auto" | "implicit" | "explicit";
 
@@ -23,9 +28,9 @@ export interface ConfChange {
   /** Version 1 carries exactly one operation and always uses the one-step protocol. */
   readonly version: 1 | 2;
   readonly transition: ConfChangeTransition;
-  /** Empty, with transition "auto", means: leave the joint state. */
+  /** An empty list with the transition "auto" leaves the joint state. */
   readonly operations: readonly ConfChangeOperation[];
-  /** Opaque to the core; handed back when the change is applied. */
+  /** Application data that the Raft core returns unchanged when the change is applied. */
   readonly context: Uint8Array;
 }
 
@@ -53,7 +58,10 @@ export function isLeaveJoint(change: ConfChange): boolean {
   return change.version === 2 && change.transition === "auto" && change.operations.length === 0;
 }
 
-/** Whether the change needs a joint state, and then whether that is left automatically. */
+/**
+ * Returns whether the change needs a joint state and, if so, whether that state is left
+ * automatically.
+ */
 export function jointMode(change: ConfChange): "simple" | "auto-leave" | "explicit-leave" {
   if (change.version === 1) return "simple";
   if (change.transition === "auto") {
@@ -86,7 +94,8 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
 }
 
 /**
- * The change an entry carries; `undefined` if it is a normal entry or its payload is malformed.
+ * Decodes an entry's membership change. Returns `undefined` for a normal entry or a malformed
+ * payload.
  *
  * The leader replaces malformed changes before they reach the log, so a committed configuration
  * entry always decodes.

@@ -8,17 +8,19 @@ import {
 import { type Configuration, EMPTY_CONFIGURATION, isJoint, sortedIds } from "./configuration.ts";
 import type { ConfState } from "./snapshot.ts";
 
-/** A membership change carried out, or the reason why it is not possible. */
+/**
+ * The configuration that results from a membership change, or the reason why the change is invalid.
+ */
 export type ConfigurationResult =
   | {
       readonly ok: true;
       readonly configuration: Configuration;
-      /** Members whose progress starts from nothing, even if they were members before. */
+      /** Members whose replication progress is reset, even if they were members before. */
       readonly fresh: ReadonlySet<number>;
     }
   | { readonly ok: false; readonly reason: string };
 
-/** Carries out a membership change as it is proposed and committed. */
+/** Computes the configuration that results from a membership change. */
 export function changeConfiguration(
   configuration: Configuration,
   change: ConfChange,
@@ -29,7 +31,7 @@ export function changeConfiguration(
   return enterJoint(configuration, change.operations, mode === "auto-leave");
 }
 
-/** Carries out operations in one step; at most one voter may change. */
+/** Applies operations without joint consensus. At most one voter may change. */
 export function changeSimple(
   configuration: Configuration,
   operations: readonly ConfChangeOperation[],
@@ -46,7 +48,7 @@ export function changeSimple(
   return draft.finish();
 }
 
-/** Enters the joint state: the present voters become the outgoing half. */
+/** Enters the joint state. The current voters become the outgoing half. */
 export function enterJoint(
   configuration: Configuration,
   operations: readonly ConfChangeOperation[],
@@ -75,7 +77,10 @@ export function leaveJoint(configuration: Configuration): ConfigurationResult {
   return draft.finish();
 }
 
-/** Rebuilds the configuration that a stored membership describes, through the changes above. */
+/**
+ * Rebuilds a configuration from its stored form by replaying membership changes on an empty
+ * configuration.
+ */
 export function restoreConfiguration(confState: ConfState): ConfigurationResult {
   const { votersOutgoing } = confState;
   const incoming: ConfChangeOperation[] = [
@@ -98,7 +103,7 @@ export function restoreConfiguration(confState: ConfState): ConfigurationResult 
   return enterJoint(result.configuration, incoming, confState.autoLeave);
 }
 
-/** A configuration while operations are being carried out on it. */
+/** A mutable copy of a configuration, to which operations are applied. */
 class ConfigurationDraft {
   readonly incoming: Set<number>;
   outgoing: Set<number>;
@@ -157,7 +162,7 @@ class ConfigurationDraft {
     if (this.learners.has(id)) return;
     if (!this.#isMember(id)) this.#fresh.add(id);
     this.incoming.delete(id);
-    // The outgoing half still needs its vote, so the demotion waits until that half is left.
+    // The outgoing half still needs this voter, so it is demoted only when the joint state ends.
     if (this.outgoing.has(id)) this.learnersNext.add(id);
     else this.learners.add(id);
   }

@@ -23,7 +23,7 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.voters.outgoing.length > 0;
 }
 
-/** Every id that takes part: voters of both halves and learners, ascending. */
+/** Returns the ids of all voters of both halves and all learners, in ascending order. */
 export function memberIds(configuration: Configuration): number[] {
   const { voters, learners } = configuration;
   return sortedIds(new Set([...voters.incoming, ...voters.outgoing, ...learners]));

@@ -61,17 +61,17 @@ const OPERATION_NAMES = {
   "add-learner": "ConfChangeAddLearnerNode",
 } as const;
 
-/** Literature name of a message kind, such as `MsgAppResp`. */
+/** Returns the name that etcd's Raft uses for a message type, such as `MsgAppResp`. */
 export function describeMessageType(type: MessageType): string {
   return MESSAGE_NAMES[type];
 }
 
-/** Literature name of a role, such as `StateLeader`. */
+/** Returns the name that etcd's Raft uses for a role, such as `StateLeader`. */
 export function describeRole(role: Role): string {
   return ROLE_NAMES[role];
 }
 
-/** One line about what a leader knows of a replica. */
+/** Formats a follower's replication progress as one line. */
 export function describeProgress(progress: ProgressStatus): string {
   let text = `${PROGRESS_NAMES[progress.state]} match=${progress.match} next=${progress.next}`;
   if (progress.isLearner) text += " learner";
@@ -84,7 +84,7 @@ export function describeProgress(progress: ProgressStatus): string {
   return text;
 }
 
-/** One line about a membership, such as `voters=(1 2)&&(1) learners=(3) autoleave`. */
+/** Formats a configuration as one line, such as `voters=(1 2)&&(1) learners=(3) autoleave`. */
 export function describeConfiguration(configuration: Configuration): string {
   const { voters, learners, learnersNext } = configuration;
   let text = `voters=(${hexList(voters.incoming)})`;
@@ -94,7 +94,9 @@ export function describeConfiguration(configuration: Configuration): string {
   return configuration.autoLeave ? `${text} autoleave` : text;
 }
 
-/** One line about a stored membership; the ids are decimal here. */
+/**
+ * Formats a stored configuration as one line. The ids are decimal, not hexadecimal as elsewhere.
+ */
 export function describeConfState(confState: ConfState): string {
   return (
     `Voters:[${confState.voters.join(" ")}] ` +
@@ -121,7 +123,7 @@ export function describeOperations(entry: Parameters<typeof decodeConfChange>[0]
   return operations.map(({ kind, nodeId }) => `${letters[kind]}${nodeId}`).join(" ");
 }
 
-/** Bytes as a double-quoted string; what is not printable ASCII is escaped. */
+/** Formats bytes as a double-quoted string, escaping all bytes that are not printable ASCII. */
 function quoteBytes(bytes: Uint8Array): string {
   let text = '"';
   for (const byte of bytes) {

@@ -6,10 +6,16 @@ import { createMessage, type Message, type MessageType } from "./messages.ts";
 import { hex, type Raft } from "./raft.ts";
 import type { VoteTally } from "./tracker.ts";
 
-/** Why a replica campaigns: to ask first, for real, or because the leader told it to. */
+/**
+ * The kind of campaign: a pre-vote, a real election, or an election that the leader requested to
+ * transfer its leadership.
+ */
 export type CampaignKind = "pre-election" | "election" | "transfer";
 
-/** Mark of vote requests that follow a leadership transfer: it overrides the lease. */
+/**
+ * The context of vote requests during a leadership transfer. It makes voters ignore the leader's
+ * lease.
+ */
 const TRANSFER_MARK: Uint8Array = Uint8Array.from("CampaignTransfer", (character) =>
   character.charCodeAt(0),
 );
@@ -37,7 +43,10 @@ export function startElection(raft: Raft, kind: CampaignKind): void {
   campaign(raft, kind);
 }
 
-/** Takes the role of a (pre-)candidate and asks every voter, itself included. */
+/**
+ * Becomes a candidate or pre-candidate, and requests a vote from every voter, including this
+ * replica.
+ */
 export function campaign(raft: Raft, kind: CampaignKind): void {
   const { logSink, log } = raft;
   if (!raft.isPromotable()) {
@@ -47,12 +56,12 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
   const isPreElection = kind === "pre-election";
   if (isPreElection) raft.becomePreCandidate();
   else raft.becomeCandidate();
-  // A pre-election asks about the next term without entering it.
+  // A pre-vote is for the next term, but does not increment this replica's term.
   const term = isPreElection ? raft.term + 1 : raft.term;
   const type: MessageType = isPreElection ? "pre-vote" : "vote";
   for (const id of voterIds(raft.tracker.configuration)) {
     if (id === raft.id) {
-      // This replica's vote counts when it is durable, like all others.
+      // Like any other vote, this replica's own vote counts only once it is durable.
       const own = createMessage(voteResponseType(type), id);
       own.term = term;
       raft.send(own);
@@ -71,7 +80,7 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
   }
 }
 
-/** Counts one answer to a vote request. */
+/** Records one vote response and returns the tally. */
 export function recordVote(raft: Raft, message: Message): VoteTally {
   const name = describeMessageType(message.type);
   const rejection = message.reject ? " rejection" : "";
@@ -89,9 +98,10 @@ export function recordVote(raft: Raft, message: Message): VoteTally {
 }
 
 /**
- * Answers a vote or pre-vote request of this term, or a pre-vote request for a later one.
+ * Responds to a vote or pre-vote request of this term, or to a pre-vote request for a later term.
  *
- * Learners vote too: the candidate may know of a promotion that has not reached this replica.
+ * Learners vote too, because the candidate may have seen a promotion that has not reached this
+ * replica.
  */
 export function stepVoteRequest(raft: Raft, message: Message): void {
   const { log } = raft;
@@ -104,7 +114,8 @@ export function stepVoteRequest(raft: Raft, message: Message): void {
       `${describeRequest(message, granted ? "for" : "from")} at term ${raft.term}`,
   );
   const response = createMessage(voteResponseType(message.type), message.from);
-  // A candidate discards answers of other terms; to one that is behind, the own term is the news.
+  // A grant carries the request's term, because a candidate discards responses of other terms. A
+  // rejection carries this replica's term, so that a stale candidate learns it.
   response.term = granted ? message.term : raft.term;
   response.reject = !granted;
   if (!granted && raft.settings.refusalsTellCommit) {
@@ -120,9 +131,10 @@ export function stepVoteRequest(raft: Raft, message: Message): void {
 }
 
 /**
- * True if a request for a higher term is to be ignored because a leader is alive.
+ * True if a vote request for a higher term must be ignored because the current leader is alive.
  *
- * Otherwise a replica that was cut off could depose a leader that all others hear.
+ * Otherwise a replica that was disconnected could depose a leader that all other replicas can
+ * reach.
  */
 export function isIgnoredInLease(raft: Raft, message: Message): boolean {
   const { electionTicks, checkQuorum } = raft.settings;
@@ -135,7 +147,7 @@ export function isIgnoredInLease(raft: Raft, message: Message): boolean {
   return true;
 }
 
-/** Refuses a pre-vote request of a lower term, so that the sender learns of the higher one. */
+/** Rejects a pre-vote request of a lower term, so that the sender learns the current term. */
 export function rejectOutdatedPreVote(raft: Raft, message: Message): void {
   raft.logSink?.info(
     `${describeVoter(raft)} rejected ${describeRequest(message, "from")} at term ${raft.term}`,
@@ -181,10 +193,11 @@ function isTransferMark(context: Uint8Array): boolean {
 function hasUnappliedConfChange(raft: Raft): boolean {
   const { log } = raft;
   let next = log.applied + 1;
-  // Page by page: the unapplied part may be larger than what should be in memory at once.
+  // Scan in pages, because the unapplied entries may be too large to hold in memory together.
   while (next <= log.committed) {
     const page = log.slice(next, log.committed + 1, log.applyingBytesMax);
-    // Applied and compacted already, but the acknowledgement is still on its way: wait for it.
+    // The entries are already applied and compacted, but the acknowledgement has not arrived. Wait
+    // for it.
     if (typeof page === "string") return true;
     assert(page.length > 0, "a page of entries holds at least one");
     if (page.some((entry) => isConfChange(entry.type))) return true;

@@ -1,8 +1,8 @@
 import { varintSize } from "#base/byte-writer";
 
 /**
- * What the payload of an entry is; the core reads the payload of configuration entries only. Large
- * proposals may be several entries: parts, and the last one.
+ * The kind of payload in an entry. The Raft core reads the payload of configuration entries only. A
+ * large proposal may be split into "part" entries followed by a "last-part" entry.
  */
 export type EntryType = "normal" | "conf-change" | "conf-change-v2" | "part" | "last-part";
 
@@ -26,10 +26,10 @@ export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 
 /**
- * Bytes an entry counts for in message and apply budgets.
+ * Returns the size that an entry counts for in message and apply budgets.
  *
- * This is the size of the record in protobuf form (type, term, index, data), whatever the real
- * encoding is, so that budgets mean the same on every node and in every transport.
+ * This is the size of the record in protobuf form (type, term, index, data), regardless of the real
+ * encoding, so that budgets mean the same on every node and in every transport.
  */
 export function encodedSize(entry: Entry): number {
   const bytes = entry.data.length;
@@ -43,14 +43,17 @@ export function encodedSizeOf(entries: readonly Entry[]): number {
   return total;
 }
 
-/** Sum of payload lengths: the size that counts against the uncommitted limit and the window. */
+/**
+ * Sums the payload lengths. This size counts against the uncommitted limit and the in-flight
+ * window.
+ */
 export function payloadSizeOf(entries: readonly Entry[]): number {
   let total = 0;
   for (const entry of entries) total += entry.data.length;
   return total;
 }
 
-/** A run of a list of entries: positions `[from, to)`. */
+/** A range `[from, to)` of positions in a list of entries. */
 export interface EntryRange {
   readonly from: number;
   readonly to: number;

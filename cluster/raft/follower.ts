@@ -6,7 +6,7 @@ import { createMessage, type Message, type MessageDraft, NO_NODE } from "./messa
 import { hex, type Raft } from "./raft.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-/** Handles a message that the term rules let through to a follower. */
+/** Handles a message to a follower, after the term checks have passed it. */
 export function stepFollower(raft: Raft, message: Message): ProposalOutcome {
   switch (message.type) {
     case "propose":
@@ -34,8 +34,7 @@ export function stepFollower(raft: Raft, message: Message): ProposalOutcome {
         `${hex(raft.id)} [term ${raft.term}] received MsgTimeoutNow from ${hex(message.from)} ` +
           "and starts an election to get leadership.",
       );
-      // No pre-vote: the leader itself asks for this, so there is no need to ask whether it is
-      // time for an election.
+      // Skip the pre-vote, because the leader itself has requested this election.
       startElection(raft, "transfer");
       break;
     case "read-index":
@@ -45,25 +44,25 @@ export function stepFollower(raft: Raft, message: Message): ProposalOutcome {
       stepReadResponse(raft, message);
       break;
     default:
-      // Answers to elections that are over, and reports that concern a leader.
+      // Ignore responses to finished elections, and reports that only a leader uses.
       break;
   }
   return "accepted";
 }
 
-/** Takes the entries of a leader, or tells it where the logs part. */
+/** Appends the leader's entries, or rejects them with a hint of where the logs diverge. */
 export function stepAppend(raft: Raft, message: Message): void {
   const { log } = raft;
   const response = createMessage("append-response", message.from);
   if (message.index < log.committed) {
-    // What is committed here is in the log of the leader too: tell it to continue from there.
+    // The leader has every entry that is committed here, so it can continue from the commit index.
     response.index = log.committed;
     raft.send(response);
     return;
   }
   if (message.index === 0 && raft.tracker.peers.length === 0) {
-    // The first members of a group are in no entry. A replica that was created without them would
-    // count wrong ones: it refuses the start of the log, which tells the leader to send a snapshot.
+    // No log entry lists a group's initial members, so a replica created without them would compute
+    // a wrong membership. It rejects the start of the log, which makes the leader send a snapshot.
     response.reject = true;
     raft.send(response);
     return;
@@ -93,7 +92,7 @@ export function stepAppend(raft: Raft, message: Message): void {
   raft.send(response);
 }
 
-/** Takes the commit index of a leader, and returns the read position it sent. */
+/** Adopts the leader's commit index, and echoes the heartbeat's read position in the response. */
 export function stepHeartbeat(raft: Raft, message: Message): void {
   raft.log.commitTo(message.commit);
   const response = createMessage("heartbeat-response", message.from);
@@ -101,7 +100,7 @@ export function stepHeartbeat(raft: Raft, message: Message): void {
   raft.send(response);
 }
 
-/** Takes a snapshot in place of entries that the leader no longer has. */
+/** Restores a snapshot, which the leader sends instead of entries that it no longer has. */
 export function stepSnapshot(raft: Raft, message: Message): void {
   const { log } = raft;
   const { snapshot } = message;
@@ -171,7 +170,8 @@ function stepReadResponse(raft: Raft, message: Message): void {
 
 function stepForgetLeader(raft: Raft): void {
   if (raft.settings.readOnlyOption === "lease-based") {
-    // Voting for another while the leader counts on its lease could make its reads stale.
+    // Voting for another replica while the leader relies on its lease could make the leader's reads
+    // stale.
     raft.logSink?.error("ignoring MsgForgetLeader due to ReadOnlyLeaseBased");
     return;
   }
@@ -182,7 +182,7 @@ function stepForgetLeader(raft: Raft): void {
   raft.leaderId = NO_NODE;
 }
 
-/** Passes a request on to the leader; the answer goes to the first node that asked. */
+/** Forwards a request to the leader. The response goes to the node that first made the request. */
 function forward(raft: Raft, message: Message): void {
   const copy: MessageDraft = { ...message, to: raft.leaderId, term: 0 };
   raft.send(copy);
@@ -207,7 +207,7 @@ function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
     return false;
   }
   if (log.matchTerm(index, term)) {
-    // The log has all of it already; only the knowledge that it is committed is new.
+    // The log already contains the snapshot's entries, so only the commit index advances.
     logSink?.info(
       `${describePosition(raft)} fast-forwarded commit to ${describeSnapshot(snapshot)}`,
     );

@@ -1,14 +1,18 @@
 /**
- * One consensus group: decides what is in a replicated log, and who may extend it.
+ * The Raft core for one consensus group. It decides the contents of a replicated log and elects the
+ * leader.
  *
- * Behaves like etcd's Raft core: pre-vote, check-quorum, leadership transfer, joint membership
+ * It behaves like etcd's Raft core: pre-vote, check-quorum, leadership transfer, joint membership
  * changes, learners, linearizable reads, snapshots, flow control, overlapping storage writes. It
- * does no input or output, reads no clock and makes no promises (in either sense): everything
- * comes in by calls to `RawNode` and goes out in `Ready`.
+ * does no I/O, reads no clock and is synchronous. All input arrives through calls to `RawNode`, and
+ * all output leaves in `Ready`.
  *
- * The caller guarantees: calls never overlap; every `Ready` is carried out in order as `Ready`
- * says; messages may be lost, repeated and reordered, but not forged or altered; an id is never
- * used again after its storage was lost; after a thrown error the replica is not used any more.
+ * The caller guarantees:
+ * - Calls never overlap.
+ * - Every `Ready` is processed in order, as its documentation says.
+ * - Messages may be lost, repeated and reordered, but not forged or altered.
+ * - An id is never reused after its storage was lost.
+ * - A replica is not used again after it has thrown an error.
  */
 export {
   type ConfChange,

@@ -35,7 +35,7 @@ export class Inflights {
     return this.#count === this.#countMax || this.#bytes >= this.#bytesMax;
   }
 
-  /** Notes a message whose last entry is `lastIndex`; indexes must not decrease. */
+  /** Records a sent message whose last entry is `lastIndex`. Indexes must not decrease. */
   add(lastIndex: number, bytes: number): void {
     assert(!this.isFull(), "nothing is sent while the window is full");
     if (this.#count === this.#lastIndexes.length) this.#grow();
@@ -46,7 +46,7 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** Releases every message that ends at or below an acknowledged index. */
+  /** Frees the slots of all messages that end at or below an acknowledged index. */
   freeUpTo(index: number): void {
     const capacity = this.#lastIndexes.length;
     while (this.#count > 0 && (this.#lastIndexes[this.#start] as number) <= index) {

@@ -6,23 +6,26 @@ import type { PendingRead } from "./read-only.ts";
 import { broadcastHeartbeat } from "./replication.ts";
 
 /**
- * Reads one leader keeps waiting, for confirmation or for its first commit. Beyond this a request
- * is dropped, as if its message had been lost; the caller asks again.
+ * The maximum number of reads that a leader keeps waiting for confirmation, or for its first
+ * commit. Further requests are dropped like lost messages, and the caller retries.
  */
 export const PENDING_READS_MAX = 65_536;
 
-/** Takes a read request: answers it, queues it, or postpones it until the first commit. */
+/**
+ * Handles a read request by answering it, queueing it for confirmation, or postponing it until the
+ * term's first commit.
+ */
 export function stepReadIndex(raft: Raft, message: Message): void {
   if (!raft.hasCommittedInTerm()) {
-    // Older entries may be committed without this leader knowing it, even in a group of one that
-    // restarted with an outdated commit index.
+    // This leader's commit index may be too low until it commits an entry of its own term. That
+    // holds even for a single replica that restarted with an outdated commit index.
     if (raft.postponedReads.length < PENDING_READS_MAX) raft.postponedReads.push(message);
     return;
   }
   if (acceptRead(raft, message)) broadcastHeartbeat(raft);
 }
 
-/** Handles the requests that came before the first commit of this leadership. */
+/** Handles the read requests that arrived before this leader's first commit. */
 export function releasePostponedReads(raft: Raft): void {
   if (raft.postponedReads.length === 0) return;
   if (!raft.hasCommittedInTerm()) {
@@ -37,11 +40,14 @@ export function releasePostponedReads(raft: Raft): void {
   for (const message of postponed) {
     if (acceptRead(raft, message)) needsConfirmation = true;
   }
-  // One round confirms them all.
+  // One heartbeat round confirms all these reads.
   if (needsConfirmation) broadcastHeartbeat(raft);
 }
 
-/** Notes the read position that a follower confirmed, and answers what a quorum confirmed. */
+/**
+ * Records the read position that a follower confirmed, and answers the reads that a quorum has
+ * confirmed.
+ */
 export function stepReadConfirmation(raft: Raft, from: number, position: Uint8Array): void {
   if (!raft.readOnly.acknowledge(from, position)) {
     raft.logSink?.debug(`${hex(raft.id)} ignored a malformed read position from ${hex(from)}`);
@@ -50,7 +56,7 @@ export function stepReadConfirmation(raft: Raft, from: number, position: Uint8Ar
   releaseConfirmedReads(raft);
 }
 
-/** Answers the reads that a quorum of the present configuration has confirmed. */
+/** Answers the reads that a quorum of the current configuration has confirmed. */
 export function releaseConfirmedReads(raft: Raft): void {
   const { readOnly } = raft;
   if (readOnly.pendingCount === 0) return;
@@ -65,7 +71,7 @@ function acceptRead(raft: Raft, message: Message): boolean {
     context: message.entries[0]?.data ?? EMPTY_BYTES,
     index: raft.log.committed,
   };
-  // A removed leader that still leads is not the one voter that decides alone.
+  // A leader that was removed but still leads is not the sole voter, so it needs confirmation.
   const decidesAlone = raft.tracker.isSingleton() && raft.tracker.isVoter(raft.id);
   if (decidesAlone || raft.settings.readOnlyOption === "lease-based") {
     answer(raft, read);

@@ -20,10 +20,10 @@ import {
 /** Outcome of a proposal. "accepted" means appended or forwarded, not committed. */
 export type ProposalOutcome = "accepted" | "dropped";
 
-/** What a proposal consists of; the leader assigns term and index. */
+/** The proposed part of an entry. The leader assigns the term and index. */
 export type ProposedEntry = Pick<Entry, "type" | "data">;
 
-/** Takes the leadership of the present term, which a quorum has granted. */
+/** Becomes the leader of the current term after winning the election. */
 export function becomeLeader(raft: Raft): void {
   assert(raft.role === "candidate", "only a candidate becomes leader");
   raft.reset(raft.term);
@@ -34,7 +34,8 @@ export function becomeLeader(raft: Raft): void {
   own.recentActive = true;
   // An older membership change may be anywhere in the uncommitted tail.
   raft.pendingConfIndex = raft.log.lastIndex();
-  // Entries of older terms commit only together with one of this term.
+  // Entries of older terms commit only together with an entry of this term, so append an empty
+  // entry.
   const accepted = appendEntries(raft, [{ type: "normal", data: EMPTY_BYTES }]);
   assert(accepted, "an empty entry always fits");
   raft.logSink?.info(`${hex(raft.id)} became leader at term ${raft.term}`);
@@ -57,7 +58,7 @@ export function proposeEntries(raft: Raft, proposed: readonly ProposedEntry[]): 
   return "accepted";
 }
 
-/** Handles a message that the term rules let through to a leader. */
+/** Handles a message to a leader, after the term checks have passed it. */
 export function stepLeader(raft: Raft, message: Message): ProposalOutcome {
   switch (message.type) {
     case "beat":
@@ -98,9 +99,10 @@ function stepFromPeer(raft: Raft, message: Message): void {
       stepSnapshotStatus(raft, peer, message.reject);
       break;
     case "unreachable":
-      // Appends sent ahead were probably lost; find out from where to send them again.
+      // The pipelined appends were probably lost. Probe for the index to resend from.
       if (peer.state === "replicate") peer.becomeProbe();
-      // Nothing is accepted during a transfer, and no other member could end this one.
+      // Abort the transfer: it blocks all proposals, and only the unreachable target could complete
+      // it.
       if (peer.id === raft.transferTarget) raft.transferTarget = NO_NODE;
       raft.logSink?.debug(
         `${hex(raft.id)} failed to send message to ${hex(peer.id)} ` +
@@ -111,7 +113,7 @@ function stepFromPeer(raft: Raft, message: Message): void {
       stepTransferLeader(raft, peer);
       break;
     default:
-      // Answers to elections that are over, and messages for other roles.
+      // Ignore responses to finished elections, and messages for other roles.
       break;
   }
 }
@@ -180,8 +182,8 @@ function refusalOf(raft: Raft, change: ConfChange): string | undefined {
   if (!joint && change.operations.length === 0) {
     return "not in joint state; refusing empty conf change";
   }
-  // Nothing unapplied precedes the change, so it will meet this very configuration. One that
-  // cannot be carried out must not be committed: every replica would stop at it.
+  // No unapplied change precedes this change, so it will apply to the current configuration. An
+  // invalid change must not be committed, because every replica would stop at it.
   const result = changeConfiguration(configuration, change);
   return result.ok ? undefined : result.reason;
 }
@@ -203,14 +205,15 @@ function stepAppendRejected(raft: Raft, peer: Progress, message: Message): void 
       `term ${logTerm})) from ${hex(peer.id)} for index ${index}`,
   );
   if (index === 0) {
-    // The start of a log always matches: the follower says that it needs a snapshot.
+    // Index 0 always matches, so this rejection means that the follower needs a snapshot.
     if (peer.state === "snapshot" || peer.match > 0) return;
     peer.becomeProbe();
     peer.needsSnapshot = true;
     sendAppend(raft, peer);
     return;
   }
-  // Everything above the hint has a lower term over there; skip what has a higher one here.
+  // The follower's entries up to the hint have at most the term `logTerm`, so skip the leader's
+  // entries with a higher term.
   const probe = logTerm > 0 ? raft.log.findConflictByTerm(rejectHint, logTerm).index : rejectHint;
   if (!peer.maybeDecrease(index, probe)) return;
   raft.logSink?.debug(
@@ -222,7 +225,8 @@ function stepAppendRejected(raft: Raft, peer: Progress, message: Message): void 
 }
 
 function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
-  // An old acknowledgement still shows that a follower being probed can be replicated to.
+  // Even a repeated acknowledgement shows that a follower in the probe state can switch to
+  // replication.
   const isNews = peer.maybeUpdate(index) || (peer.match === index && peer.state === "probe");
   if (!isNews) return;
   if (peer.state === "probe") {
@@ -230,7 +234,8 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
   } else if (peer.state === "replicate") {
     peer.inflights.freeUpTo(index);
   } else if (peer.match + 1 >= raft.log.firstIndex()) {
-    // Any snapshot will do that lets the log continue from it, not only the one sent.
+    // Any snapshot from which the log can continue is enough, even if it is not the snapshot that
+    // was sent.
     raft.logSink?.debug(
       `${hex(raft.id)} recovered from needing snapshot, resumed sending replication messages ` +
         `to ${hex(peer.id)} [${describeProgress(peer.status())}]`,
@@ -246,9 +251,9 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
     sendAppend(raft, peer);
   }
   if (!isOther) return;
-  // The window has room again, possibly for several messages.
+  // The in-flight window has capacity again, possibly for several messages.
   while (maybeSendAppend(raft, peer, false)) {
-    // Ends when the window is full, the follower paused or everything sent.
+    // The loop ends when the window is full, the follower is paused, or all entries are sent.
   }
   if (peer.id === raft.transferTarget && peer.match === raft.log.lastIndex()) {
     raft.logSink?.info(
@@ -259,8 +264,8 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
 }
 
 /**
- * True if the commit index may leave with the next entries, which are about to come. During a
- * membership change or a transfer of leadership, it leaves at once.
+ * True if the new commit index can wait to be sent with the next entries, which a busy leader
+ * appends soon. During a membership change or a leadership transfer it is sent immediately.
  */
 function commitMayWait({ isBusy, pendingConfIndex, log, transferTarget }: Raft): boolean {
   return isBusy && pendingConfIndex <= log.applied && transferTarget === NO_NODE;
@@ -279,14 +284,14 @@ function stepHeartbeatResponse(raft: Raft, peer: Progress, message: Message): vo
 
 function stepSnapshotStatus(raft: Raft, peer: Progress, isFailure: boolean): void {
   if (peer.state !== "snapshot") return;
-  // A failed snapshot tells nothing about what the follower has.
+  // A failed snapshot gives no information about the follower's log.
   if (isFailure) peer.pendingSnapshot = 0;
   peer.becomeProbe();
   raft.logSink?.debug(
     `${hex(raft.id)} snapshot ${isFailure ? "failed" : "succeeded"}, resumed sending ` +
       `replication messages to ${hex(peer.id)} [${describeProgress(peer.status())}]`,
   );
-  // Wait for the acknowledgement of the snapshot, or for a heartbeat before the next try.
+  // Wait for the snapshot's acknowledgement, or for a heartbeat response before retrying.
   peer.appendsPaused = true;
 }
 

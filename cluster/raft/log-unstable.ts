@@ -29,7 +29,10 @@ export class UnstableLog {
     this.#logSink = logSink;
   }
 
-  /** Index of the last entry or of the snapshot; -1 if there is neither. */
+  /**
+   * Returns the index of the last entry, or of the snapshot if there are no entries. Returns -1 if
+   * there is neither.
+   */
   lastIndex(): number {
     const isEmpty = this.entries.length === 0 && this.snapshot === undefined;
     return isEmpty ? -1 : this.offset + this.entries.length - 1;
@@ -55,22 +58,22 @@ export class UnstableLog {
     return this.entries.slice(this.offsetInProgress - this.offset);
   }
 
-  /** The snapshot, unless storage already has it in hand. */
+  /** Returns the snapshot, unless it has already been handed to storage. */
   nextSnapshot(): Snapshot | undefined {
     return this.snapshotInProgress ? undefined : this.snapshot;
   }
 
-  /** Notes that everything held here has been handed to storage. */
+  /** Marks all unstable entries and the snapshot as handed to storage. */
   acceptInProgress(): void {
     this.offsetInProgress = this.offset + this.entries.length;
     if (this.snapshot !== undefined) this.snapshotInProgress = true;
   }
 
   /**
-   * Releases entries up to `index`, which storage reports as durable.
+   * Drops the entries up to `index`, which storage reports as durable.
    *
-   * Ignored unless the entry at `index` still has `term`: the report may be about entries that
-   * were overwritten while they were being written.
+   * The report is ignored unless the entry at `index` still has `term`, because it may be about
+   * entries that were overwritten while they were being written.
    */
   stableTo(index: number, term: number): void {
     const own = this.term(index);
@@ -110,13 +113,13 @@ export class UnstableLog {
     this.snapshotInProgress = false;
   }
 
-  /** Appends entries; those held at or above the first new index are dropped. */
+  /** Appends entries, first dropping existing entries at or above the first new index. */
   truncateAndAppend(added: readonly Entry[]): void {
     const first = (added[0] as Entry).index;
     if (first === this.offset + this.entries.length) {
       for (const entry of added) this.entries.push(entry);
     } else if (first <= this.offset) {
-      // Storage has to overwrite these too, whatever part of them it already took.
+      // Storage has to write all of the new entries, even at indexes that it was already given.
       this.#logSink?.info(`replace the unstable entries from index ${first}`);
       this.entries = added.slice();
       this.offset = first;

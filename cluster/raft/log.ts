@@ -12,7 +12,7 @@ export interface RaftLogOptions {
   readonly logSink: RaftLogSink | undefined;
 }
 
-/** Entries of one append message, and where they belong. */
+/** The entries of one append message, with the position that they follow. */
 export interface AppendedEntries {
   /** Index and term of the entry just before `entries`. */
   readonly previousIndex: number;
@@ -68,7 +68,7 @@ export class RaftLog {
     return last === -1 ? this.storage.lastIndex() : last;
   }
 
-  /** Term at `index`, known from `firstIndex() - 1` to `lastIndex()`. */
+  /** Returns the term at `index`. Terms are available from `firstIndex() - 1` to `lastIndex()`. */
   term(index: number): number | LogGap {
     const unstable = this.unstable.term(index);
     if (unstable !== -1) return unstable;
@@ -93,19 +93,20 @@ export class RaftLog {
     return this.term(index) === term;
   }
 
-  /** True if a log that ends with this position misses nothing that this log has. */
+  /** True if a log that ends at this position is at least as up to date as this log. */
   isUpToDate(last: LogPosition): boolean {
     const ownTerm = this.lastTerm();
     return last.term > ownTerm || (last.term === ownTerm && last.index >= this.lastIndex());
   }
 
   /**
-   * Takes the entries of a leader if they connect to this log.
+   * Appends a leader's entries if this log contains the entry that precedes them.
    *
-   * Only entries from the first difference on are written: the message may be old, and what
-   * follows its entries here may be newer than it.
+   * Only entries from the first conflict on are written, because the message may be old and this
+   * log may already hold newer entries after it.
    *
-   * @returns last index now known to match, or -1 if the entry before them is not in this log
+   * @returns the last index known to match the leader's log, or -1 if the preceding entry is not in
+   *   this log
    */
   maybeAppend(appended: AppendedEntries): number {
     const { previousIndex, previousTerm, entries, leaderCommit } = appended;
@@ -123,7 +124,10 @@ export class RaftLog {
     return lastNew;
   }
 
-  /** Appends entries, truncating at the first of them; returns the new last index. */
+  /**
+   * Appends entries, replacing existing entries from the first new index on. Returns the new last
+   * index.
+   */
   append(entries: readonly Entry[]): number {
     const first = entries[0];
     if (first !== undefined) {
@@ -142,7 +146,7 @@ export class RaftLog {
   findConflictByTerm(index: number, term: number): LogPosition {
     for (let at = index; at > 0; at -= 1) {
       const own = this.term(at);
-      // Not known any more: it might match.
+      // The term is not available, so this index might match.
       if (typeof own !== "number") return { index: at, term: 0 };
       if (own <= term) return { index: at, term: own };
     }
@@ -208,7 +212,7 @@ export class RaftLog {
     return entries;
   }
 
-  /** Notes that entries were handed out for application. */
+  /** Records that entries were handed out for application. */
   acceptApplying(entries: readonly Entry[], allowUnstable: boolean): void {
     const last = entries[entries.length - 1];
     if (last === undefined) return;
@@ -225,7 +229,10 @@ export class RaftLog {
       last.index < this.maxAppliableIndex(allowUnstable);
   }
 
-  /** Notes that everything up to `index` is applied; `size` bytes return to the budget. */
+  /**
+   * Records that all entries up to `index` are applied, and returns `size` bytes to the apply
+   * budget.
+   */
   appliedTo(index: number, size: number): void {
     assert(index <= this.committed, "only committed entries are applied");
     assert(index >= this.applied, "the applied index never decreases");
@@ -235,7 +242,7 @@ export class RaftLog {
     this.#applyingPaused = this.#applyingBytes >= this.applyingBytesMax;
   }
 
-  /** The newest snapshot of this log: the one being installed, or one made by storage. */
+  /** Returns the snapshot that is being installed, or else a snapshot from storage. */
   snapshot(): Snapshot | "temporarily-unavailable" {
     return this.unstable.snapshot ?? this.storage.snapshot();
   }
@@ -259,7 +266,10 @@ export class RaftLog {
     );
   }
 
-  /** Position in `entries` of the first that is new or differs; the length if all are here. */
+  /**
+   * Returns the position of the first entry that is new or conflicts, or `entries.length` if the
+   * log has them all.
+   */
   #findConflict(entries: readonly Entry[]): number {
     const last = this.lastIndex();
     for (let position = 0; position < entries.length; position += 1) {
@@ -276,7 +286,10 @@ export class RaftLog {
     return entries.length;
   }
 
-  /** Continues a slice of stable entries with unstable ones, up to position `to` of those. */
+  /**
+   * Extends a slice of stable entries with the first `to` unstable entries, as far as the budget
+   * allows.
+   */
   #extend(stable: Entry[], to: number, bytesMax: number): readonly Entry[] {
     const { entries } = this.unstable;
     if (bytesMax === Number.POSITIVE_INFINITY) {
@@ -286,7 +299,7 @@ export class RaftLog {
     const rest = bytesMax - encodedSizeOf(stable);
     if (rest <= 0) return stable;
     const added = takeWithin(entries, { from: 0, to }, rest);
-    // A single entry is always returned; here it would be one too many.
+    // `takeWithin` returns at least one entry even if it exceeds the budget. Leave that entry out.
     if (added.length === 1 && encodedSizeOf(added) > rest) return stable;
     for (const entry of added) stable.push(entry);
     return stable;

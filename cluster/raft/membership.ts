@@ -19,12 +19,12 @@ export function applyConfChange(raft: Raft, change: ConfChange): ConfState {
   return switchConfiguration(raft, result);
 }
 
-/** Replaces the membership by a stored one, at start and when a snapshot is restored. */
+/** Replaces the membership with a stored membership, at startup and when a snapshot is restored. */
 export function restoreMembership(raft: Raft, confState: ConfState): void {
   raft.tracker.clear();
   const result = restoreConfiguration(confState);
   assert(result.ok, `a stored membership can be restored: ${describeRefusal(result)}`);
-  // Every member is new to this replica, even one it knew before.
+  // All members start with fresh progress, even those that were members before.
   const restored = switchConfiguration(raft, result);
   assert(isSameConfState(restored, confState), "restoring a membership loses nothing");
 }
@@ -46,7 +46,7 @@ function switchConfiguration(
     if (raft.settings.stepDownOnRemoval) raft.becomeFollower(raft.term, NO_NODE);
     return confState;
   }
-  // A smaller quorum may already have what the larger one did not.
+  // Under the new configuration, a smaller quorum may already be enough to commit more entries.
   if (maybeCommit(raft)) broadcastAppend(raft);
   else broadcastPending(raft);
   releaseConfirmedReads(raft);

@@ -1,6 +1,6 @@
 import type { MessageType } from "./messages.ts";
 
-/** True for kinds that must never be accepted from the network. */
+/** True for message types that must never be accepted from the network. */
 export function isLocalType(type: MessageType): boolean {
   switch (type) {
     case "hup":
@@ -18,7 +18,7 @@ export function isLocalType(type: MessageType): boolean {
   }
 }
 
-/** True for kinds that answer an earlier message. */
+/** True for message types that respond to an earlier message. */
 export function isResponseType(type: MessageType): boolean {
   switch (type) {
     case "append-response":
@@ -36,10 +36,10 @@ export function isResponseType(type: MessageType): boolean {
 }
 
 /**
- * True for kinds that claim something about this replica's disk.
+ * True for message types that assert the state of this replica's disk.
  *
- * They may leave only after everything in the same `Ready`, and every earlier one, is durable.
- * All other kinds may be sent while the disk write is still running.
+ * These messages may be sent only after their `Ready`, and every earlier `Ready`, is durable. All
+ * other types may be sent while the disk write is still running.
  */
 export function isHeldUntilDurable(type: MessageType): boolean {
   return type === "append-response" || type === "vote-response" || type === "pre-vote-response";

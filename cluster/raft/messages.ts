@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, type Entry, NO_ENTRIES } from "./entry.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-/** The kinds of message. The first group never leaves the process. */
+/** The message types. Those from "hup" to "storage-apply-response" never leave the process. */
 export type MessageType =
   | "hup"
   | "beat"
@@ -51,7 +51,7 @@ export interface Message {
   readonly snapshot: Snapshot | undefined;
   readonly reject: boolean;
   readonly rejectHint: number;
-  /** Transfer mark of a vote request, or read position of a heartbeat and its response. */
+  /** The transfer mark in a vote request, or the read position in a heartbeat and its response. */
   readonly context: Uint8Array;
   /** Messages to deliver, in order, once a storage message has been carried out. */
   readonly responses: readonly Message[];

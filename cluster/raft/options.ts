@@ -3,7 +3,7 @@ import type { Random } from "#base/random";
 import { isStorageThread } from "./messages.ts";
 import type { Storage } from "./storage.ts";
 
-/** Where the core reports what it does, one line per event. A `Logger` fits. */
+/** Receives the Raft core's log lines, one per event. A `Logger` satisfies this interface. */
 export interface RaftLogSink {
   debug(message: string): void;
   info(message: string): void;
@@ -12,10 +12,10 @@ export interface RaftLogSink {
 }
 
 /**
- * How reads are confirmed.
+ * Selects how the leader confirms linearizable reads.
  *
- * "safe" asks a quorum for each round of reads. "lease-based" trusts that a leader whose quorum
- * check has not failed is still the leader; it is only as good as the ticks are regular.
+ * "safe" checks with a quorum for each round of reads. "lease-based" assumes that a leader whose
+ * quorum check has not failed is still the leader, which is safe only if ticks are regular.
  */
 export type ReadOnlyOption = "safe" | "lease-based";
 
@@ -32,21 +32,26 @@ export interface RaftOptions {
   readonly heartbeatTicks: number;
   /** Last applied index at restart; entries up to it are not handed out again. Default 0. */
   readonly applied?: number;
-  /** Storage work leaves as messages and is acknowledged by messages. Default false. */
+  /** If true, storage work is requested and acknowledged through messages. Default false. */
   readonly asyncStorageWrites?: boolean;
-  /** Encoded bytes of one append message; 0 sends entries one by one. Default no limit. */
+  /** Maximum encoded bytes of one append message; 0 sends entries one by one. Default no limit. */
   readonly appendBytesMax?: number;
-  /** Encoded bytes handed out to apply and not yet acknowledged. Default `appendBytesMax`. */
+  /**
+   * Maximum encoded bytes handed out to apply and not yet acknowledged. Default `appendBytesMax`.
+   */
   readonly applyingBytesMax?: number;
-  /** Payload bytes of a leader's uncommitted tail; 0 for no limit. Default 0. */
+  /** Maximum payload bytes of a leader's uncommitted entries; 0 for no limit. Default 0. */
   readonly uncommittedBytesMax?: number;
-  /** Append messages sent to one follower and not yet answered. Default 256. */
+  /** Maximum unacknowledged append messages per follower. Default 256. */
   readonly inflightAppendsMax?: number;
-  /** Payload bytes sent to one follower and not yet acknowledged; 0 for no limit. Default 0. */
+  /** Maximum unacknowledged payload bytes per follower; 0 for no limit. Default 0. */
   readonly inflightBytesMax?: number;
   /** A leader that does not hear from a quorum steps down. Default true. */
   readonly checkQuorum?: boolean;
-  /** A candidate first asks whether it could win. Default true. */
+  /**
+   * A replica runs a pre-vote to check that it could win before it starts an election. Default
+   * true.
+   */
   readonly preVote?: boolean;
   /** Default "safe"; "lease-based" needs `checkQuorum`. */
   readonly readOnlyOption?: ReadOnlyOption;
@@ -55,29 +60,31 @@ export interface RaftOptions {
   /** Skips the checks of membership changes when they are proposed. Default false. */
   readonly disableConfChangeValidation?: boolean;
   /**
-   * Refused votes tell the commit index. The end of a membership change may be known to none but a
-   * replica that may not vote any more, while the others still ask for its vote. Default false.
+   * Vote rejections carry the voter's commit index. Without this, the only replica that knows that
+   * a membership change has committed may be a removed voter, while the remaining replicas still
+   * need its vote. Default false.
    */
   readonly refusalsTellCommit?: boolean;
   /**
-   * Proposals in one tick from which a leader counts as busy: it then tells its followers what is
-   * committed with the next entries, at the next tick at the latest, instead of by a message of its
-   * own. 0 for never. Default 0.
+   * A leader counts as busy from this many proposals per tick. A busy leader sends its commit index
+   * with the next entries, or at the next tick at the latest, instead of in a separate message. 0
+   * disables this. Default 0.
    */
   readonly busyProposals?: number;
   /**
-   * A follower that is probed gets the entries once: answered heartbeats ask what has arrived
-   * instead of sending them again, which large ones would not survive. Default false.
+   * A follower in the probe state is sent its entries only once. On a heartbeat response, the
+   * leader checks what has arrived instead of resending, which would be too costly for large
+   * entries. Default false.
    */
   readonly probesOnce?: boolean;
-  /** A leader that is removed or demoted steps down when it applies that. Default false. */
+  /** A leader steps down when it applies its own removal or demotion. Default false. */
   readonly stepDownOnRemoval?: boolean;
   readonly logSink?: RaftLogSink | undefined;
 }
 
 export type RaftSettings = Required<RaftOptions>;
 
-/** Fills in defaults and checks the rules between options; a violation is the caller's defect. */
+/** Fills in defaults and asserts that the options are consistent with each other. */
 export function resolveOptions(options: RaftOptions): RaftSettings {
   const appendBytesMax = options.appendBytesMax ?? Number.POSITIVE_INFINITY;
   const applyingBytesMax = options.applyingBytesMax ?? 0;

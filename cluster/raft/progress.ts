@@ -1,6 +1,6 @@
 import { Inflights } from "./inflights.ts";
 
-/** How a leader sends to one follower. */
+/** The mode in which a leader replicates to one follower. */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
 export interface WindowLimits {
@@ -8,7 +8,7 @@ export interface WindowLimits {
   readonly inflightBytesMax: number;
 }
 
-/** A copy of what a leader knows about one replica, for display. */
+/** A read-only copy of a replica's `Progress`, for display. */
 export interface ProgressStatus {
   readonly id: number;
   readonly state: ProgressState;
@@ -23,11 +23,11 @@ export interface ProgressStatus {
 }
 
 /**
- * What a leader knows about one replica.
+ * The replication progress of one replica, as the leader tracks it.
  *
- *   probe      one append at a time, until the position of agreement is found
- *   replicate  appends are sent ahead of their acknowledgements, within the window
- *   snapshot   nothing is sent until the follower has what the log no longer holds
+ *   probe      one append at a time, until the leader finds where the logs match
+ *   replicate  appends are pipelined ahead of their acknowledgements, within the window
+ *   snapshot   nothing is sent until the follower has the entries that were compacted
  *
  *   P1  `match < next`
  */
@@ -38,16 +38,19 @@ export class Progress {
   match = 0;
   /** First index to send next. */
   next: number;
-  /** Highest commit index sent; a hint that avoids empty messages, not a promise. */
+  /**
+   * The highest commit index sent. It only avoids empty messages, and the replica may not have
+   * received it.
+   */
   sentCommit = 0;
-  /** Index of the snapshot on its way; 0 for none. */
+  /** The index of the snapshot that is being sent, or 0. */
   pendingSnapshot = 0;
-  /** Heard from since the last quorum check. */
+  /** True if the replica has responded since the last quorum check. */
   recentActive = false;
   isLearner = false;
-  /** Set until something is heard from the replica. */
+  /** True while appends are paused until the replica responds. */
   appendsPaused = false;
-  /** The replica knows no members, and takes entries after a snapshot only. */
+  /** True if the replica has no membership yet, and accepts entries only after a snapshot. */
   needsSnapshot = false;
   readonly inflights: Inflights;
 
@@ -57,7 +60,7 @@ export class Progress {
     this.inflights = new Inflights(limits.inflightAppendsMax, limits.inflightBytesMax);
   }
 
-  /** Forgets everything but the identity of the replica; done at every change of role. */
+  /** Resets the replication progress. Called whenever the local replica changes its role. */
   reset(next: number): void {
     this.#enter("probe");
     this.match = 0;
@@ -68,7 +71,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // A snapshot that was reported as installed tells more than the last acknowledgement.
+    // A snapshot that was reported as installed may be ahead of the last acknowledgement.
     const known = this.state === "snapshot" ? this.pendingSnapshot : 0;
     this.#enter("probe");
     this.next = Math.max(this.match, known) + 1;
@@ -87,14 +90,15 @@ export class Progress {
     this.sentCommit = index;
   }
 
-  /** Notes that an append with this many entries and payload bytes was sent. */
+  /** Records that an append with this many entries and payload bytes was sent. */
   sentEntries(count: number, bytes: number): void {
     if (this.state === "replicate") {
       if (count > 0) {
         this.next += count;
         this.inflights.add(this.next - 1, bytes);
       }
-      // A message sent on a full window is a probe: wait for a sign of life before the next.
+      // When the window is full, pause until the follower responds. A message sent then is only a
+      // probe.
       this.appendsPaused = this.inflights.isFull();
     } else if (count > 0) {
       this.appendsPaused = true;
@@ -106,7 +110,7 @@ export class Progress {
     return committed > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** Takes an acknowledgement; false if it says nothing new. */
+  /** Records an acknowledgement. Returns false if it does not advance `match`. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -117,7 +121,7 @@ export class Progress {
   }
 
   /**
-   * Takes a rejection; false if it answers a message that no longer matters.
+   * Lowers `next` after a rejection. Returns false if the rejection is stale.
    *
    * @param rejected index of the entry that did not match
    * @param hint     highest index that may match
@@ -127,7 +131,7 @@ export class Progress {
       if (rejected <= this.match) return false;
       this.next = this.match + 1;
     } else {
-      // While probing, one message is out: only the answer to that one counts.
+      // While probing, only one message is in flight, and only the response to that message counts.
       if (this.next - 1 !== rejected) return false;
       this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
       this.appendsPaused = false;

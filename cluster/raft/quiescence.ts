@@ -3,8 +3,8 @@ import { NO_NODE } from "./messages.ts";
 import type { Raft } from "./raft.ts";
 
 /**
- * True if a leader has nothing left to say: every member has everything, all of it is applied here,
- * and no request waits. Whether the members are alive is for the caller to know.
+ * True if a leader has nothing to send: every member has all entries, the leader has applied them,
+ * and no request is waiting. The caller has to check whether the members are alive.
  */
 export function isIdleLeader(raft: Raft): boolean {
   const { log, tracker, readOnly } = raft;
@@ -16,16 +16,16 @@ export function isIdleLeader(raft: Raft): boolean {
   for (const peer of tracker.peers) {
     if (peer.id === raft.id) continue;
     if (peer.match !== last || peer.state !== "replicate") return false;
-    // A follower that does not know what is committed could not tell that it has everything.
+    // A follower needs the final commit index to recognize that it is fully caught up.
     if (peer.sentCommit < last) return false;
   }
   return true;
 }
 
 /**
- * Starts the timers over after a time without ticks: a leader is given a whole election timeout to
- * hear from its followers and heartbeats at the next tick, a follower waits as if it had just heard
- * from its leader.
+ * Restarts the timers after a period without ticks. A leader gets a whole election timeout to hear
+ * from its followers, and sends heartbeats at the next tick. A follower waits as if it had just
+ * received a message from its leader.
  */
 export function restartTimers(raft: Raft): void {
   raft.electionElapsed = 0;

@@ -8,7 +8,7 @@ export interface JointVoters {
   readonly outgoing: readonly number[];
 }
 
-/** Highest index a voter is known to have; `undefined` if nothing is known of it. */
+/** Returns the highest index that a voter has acknowledged, or `undefined` if there is none. */
 export type AckedIndex = (id: number) => number | undefined;
 
 /**
@@ -37,14 +37,14 @@ export function majorityCommittedIndex(voters: readonly number[], acked: AckedIn
   }
 }
 
-/** Highest index that both halves have by majority. */
+/** Returns the highest index that a majority has in both halves of a joint configuration. */
 export function jointCommittedIndex(voters: JointVoters, acked: AckedIndex): number {
   const incoming = majorityCommittedIndex(voters.incoming, acked);
   if (voters.outgoing.length === 0) return incoming;
   return Math.min(incoming, majorityCommittedIndex(voters.outgoing, acked));
 }
 
-/** Counts votes of one majority; without voters it is won. */
+/** Tallies the votes of one set of voters. An empty set counts as won. */
 export function majorityVoteResult(
   voters: readonly number[],
   votes: ReadonlyMap<number, boolean>,

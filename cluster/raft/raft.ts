@@ -10,7 +10,7 @@ import { ReadOnlyQueue, type ReadState } from "./read-only.ts";
 import type { HardState } from "./snapshot.ts";
 import { ProgressTracker } from "./tracker.ts";
 
-/** What a replica is in its present term. Being a learner is a property of membership instead. */
+/** A replica's role in its current term. Being a learner is part of the membership, not a role. */
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
 
 /**
@@ -46,29 +46,34 @@ export class Raft {
   role: Role = "follower";
   leaderId: number = NO_NODE;
 
-  /** Ticks since the last sign of a leader; for a leader, since the last quorum check. */
+  /** Ticks since the last message from a leader. On a leader, ticks since the last quorum check. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
   randomizedElectionTicks = 0;
 
   /** Target of a leadership transfer in progress; 0 for none. */
   transferTarget: number = NO_NODE;
-  /** A leader takes no membership change while the applied index is below this. */
+  /** A leader accepts no membership change while the applied index is below this index. */
   pendingConfIndex = 0;
-  /** Proposals of a leader since its last tick, and whether there were many before that. */
+  /**
+   * The number of proposals since the leader's last tick. `isBusy` is true if the previous tick had
+   * at least `busyProposals`.
+   */
   proposalsInTick = 0;
   isBusy = false;
   /** Estimate of the payload bytes in the uncommitted tail of a leader. */
   uncommittedBytes = 0;
 
   readonly readOnly = new ReadOnlyQueue();
-  /** Read requests that came before the first commit of this leadership. */
+  /** Read requests that arrived before this leader's first commit. */
   postponedReads: Message[] = [];
   readStates: ReadState[] = [];
 
-  /** Messages that may leave at once. */
+  /** Outgoing messages that may be sent immediately. */
   messages: Message[] = [];
-  /** Messages that may leave, or take effect here, once earlier writes are durable. */
+  /**
+   * Messages that may be sent, or delivered to this replica, only once earlier writes are durable.
+   */
   heldMessages: Message[] = [];
 
   constructor(settings: RaftSettings) {
@@ -79,7 +84,7 @@ export class Raft {
     this.tracker = new ProgressTracker(settings);
   }
 
-  /** Takes over what was persisted before a restart. */
+  /** Restores the term, vote and commit index that were persisted before a restart. */
   loadHardState(state: HardState): void {
     if (state.term === 0 && state.vote === NO_NODE && state.commit === 0) return;
     assert(state.commit >= this.log.committed, "the persisted commit is not below the log");
@@ -97,12 +102,12 @@ export class Raft {
       case "vote-response":
       case "pre-vote":
       case "pre-vote-response":
-        // The term of an election is not always the term of the sender, so it is set before.
+        // The caller sets the term, because an election's term is not always the sender's term.
         assert(message.term !== 0, "an election message carries a term");
         break;
       case "propose":
       case "read-index":
-        // These count as local to the replica that receives them, whatever its term.
+        // The receiver treats forwarded requests as local messages, regardless of its term.
         assert(message.term === 0, "a forwarded request carries no term");
         break;
       default:
@@ -132,7 +137,10 @@ export class Raft {
     this.logSink?.info(`${hex(this.id)} became candidate at term ${this.term}`);
   }
 
-  /** Unlike the other roles this one keeps term, vote and timers: asking changes nothing. */
+  /**
+   * Unlike the other role changes, this keeps the term, vote and timers, since a pre-vote changes
+   * no state.
+   */
   becomePreCandidate(): void {
     assert(this.role !== "leader", "a leader does not campaign");
     this.tracker.resetVotes();
@@ -141,7 +149,9 @@ export class Raft {
     this.logSink?.info(`${hex(this.id)} became pre-candidate at term ${this.term}`);
   }
 
-  /** Clears what belongs to one term or one role. The vote stays unless the term changes. */
+  /**
+   * Clears the state that belongs to one term or role. The vote is kept unless the term changes.
+   */
   reset(term: number): void {
     assert(term >= this.term, "the term never decreases");
     if (this.term !== term) {
@@ -178,18 +188,24 @@ export class Raft {
     return own !== undefined && !own.isLearner && this.log.unstable.snapshot === undefined;
   }
 
-  /** True once this leader knows which older entries are committed. */
+  /**
+   * True once an entry of the current term is committed, so that a leader's commit index is up to
+   * date.
+   */
   hasCommittedInTerm(): boolean {
     return this.log.termOrZero(this.log.committed) === this.term;
   }
 
-  /** Counts entries against the limit; false if they would exceed it. */
+  /**
+   * Counts entries against the limit on uncommitted bytes. Returns false if they would exceed it.
+   */
   reserveUncommitted(entries: readonly Entry[]): boolean {
     if (this.settings.uncommittedBytesMax === Number.POSITIVE_INFINITY) return true;
     const bytes = payloadSizeOf(entries);
     const total = this.uncommittedBytes + bytes;
-    // The first entries beyond an empty tail always fit, or a large one could never pass. Empty
-    // ones always fit too, so that a new leader and the end of a joint state are never refused.
+    // Always accept entries when nothing is uncommitted, or an oversized entry could never be
+    // proposed. Always accept empty entries too, so that a new leader's first entry and the end of
+    // a joint state are never refused.
     const isOver = total > this.settings.uncommittedBytesMax;
     if (isOver && this.uncommittedBytes > 0 && bytes > 0) return false;
     this.uncommittedBytes = total;
@@ -210,7 +226,7 @@ export class Raft {
   }
 }
 
-/** Ids in log lines are hexadecimal. */
+/** Formats an id as hexadecimal, for log lines. */
 export function hex(id: number): string {
   return id.toString(16);
 }

@@ -32,17 +32,21 @@ import type { ConfState, HardState } from "./snapshot.ts";
 import { type BasicStatus, basicStatusOf, type Status, statusOf } from "./status.ts";
 import { entriesApplied, step, tick } from "./step.ts";
 
-/** Outcome of stepping a message; the last two mean that the message is not for this replica. */
+/**
+ * The outcome of stepping a message. "local-message" and "peer-not-found" mean that the message is
+ * not for this replica.
+ */
 export type StepOutcome = ProposalOutcome | "local-message" | "peer-not-found";
 
 const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 const NO_READ_STATES: readonly ReadState[] = Object.freeze([]);
 
 /**
- * One replica of a group, driven by its owner: put in ticks, messages and proposals, take out a
- * `Ready`, carry it out, report back.
+ * The interface of one Raft replica. Its owner feeds in ticks, messages and proposals, takes out a
+ * `Ready`, processes it, and reports completion.
  *
- * Synchronous and free of effects. A thrown error leaves it half changed: stop the replica.
+ * All methods are synchronous and do no I/O. A thrown error leaves the state partly changed, so the
+ * owner must stop the replica.
  */
 export class RawNode {
   readonly #raft: Raft;
@@ -52,13 +56,16 @@ export class RawNode {
   #lastTerm: number;
   #lastVote: number;
   #lastCommit: number;
-  /** Set between `ready()` and `advance()`. */
+  /** True between `ready()` and `advance()`. */
   #isAwaitingAdvance = false;
-  /** What `advance()` has to deliver, in this order. */
+  /**
+   * Messages to this replica that `advance()` delivers, before it reports `#appliedEntries` as
+   * applied.
+   */
   #ownMessages: Message[] = [];
   #appliedEntries: readonly Entry[] = NO_ENTRIES;
 
-  /** Starts a replica from what its storage holds. */
+  /** Starts a replica from the state in its storage. */
   constructor(options: RaftOptions) {
     const settings = resolveOptions(options);
     const raft = new Raft(settings);
@@ -94,7 +101,7 @@ export class RawNode {
     return this.#raft.role;
   }
 
-  /** 0 if no leader is known. */
+  /** The current leader's id, or 0 if no leader is known. */
   get leaderId(): number {
     return this.#raft.leaderId;
   }
@@ -116,12 +123,14 @@ export class RawNode {
     return this.#raft.role === "leader" && this.#raft.hasCommittedInTerm();
   }
 
-  /** Index of a snapshot that has been taken and is not reported as installed; 0 for none. */
+  /** The index of a received snapshot that is not yet reported as installed, or 0. */
   get pendingSnapshotIndex(): number {
     return this.#raft.log.unstable.snapshot?.index ?? 0;
   }
 
-  /** True while votes are refused because a leader was heard from. */
+  /**
+   * True while vote requests are ignored, because a leader was active within the election timeout.
+   */
   get isInLease(): boolean {
     const { leaderId, electionElapsed, settings } = this.#raft;
     return leaderId !== NO_NODE && electionElapsed < settings.electionTicks;
@@ -132,22 +141,22 @@ export class RawNode {
     return isIdleLeader(this.#raft);
   }
 
-  /** Ends a time in which `tick` was not called: what was counted before it means nothing now. */
+  /** Restarts the election and heartbeat timers after a period in which `tick` was not called. */
   restartTimers(): void {
     restartTimers(this.#raft);
   }
 
-  /** One unit of logical time. */
+  /** Advances logical time by one tick. */
   tick(): void {
     tick(this.#raft);
   }
 
-  /** Starts an election as if the leader had fallen silent. */
+  /** Starts an election as if the election timeout had expired. */
   campaign(): void {
     this.#stepLocal(createMessage("hup", this.#raft.id));
   }
 
-  /** Takes a message from a peer, or a response from a storage thread. */
+  /** Handles a message from a peer, or a response from a storage thread. */
   step(message: Message): StepOutcome {
     const { type, from } = message;
     assert(Number.isSafeInteger(message.term), "the decoder rejects numbers out of range");
@@ -161,33 +170,36 @@ export class RawNode {
     return step(this.#raft, message);
   }
 
-  /** Asks for one entry. The log keeps `data`; the caller must not change it. */
+  /** Proposes one entry. The log keeps `data`, so the caller must not change it. */
   propose(data: Uint8Array): ProposalOutcome {
     return this.#propose([{ type: "normal", data }]);
   }
 
-  /** Asks for several consecutive entries: all of them or none. */
+  /** Proposes several consecutive entries. Either all are accepted, or none. */
   proposeBatch(batch: readonly Uint8Array[]): ProposalOutcome {
     if (batch.length === 0) return "accepted";
     return this.#propose(batch.map((data) => ({ type: "normal", data })));
   }
 
-  /** Asks for a part of something large; the others follow, and nothing else in between. */
+  /**
+   * Proposes one part of a large proposal. The remaining parts must follow, with no other proposal
+   * in between.
+   */
   proposePart(data: Uint8Array, isLast: boolean): ProposalOutcome {
     return this.#propose([{ type: isLast ? "last-part" : "part", data }]);
   }
 
   /**
-   * Asks for a membership change.
+   * Proposes a membership change.
    *
-   * A change that is not possible now is accepted too, but an empty entry takes its place; only
-   * the committed entries tell.
+   * A change that is currently invalid is accepted too, but is replaced by an empty entry. Only the
+   * committed entries show whether it took effect.
    */
   proposeConfChange(change: ConfChange): ProposalOutcome {
     return this.#propose([{ type: confChangeEntryType(change), data: encodeConfChange(change) }]);
   }
 
-  /** Tells that a committed membership change is being applied; call it in log order. */
+  /** Applies a committed membership change. Call it in log order. */
   applyConfChange(change: ConfChange): ConfState {
     return applyConfChange(this.#raft, change);
   }
@@ -210,7 +222,9 @@ export class RawNode {
     );
   }
 
-  /** Takes the work decided on since the last call. See `Ready` for what to do with it. */
+  /**
+   * Returns the work that has accumulated since the last call. `Ready` describes how to process it.
+   */
   ready(): Ready {
     assert(!this.#isAwaitingAdvance, "advance() is called before the next ready()");
     const raft = this.#raft;
@@ -240,7 +254,7 @@ export class RawNode {
     };
   }
 
-  /** Tells that the last `Ready` is durable and applied. Not used with `asyncStorageWrites`. */
+  /** Reports that the last `Ready` is durable and applied. Not used with `asyncStorageWrites`. */
   advance(_ready?: Ready): void {
     assert(!this.#isAsync, "storage messages are answered instead of calling advance()");
     assert(this.#isAwaitingAdvance, "advance() follows ready()");
@@ -258,8 +272,8 @@ export class RawNode {
   }
 
   /**
-   * Asks for a point from which reads are linearizable; the answer is a `ReadState` with the same
-   * context. Requests may be lost, silently, when the leader changes; ask again after a timeout.
+   * Requests an index from which reads are linearizable. The result is a `ReadState` with the same
+   * context. A request may be lost silently when the leader changes, so retry after a timeout.
    */
   readIndex(context: Uint8Array): void {
     const message = createMessage("read-index", NO_NODE);
@@ -267,19 +281,25 @@ export class RawNode {
     step(this.#raft, message);
   }
 
-  /** Asks the leader to hand over to another voter. Proposals are dropped meanwhile. */
+  /** Requests a leadership transfer to another voter. Proposals are dropped during the transfer. */
   transferLeader(targetId: number): void {
     const message = createMessage("transfer-leader", NO_NODE);
     message.from = targetId;
     step(this.#raft, message);
   }
 
-  /** Makes a follower free to vote, when something else has shown that the leader is gone. */
+  /**
+   * Makes a follower forget its leader, so that it can vote. Call it when another signal shows that
+   * the leader is gone.
+   */
   forgetLeader(): void {
     this.#stepLocal(createMessage("forget-leader", this.#raft.id));
   }
 
-  /** Says that the node of a member answers, although no message of the member may have come. */
+  /**
+   * Marks a member as active because its node is responsive, even if the member has sent no
+   * message.
+   */
   reportActive(id: number): void {
     const peer = this.#raft.tracker.progressOf(id);
     if (peer !== undefined) peer.recentActive = true;
@@ -313,7 +333,7 @@ export class RawNode {
     return this.#raft.confState();
   }
 
-  /** Replaces the drawn election timeout until the next change of role; for tests. */
+  /** Overrides the randomized election timeout until the next change of role. For tests only. */
   setRandomizedElectionTicks(ticks: number): void {
     this.#raft.randomizedElectionTicks = ticks;
   }
@@ -352,7 +372,7 @@ export class RawNode {
     return { term, vote, commit };
   }
 
-  /** Messages to send; what this replica tells itself waits for `advance()`. */
+  /** Takes the messages to send. Messages to this replica itself are kept for `advance()`. */
   #takeMessages(write: StorageWrite, committedEntries: readonly Entry[]): readonly Message[] {
     const raft = this.#raft;
     const messages = this.#takeUnheldMessages();
@@ -381,8 +401,8 @@ export class RawNode {
   }
 
   /**
-   * Takes messages that claim nothing about the disk, before `ready` is asked for: they may leave
-   * while storage is busy. Only with `asyncStorageWrites`.
+   * Takes the messages that do not depend on a disk write, without a call of `ready`, so that they
+   * can be sent while storage is busy. Requires `asyncStorageWrites`.
    */
   takeMessages(): readonly Message[] {
     assert(this.#isAsync, "messages leave with their batch, after it is written");

@@ -3,13 +3,13 @@ import type { AckedIndex } from "./quorum.ts";
 /** A confirmed read: once `index` is applied, state may be read on behalf of `context`. */
 export interface ReadState {
   readonly index: number;
-  /** What the caller of `readIndex` passed. */
+  /** The context that was passed to `readIndex`. */
   readonly context: Uint8Array;
 }
 
 /** A read that waits for a quorum to confirm the leadership. */
 export interface PendingRead {
-  /** Replica that asked; 0 for this one. */
+  /** The id of the requesting replica, or 0 for this replica. */
   readonly from: number;
   readonly context: Uint8Array;
   /** Commit index when the leader received the request. */
@@ -19,11 +19,11 @@ export interface PendingRead {
 const POSITION_BYTES = 8;
 
 /**
- * Reads of one leadership, in the order in which the leader received them.
+ * The pending reads of one leadership, in the order in which the leader received them.
  *
- * Every heartbeat carries the count of reads received before it was sent. A follower returns that
- * count, so its answer confirms exactly the reads that were received earlier; a retry or a
- * duplicate is a read of its own and cannot be matched with an older answer.
+ * Every heartbeat carries the count of reads received before it was sent, called its position. A
+ * follower echoes that count, so its response confirms exactly the reads that were received
+ * earlier. A retry or a duplicate counts as a new read, so an older response cannot confirm it.
  */
 export class ReadOnlyQueue {
   #pending: PendingRead[] = [];
@@ -37,7 +37,7 @@ export class ReadOnlyQueue {
     return this.#pending.length;
   }
 
-  /** Queues a read, acknowledged at once by the leader itself. */
+  /** Queues a read, and records the leader's own acknowledgement of it. */
   add(read: PendingRead, leaderId: number): void {
     this.#pending.push(read);
     this.#received += 1;
@@ -49,7 +49,10 @@ export class ReadOnlyQueue {
     return this.#pending.length === 0 ? undefined : encodePosition(this.#received);
   }
 
-  /** Notes that a replica answered a heartbeat with this position; false if it is not one. */
+  /**
+   * Records the position in a replica's heartbeat response. Returns false if the position is
+   * invalid.
+   */
   acknowledge(id: number, position: Uint8Array): boolean {
     const count = decodePosition(position);
     if (count === undefined || count > this.#received) return false;
@@ -57,7 +60,7 @@ export class ReadOnlyQueue {
     return true;
   }
 
-  /** Takes out every read received up to a confirmed count. */
+  /** Removes and returns all reads up to a confirmed count. */
   release(confirmed: number): readonly PendingRead[] {
     const count = Math.min(confirmed, this.#received) - this.#confirmed;
     if (count <= 0) return [];

@@ -10,28 +10,28 @@ import type { Raft, Role } from "./raft.ts";
 import type { ReadState } from "./read-only.ts";
 import type { HardState, Snapshot } from "./snapshot.ts";
 
-/** Volatile facts: useful for routing, never persisted. */
+/** Volatile state that is useful for routing and is never persisted. */
 export interface SoftState {
-  /** 0 if no leader is known. */
+  /** The current leader's id, or 0 if no leader is known. */
   readonly leaderId: number;
   readonly role: Role;
 }
 
 /**
- * Work that the core has decided on and the caller has to carry out.
+ * A batch of work that the Raft core hands to its caller.
  *
  * Without `asyncStorageWrites`: make `hardState`, `entries` and `snapshot` durable in one step,
- * then send `messages`, apply `committedEntries` in order, and call `advance()`. Messages for
- * which `isHeldUntilDurable` is false may be sent before the write is durable. Only one `Ready`
- * is out at a time.
+ * then send `messages`, apply `committedEntries` in order, and call `advance()`. Messages for which
+ * `isHeldUntilDurable` is false may be sent before the write is durable. Only one `Ready` is
+ * outstanding at a time.
  *
  * With `asyncStorageWrites`, storage work is in `messages`, addressed to the storage threads, and
- * the other fields only tell what it contains. The work of each thread is done in order; deliver
+ * the other fields only describe that work. Each thread processes its messages in order. Deliver
  * the `responses` of a message when it is done. A snapshot may be installed before entries that
- * were handed out earlier are applied: skip those at or below the applied index, membership
- * changes included.
+ * were handed out earlier are applied. Skip the entries at or below the applied index, including
+ * membership changes.
  *
- * Arrays must not be changed; entries and payloads are shared with the log.
+ * The arrays must not be changed, and entries and payloads are shared with the log.
  */
 export interface Ready {
   /** Present if leader or role changed. */
@@ -40,7 +40,9 @@ export interface Ready {
   readonly hardState: HardState | undefined;
   /** Reads confirmed since the last `Ready`. */
   readonly readStates: readonly ReadState[];
-  /** Entries to append to the stable log, replacing what it holds at or above the first. */
+  /**
+   * Entries to append to the stable log. They replace any stored entries from their first index on.
+   */
   readonly entries: readonly Entry[];
   /** Snapshot to install. Never together with committed entries. */
   readonly snapshot: Snapshot | undefined;
@@ -65,16 +67,17 @@ export function needsStorageAppend(raft: Raft, write: StorageWrite): boolean {
 }
 
 /**
- * True if the core has to hear that a write is durable.
+ * True if the Raft core needs an acknowledgement when this write is durable.
  *
- * This includes writes without entries while older entries are still being written: if the term
- * changed, the acknowledgement of those will be ignored, and this one stands in for it.
+ * This includes writes without entries while older entries are still being written. If the term has
+ * changed, the acknowledgement of the older entries will be ignored, and this acknowledgement
+ * replaces it.
  */
 export function needsStorageResponse(raft: Raft, write: StorageWrite): boolean {
   return raft.log.unstable.entries.length > 0 || write.snapshot !== undefined;
 }
 
-/** The message that asks the append thread for a write. */
+/** Creates the message that requests a write from the append thread. */
 export function createStorageAppend(raft: Raft, write: StorageWrite): Message {
   const message = createMessage("storage-append", APPEND_THREAD);
   message.from = raft.id;
@@ -85,8 +88,8 @@ export function createStorageAppend(raft: Raft, write: StorageWrite): Message {
     message.commit = write.hardState.commit;
   }
   message.snapshot = write.snapshot;
-  // The own acknowledgement comes last: the leader counts itself while the terms of the entries
-  // can still be read from the unstable log.
+  // The storage response comes last, so that the leader handles its own append acknowledgement
+  // while the entries' terms can still be read from the unstable log.
   message.responses = needsStorageResponse(raft, write)
     ? [...raft.heldMessages, createStorageResponse(raft, write.snapshot)]
     : raft.heldMessages;
@@ -97,7 +100,7 @@ export function createStorageAppend(raft: Raft, write: StorageWrite): Message {
 export function createStorageResponse(raft: Raft, snapshot: Snapshot | undefined): MessageDraft {
   const message = createMessage("storage-append-response", raft.id);
   message.from = APPEND_THREAD;
-  // Dropped if the term has changed when it arrives.
+  // The acknowledgement of the entries is ignored if the term has changed by the time it arrives.
   message.term = raft.term;
   if (raft.log.unstable.entries.length > 0) {
     message.index = raft.log.lastIndex();
@@ -107,7 +110,7 @@ export function createStorageResponse(raft: Raft, snapshot: Snapshot | undefined
   return message;
 }
 
-/** The message that asks the apply thread to apply entries. */
+/** Creates the message that hands committed entries to the apply thread. */
 export function createStorageApply(raft: Raft, entries: readonly Entry[]): Message {
   const response = createMessage("storage-apply-response", raft.id);
   response.from = APPLY_THREAD;

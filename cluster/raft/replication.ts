@@ -6,10 +6,10 @@ import type { Progress } from "./progress.ts";
 import { hex, type Raft } from "./raft.ts";
 
 /**
- * Sends one follower what it misses, unless it is paused.
+ * Sends a follower the entries or the snapshot that it lacks, unless the follower is paused.
  *
  * @param sendIfEmpty also send without entries, to convey the commit index or to probe
- * @returns true if something was sent
+ * @returns true if a message was sent
  */
 export function maybeSendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean): boolean {
   if (peer.isPaused()) return false;
@@ -18,8 +18,8 @@ export function maybeSendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean
   const previousTerm = log.term(peer.next - 1);
   if (typeof previousTerm !== "number") return maybeSendSnapshot(raft, peer);
 
-  // On a full window an empty message still goes out now and then: its answer empties the window
-  // even if every message in it was lost.
+  // When the window is full, an empty message is still sent occasionally. Its response clears the
+  // window even if all messages in flight were lost.
   const isWindowFull = peer.state === "replicate" && peer.inflights.isFull();
   const entries = isWindowFull
     ? NO_ENTRIES
@@ -31,8 +31,9 @@ export function maybeSendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean
 }
 
 /**
- * Asks a follower that has not answered the append it was probed with. The entries may still be on
- * their way, or being written: they are sent again only when its answer shows that they were lost.
+ * Sends an empty append to a follower that has not responded to its probe. The probe's entries may
+ * still be in transit or being written, so they are resent only if the response shows that they
+ * were lost.
  */
 export function askAgain(raft: Raft, peer: Progress): void {
   const previousTerm = raft.log.term(peer.next - 1);
@@ -44,7 +45,7 @@ export function askAgain(raft: Raft, peer: Progress): void {
   maybeSendSnapshot(raft, peer);
 }
 
-/** Sends an append to one follower, empty if there is nothing else to say. */
+/** Sends an append to one follower, even if there are no entries to send. */
 export function sendAppend(raft: Raft, peer: Progress): void {
   maybeSendAppend(raft, peer, true);
 }
@@ -55,7 +56,7 @@ export function broadcastAppend(raft: Raft): void {
   }
 }
 
-/** Sends new members and lagging ones what they miss; nothing to the others. */
+/** Sends missing entries to new and lagging members, and nothing to members that are up to date. */
 export function broadcastPending(raft: Raft): void {
   for (const peer of raft.tracker.peers) {
     if (peer.id !== raft.id) maybeSendAppend(raft, peer, false);
@@ -68,7 +69,7 @@ export function broadcastHeartbeat(raft: Raft): void {
   for (const peer of raft.tracker.peers) {
     if (peer.id === raft.id) continue;
     const message = createMessage("heartbeat", peer.id);
-    // Never beyond what is known to match: the rest of the follower's log may differ.
+    // Cap the commit index at `match`, because the rest of the follower's log may differ.
     message.commit = Math.min(peer.match, raft.log.committed);
     message.context = context;
     raft.send(message);
@@ -76,7 +77,9 @@ export function broadcastHeartbeat(raft: Raft): void {
   }
 }
 
-/** Commits what a quorum has made durable; true if the commit index moved. */
+/**
+ * Commits the entries that a quorum has made durable. Returns true if the commit index advanced.
+ */
 export function maybeCommit(raft: Raft): boolean {
   return raft.log.maybeCommit(raft.tracker.committedIndex(), raft.term);
 }

@@ -13,7 +13,7 @@ export interface ConfState {
   readonly autoLeave: boolean;
 }
 
-/** What a replica must keep across restarts besides its entries. */
+/** The state that a replica must persist across restarts, besides its entries. */
 export interface HardState {
   readonly term: number;
   /** Id voted for in `term`; 0 for none. */
@@ -27,11 +27,13 @@ export interface Snapshot {
   readonly term: number;
   /** Membership as of `index`. */
   readonly confState: ConfState;
-  /** Opaque to the core: the state itself, or a reference to where it can be fetched. */
+  /**
+   * The state itself, or a reference from which it can be fetched. The Raft core does not read it.
+   */
   readonly data: Uint8Array;
 }
 
-/** A group without members: what a replica knows that was created without a configuration. */
+/** An empty membership, which a replica has when it is created without a configuration. */
 export const EMPTY_CONF_STATE: ConfState = Object.freeze({
   voters: [],
   learners: [],
@@ -40,7 +42,7 @@ export const EMPTY_CONF_STATE: ConfState = Object.freeze({
   autoLeave: false,
 });
 
-/** Hard state of a replica that never took part in anything. */
+/** The hard state of a new replica. */
 export const EMPTY_HARD_STATE: HardState = Object.freeze({ term: 0, vote: 0, commit: 0 });
 
 /** True if two membership records mean the same; the order of ids does not matter. */

@@ -2,7 +2,7 @@ import type { Configuration } from "./configuration.ts";
 import type { ProgressStatus } from "./progress.ts";
 import type { Raft, Role } from "./raft.ts";
 
-/** Where a replica stands; cheap to take. */
+/** The status of one replica. It is cheap to compute. */
 export interface BasicStatus {
   readonly id: number;
   readonly term: number;
@@ -11,20 +11,20 @@ export interface BasicStatus {
   readonly applied: number;
   readonly lastIndex: number;
   readonly role: Role;
-  /** 0 if no leader is known. */
+  /** The current leader's id, or 0 if no leader is known. */
   readonly leaderId: number;
   /** Target of a leadership transfer in progress; 0 for none. */
   readonly transferTarget: number;
 }
 
-/** Where a group stands, as seen by one replica. */
+/** The status of one replica, with its group's configuration and replication progress. */
 export interface Status extends BasicStatus {
   readonly configuration: Configuration;
-  /** What the leader knows of every member, in ascending order of id; empty on the others. */
+  /** The progress of every member, in ascending order of id. Empty unless this replica leads. */
   readonly progress: readonly ProgressStatus[];
 }
 
-/** Takes a copy of the present state. */
+/** Returns a copy of the replica's current status. */
 export function basicStatusOf(raft: Raft): BasicStatus {
   return {
     id: raft.id,
@@ -39,7 +39,7 @@ export function basicStatusOf(raft: Raft): BasicStatus {
   };
 }
 
-/** Takes a copy of the present state, with configuration and progress. */
+/** Returns a copy of the replica's current status, including configuration and progress. */
 export function statusOf(raft: Raft): Status {
   const isLeader = raft.role === "leader";
   return {

@@ -16,7 +16,9 @@ import { hex, type Raft } from "./raft.ts";
 import { sendAppend } from "./replication.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-/** Handles one message: first the rules about terms, then what its kind asks for. */
+/**
+ * Handles one message. It checks the message's term first, and then dispatches by type and role.
+ */
 export function step(raft: Raft, message: Message): ProposalOutcome {
   const { term } = message;
   if (term !== 0 && term !== raft.term) {
@@ -46,7 +48,7 @@ export function step(raft: Raft, message: Message): ProposalOutcome {
   }
 }
 
-/** Notes that committed entries have been applied by the application. */
+/** Records that the application has applied these committed entries. */
 export function entriesApplied(raft: Raft, entries: readonly Entry[]): void {
   const last = entries[entries.length - 1];
   if (last === undefined) return;
@@ -55,7 +57,7 @@ export function entriesApplied(raft: Raft, entries: readonly Entry[]): void {
   raft.releaseUncommitted(entries);
 }
 
-/** One unit of logical time. */
+/** Advances logical time by one tick. */
 export function tick(raft: Raft): void {
   if (raft.role === "leader") tickLeader(raft);
   else tickFollower(raft);
@@ -73,12 +75,15 @@ function stepByRole(raft: Raft, message: Message): ProposalOutcome {
   }
 }
 
-/** Enters a higher term unless the message must not cause that; false if it is to be ignored. */
+/**
+ * Moves to a message's higher term, unless the message must not cause that. Returns false if the
+ * message is to be ignored.
+ */
 function acceptHigherTerm(raft: Raft, message: Message): boolean {
   const { type } = message;
   const isRequest = type === "vote" || type === "pre-vote";
   if (isRequest && isIgnoredInLease(raft, message)) return false;
-  // Asking about a later term does not start it, and neither does the permission to start it.
+  // Neither a pre-vote request nor a granted pre-vote starts the later term.
   if (type === "pre-vote" || (type === "pre-vote-response" && !message.reject)) return true;
   raft.logSink?.info(
     `${hex(raft.id)} [term: ${raft.term}] received a ${describeMessageType(type)} message with ` +
@@ -93,15 +98,16 @@ function stepLowerTerm(raft: Raft, message: Message): void {
   const { type, term, from } = message;
   const { checkQuorum, preVote } = raft.settings;
   if ((checkQuorum || preVote) && (type === "heartbeat" || type === "append")) {
-    // This replica may be stuck at a term that no other accepts, because all of them hear the
-    // leader. Its answer brings the leader to the higher term and the group together again.
+    // This replica may be stuck at a higher term, with its vote requests ignored because the other
+    // replicas still follow the leader. This response moves the leader to the higher term, so that
+    // the replica can rejoin.
     raft.send(createMessage("append-response", from));
   } else if (type === "pre-vote") {
     rejectOutdatedPreVote(raft, message);
   } else if (type === "storage-append-response") {
     if (message.index !== 0) {
-      // The entries may have been overwritten since, and written again, while storage still has
-      // the version in between to go through. A later response will release them.
+      // The entries may have been overwritten and then restored since, while storage has yet to
+      // write the version in between. A later response will mark them as stable.
       raft.logSink?.info(
         `${hex(raft.id)} [term: ${raft.term}] ignored entry appends from a ` +
           `${describeMessageType(type)} message with lower term [term: ${term}]`,
@@ -133,8 +139,8 @@ function appliedTo(raft: Raft, index: number, size: number): void {
   const { configuration } = raft.tracker;
   if (!configuration.autoLeave || raft.role !== "leader") return;
   if (applied < raft.pendingConfIndex) return;
-  // Never too large, but refused while leadership is being transferred. Either the target leaves
-  // the joint state, or the next applied entry brings us here again.
+  // This proposal is never too large, but it is dropped during a leadership transfer. Then either
+  // the new leader leaves the joint state, or the next applied entry triggers a retry here.
   const outcome = proposeEntries(raft, [
     { type: confChangeEntryType(LEAVE_JOINT), data: encodeConfChange(LEAVE_JOINT) },
   ]);
@@ -163,7 +169,8 @@ function tickLeader(raft: Raft): void {
   if (raft.electionElapsed >= electionTicks) {
     raft.electionElapsed = 0;
     if (checkQuorum) step(raft, localMessage("check-quorum", raft.id));
-    // Stepping down may have ended the leadership, and the transfer with it.
+    // Abort any transfer after one election timeout. The quorum check may also have ended the
+    // leadership.
     raft.transferTarget = NO_NODE;
     if ((raft.role as string) !== "leader") return;
   }
@@ -174,7 +181,7 @@ function tickLeader(raft: Raft): void {
   if (busyProposals > 0) tickCommit(raft);
 }
 
-/** Tells what is committed to those who were to hear it with further entries. */
+/** Updates `isBusy`, and sends the commit index to the followers for which it was delayed. */
 function tickCommit(raft: Raft): void {
   raft.isBusy = raft.proposalsInTick >= raft.settings.busyProposals;
   raft.proposalsInTick = 0;

@@ -1,10 +1,10 @@
 import type { Entry } from "./entry.ts";
 import type { ConfState, HardState, Snapshot } from "./snapshot.ts";
 
-/** Why the log cannot answer: the index is below what it keeps, or above what it has. */
+/** The reason why an index is not in the log: it is before the first entry, or after the last. */
 export type LogGap = "compacted" | "unavailable";
 
-/** What a replica finds when it starts. */
+/** The persisted state that a replica starts from. */
 export interface InitialState {
   readonly hardState: HardState;
   /** Membership as of the last *applied* index, not of the last index. */
@@ -12,12 +12,13 @@ export interface InitialState {
 }
 
 /**
- * The stable part of one group's log, as the core sees it.
+ * The Raft core's read interface to the stable part of one group's log.
  *
- * Only entries that are applied may be compacted away.
+ * Only applied entries may be compacted away.
  *
- * All calls answer at once and have no effects. They report gaps as values; an implementation
- * that fails for another reason (a lost disk) throws, and the replica is to be stopped.
+ * All methods are synchronous and have no side effects. They return a `LogGap` for a missing index.
+ * An implementation that fails for another reason, such as a lost disk, throws, and the replica
+ * must then be stopped.
  */
 export interface Storage {
   /** Read once, when the replica is created. */
@@ -38,10 +39,10 @@ export interface Storage {
   /** Index of the last stable entry; `firstIndex() - 1` if there is none. */
   lastIndex(): number;
   /**
-   * A snapshot to send to a follower that needs entries which are gone.
+   * Returns a snapshot for a follower that needs compacted entries.
    *
-   * Its membership must have the follower in it, or the follower ignores it and asks again. So do
-   * not serve one that is older than the last applied membership change.
+   * The snapshot's membership must include the follower, or the follower ignores it and requests
+   * another. So never return a snapshot that is older than the last applied membership change.
    */
   snapshot(): Snapshot | "temporarily-unavailable";
 }

@@ -15,7 +15,10 @@ export interface VoteTally {
   readonly result: VoteResult;
 }
 
-/** Configuration of a group, what is known of every member, and the votes of an election. */
+/**
+ * Tracks a group's configuration, the replication progress of every member, and the votes of an
+ * election.
+ */
 export class ProgressTracker {
   /** Members in ascending order of id: the order of every broadcast. */
   peers: readonly Progress[] = [];
@@ -38,10 +41,10 @@ export class ProgressTracker {
   }
 
   /**
-   * Takes over a changed configuration.
+   * Switches to a changed configuration.
    *
-   * @param fresh     members whose progress starts from nothing
-   * @param lastIndex where probing of new members starts
+   * @param fresh     members whose progress is reset
+   * @param lastIndex the index at which probing of new members starts
    */
   adopt(configuration: Configuration, fresh: ReadonlySet<number>, lastIndex: number): void {
     const learners = new Set(configuration.learners);
@@ -57,20 +60,20 @@ export class ProgressTracker {
     this.peers = [...byId.values()];
   }
 
-  /** Forgets all members, before a snapshot defines them anew. */
+  /** Removes all members, before a snapshot's membership is restored. */
   clear(): void {
     this.#configuration = EMPTY_CONFIGURATION;
     this.#byId = new Map();
     this.peers = [];
   }
 
-  /** True if one voter decides everything. */
+  /** True if the group has a single voter and is not in a joint state. */
   isSingleton(): boolean {
     const { incoming } = this.#configuration.voters;
     return incoming.length === 1 && !isJoint(this.#configuration);
   }
 
-  /** True if this member votes in either half. */
+  /** True if the member votes in either half of a joint configuration. */
   isVoter(id: number): boolean {
     const { incoming, outgoing } = this.#configuration.voters;
     return incoming.includes(id) || outgoing.includes(id);
@@ -81,12 +84,12 @@ export class ProgressTracker {
     return jointCommittedIndex(this.#configuration.voters, this.#matchOf);
   }
 
-  /** Highest value that a quorum has acknowledged, for values kept outside the progress. */
+  /** Returns the highest value that a quorum has acknowledged, for counters other than `match`. */
   quorumOf(acked: AckedIndex): number {
     return jointCommittedIndex(this.#configuration.voters, acked);
   }
 
-  /** True if a quorum was heard from since the last check. */
+  /** True if a quorum has been active since the last quorum check. */
   isQuorumActive(): boolean {
     const votes = new Map<number, boolean>();
     for (const peer of this.peers) {
@@ -99,7 +102,7 @@ export class ProgressTracker {
     this.#votes.clear();
   }
 
-  /** Records a vote; the first one of each member counts. */
+  /** Records a vote. Only the first vote of each member counts. */
   recordVote(id: number, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
@@ -124,7 +127,7 @@ export class ProgressTracker {
   #createProgress(id: number, lastIndex: number): Progress {
     assert(id > 0, "a member has an id");
     const progress = new Progress(id, Math.max(lastIndex, 1), this.#limits);
-    // Counts as heard from, or the next quorum check would fail before it could answer.
+    // Start as active, or the next quorum check could fail before the new member can respond.
     progress.recentActive = true;
     return progress;
   }

@@ -9,7 +9,7 @@ import { unreachable } from "./peer-dialer.ts";
 
 /** Time after which an unused connection by address is closed. */
 const IDLE_MS = 5000;
-/** Connections by address at the same time; calls to further addresses are refused. */
+/** The maximum number of open connections by address. Calls to further addresses are refused. */
 const LINKS_MAX = 64;
 
 /** Connections to nodes of which only the address is known. */
@@ -39,13 +39,12 @@ export class AddressLinks {
     return link.call(service, payload, options);
   }
 
-  /** Ends all connections. */
   close(makeError: () => Error): void {
     for (const link of [...this.#links.values()]) link.end(makeError);
   }
 }
 
-/** One connection; it is not made again when it ends. */
+/** A connection to one address. It does not reconnect when it ends. */
 class AddressLink {
   readonly #environment: LinkEnvironment;
   readonly #address: string;

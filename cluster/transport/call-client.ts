@@ -12,14 +12,14 @@ export interface CallLimits {
 }
 
 export interface CallClientOptions {
-  /** The node, as people call it. */
+  /** The node's name in error messages. */
   readonly node: string;
   readonly scheduler: Scheduler;
   readonly defer: (run: () => void) => void;
   readonly limits: CallLimits;
 }
 
-/** Calls to one node, over whichever stream leads there at the moment. */
+/** Makes calls to one node, over the stream that is currently attached. */
 export class CallClient {
   readonly #options: CallClientOptions;
   readonly #queue: FrameQueue;
@@ -27,7 +27,8 @@ export class CallClient {
 
   constructor(options: CallClientOptions) {
     this.#options = options;
-    // In order: that a request is abandoned must not arrive before it.
+    // The queue is ordered, because the notice that a request is abandoned must not overtake the
+    // request.
     this.#queue = new FrameQueue({ bytesMax: Number.POSITIVE_INFINITY, defer: options.defer });
     this.#pending = new PendingCalls(options.scheduler, (id) => {
       writeAbandoned(this.#queue.writer, id);
@@ -43,7 +44,7 @@ export class CallClient {
     return this.#queue.queuedBytes;
   }
 
-  /** Makes a call; without a stream it waits for one, or for `fail`. */
+  /** Makes a call. If no stream is attached, the call waits for a stream or for `fail`. */
   call(service: string, payload: Uint8Array, options: NodeCallOptions): Promise<Uint8Array> {
     const { node, limits } = this.#options;
     const isFull =
@@ -65,12 +66,12 @@ export class CallClient {
     });
   }
 
-  /** Connects the calls with a stream; those that wait leave at once. */
+  /** Attaches a stream, and sends the queued calls immediately. */
   attach(sink: FrameSink): void {
     this.#queue.attach(sink);
   }
 
-  /** Takes what the stream brings; throws `WireFormatError`. */
+  /** Handles a batch of responses from the stream. Throws `WireFormatError` if it is malformed. */
   receive(batch: Uint8Array): void {
     readCallBatch(batch, {
       request: () => undefined,
@@ -80,7 +81,7 @@ export class CallClient {
     });
   }
 
-  /** The stream is gone or cannot be had: all calls fail. */
+  /** Fails all calls, because the stream has ended or cannot be opened. */
   fail(makeError: () => Error): void {
     this.#queue.detach();
     this.#queue.clear();

@@ -9,7 +9,7 @@ import { FrameQueue, type FrameSink } from "./frame-queue.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { IncomingCall } from "./node-calls.ts";
 
-/** What answering the calls of one stream takes. */
+/** The dependencies of a `CallServer`, which serves the calls of one stream. */
 export interface CallServerOptions {
   readonly services: LocalServices;
   readonly caller: Caller;
@@ -17,31 +17,37 @@ export interface CallServerOptions {
   readonly limits: CallLimits;
 }
 
-/** An answer that waits for room on the stream. */
+/** A response that waits for capacity on the stream. */
 interface WaitingAnswer {
   readonly payload: Uint8Array;
-  /** Called when the answer is sent or dropped. */
+  /** Called when the response is sent or dropped. */
   readonly release: (() => void) | undefined;
 }
 
-/** Answers from that size on wait for room; smaller ones pass them, up to twice the bound. */
+/**
+ * Responses of at least this size wait for queue capacity. Smaller responses overtake them, and may
+ * fill the queue to twice its limit.
+ */
 const LARGE_BYTES = 64 * 1024;
-/** While answers of so many times the bound wait for room, no further calls are let in. */
+/** New calls are refused while the waiting responses exceed this multiple of the queue limit. */
 const WAITING_FACTOR = 4;
-/** Calls in one message of a tool, or of a node that joins; a message is read without a pause. */
+/**
+ * The maximum number of calls in one message from a tool or a joining node, since a message is
+ * processed without yielding.
+ */
 const TOOL_BATCH_CALLS_MAX = 1_024;
 
 /**
- * Answers the calls that come over one stream, for as long as it lasts.
+ * Serves the calls that arrive on one stream.
  *
- * What was asked for has happened when its answer is there, so an answer is never dropped for want
- * of room: it waits. Refused are calls that have not begun.
+ * Once a response exists, the call has taken effect, so a response is never dropped under
+ * backpressure. It waits instead, and only calls that have not started are refused.
  */
 export class CallServer {
   readonly #options: CallServerOptions;
   readonly #queue: FrameQueue;
   readonly #calls = new ChurningMap<number, ServedCall>();
-  /** In the order in which they came. */
+  /** Responses that wait for capacity, by call id, oldest first. */
   readonly #waiting = new Map<number, WaitingAnswer>();
   #waitingBytes = 0;
   #isClosed = false;
@@ -55,7 +61,7 @@ export class CallServer {
     });
   }
 
-  /** Sets where replies go. */
+  /** Attaches the stream to which responses are written. */
   attach(sink: FrameSink): void {
     this.#queue.attach({
       write: (bytes, onWritten) => {
@@ -67,7 +73,7 @@ export class CallServer {
     });
   }
 
-  /** Takes what the stream brings; throws `WireFormatError`. */
+  /** Handles a batch of requests from the stream. Throws `WireFormatError` if it is malformed. */
   receive(batch: Uint8Array): void {
     const visitor: CallBatchVisitor = {
       request: (id, service, payload) => this.#start(id, service, payload),
@@ -79,7 +85,10 @@ export class CallServer {
     readCallBatch(batch, visitor, isMember ? undefined : TOOL_BATCH_CALLS_MAX);
   }
 
-  /** The caller is gone: handlers hear of it, and their answers are dropped. */
+  /**
+   * Abandons all calls because the caller has disconnected. Their handlers are notified, and their
+   * responses are dropped.
+   */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -133,7 +142,7 @@ export class CallServer {
     return this.#waiting.size === 0 && this.#queue.hasRoomFor(bytes, callQueueBytesMax);
   }
 
-  /** Sends the answers that have waited longest, as far as the stream has room again. */
+  /** Sends waiting responses, oldest first, while the queue has capacity. */
   #sendWaiting(): void {
     const { callQueueBytesMax } = this.#options.limits;
     for (const [id, { payload }] of this.#waiting) {
@@ -162,7 +171,7 @@ export class CallServer {
   }
 }
 
-/** One call under way. */
+/** An incoming call that is being handled. */
 class ServedCall extends Abandonable implements IncomingCall {
   #hold: ((bytes: number) => () => void) | undefined;
 
@@ -170,7 +179,10 @@ class ServedCall extends Abandonable implements IncomingCall {
     this.#hold = hold;
   }
 
-  /** Its answer has to wait for room. */
+  /**
+   * Notifies the handler that its response has to wait for capacity. Returns the function to call
+   * when the wait ends.
+   */
   hold(bytes: number): (() => void) | undefined {
     return this.#hold?.(bytes);
   }

@@ -4,16 +4,19 @@ import { ClusterError } from "#base/cluster-error";
 import type { Callers } from "#base/service-table";
 import { isMember, type NodeIdentity } from "./hello.ts";
 
-/** The other end of a call. */
+/** The sender of an incoming call. */
 export interface Caller {
-  /** 0 for tools, and for nodes that have no id yet. */
+  /** The caller's node id. It is 0 for tools, and for nodes that have no id yet. */
   readonly nodeId: number;
   readonly kind: Callers;
-  /** Over which it calls; left out where there are no sockets, and for this node itself. */
+  /**
+   * The caller's socket. Absent if the transport has no sockets, and for calls from this node
+   * itself.
+   */
   readonly connection?: Duplex | undefined;
 }
 
-/** Which callers may use a service, by the kind that it is for. */
+/** For each access level of a service, the kinds of caller that may use it. */
 const ADMITTED: Readonly<Record<Callers, readonly Callers[]>> = {
   members: ["members"],
   joining: ["members", "joining"],
@@ -26,14 +29,14 @@ const NAMES: Readonly<Record<Callers, string>> = {
   tools: "a tool",
 };
 
-/** What a caller says it is, in its greeting. */
+/** Derives the caller from the identity that it claims in its greeting. */
 export function callerOf(identity: NodeIdentity): Caller {
   const { nodeId, clusterName } = identity;
   if (isMember(identity)) return { nodeId, kind: "members" };
   return { nodeId, kind: clusterName === "" ? "tools" : "joining" };
 }
 
-/** Why a caller may not call a service; undefined if it may. */
+/** Returns the error if the caller may not call the service, or `undefined` if it may. */
 export function refusalOf(
   service: { readonly name: string; readonly callers: Callers },
   caller: Caller,

@@ -1,8 +1,8 @@
 /**
- * Calls between nodes on the wire: `CallBatch` and `CallError` of proto/node.proto.
+ * Encodes and decodes calls between nodes: `CallBatch` and `CallError` of proto/node.proto.
  *
- * Services go by name, so that nodes of different versions need not agree on numbers. JSON occurs
- * in the details of errors only.
+ * Services are identified by name, so that nodes of different versions need not agree on numbers.
+ * JSON is used only for the details of errors.
  */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import type { ByteWriter } from "#base/byte-writer";
@@ -10,7 +10,7 @@ import { CLUSTER_ERROR_CODES, ClusterError, type ClusterErrorCode } from "#base/
 import { bytes, decode, encode, field, message, optional, string, uint } from "#base/wire-codec";
 import { RemoteCallError } from "./node-calls.ts";
 
-/** Takes what a batch of calls holds, in order; payloads are views of the batch. */
+/** Receives the parts of a call batch, in order. Payloads are views into the batch. */
 export interface CallBatchVisitor {
   request(id: number, service: string, payload: Uint8Array): void;
   reply(id: number, payload: Uint8Array): void;
@@ -49,7 +49,7 @@ const callRequest = message<CallRequest>({
   payload: field(3, bytes, EMPTY),
 });
 
-/** Has either a payload or an error. */
+/** The response to a call, with either a payload or an error. */
 interface CallReply {
   readonly id: number;
   readonly payload: Uint8Array | undefined;
@@ -80,13 +80,16 @@ export function writeFailure(writer: ByteWriter, id: number, error: unknown): vo
   callReply.write(writer, { id, payload: undefined, error: toWireError(error) });
 }
 
-/** Appends to a batch that the caller does not wait for the reply to a request any more. */
+/** Appends a notice to a batch that the caller no longer waits for the response to a request. */
 export function writeAbandoned(writer: ByteWriter, id: number): void {
   writer.writeVarint(ABANDONED_TAG);
   writer.writeVarint(id);
 }
 
-/** Reads a batch and hands out its parts in order; throws `WireFormatError`. */
+/**
+ * Decodes a batch and passes its parts to the visitor in order. Throws `WireFormatError` if it is
+ * malformed.
+ */
 export function readCallBatch(
   batch: Uint8Array,
   visitor: CallBatchVisitor,
@@ -108,12 +111,12 @@ export function readCallBatch(
   }
 }
 
-/** An error by itself: why a connection is refused, or a snapshot. */
+/** Encodes a standalone error, such as the reason for refusing a connection or a snapshot. */
 export function encodeError(error: unknown): Uint8Array {
   return encode(wireError, toWireError(error));
 }
 
-/** Reads what `encodeError` wrote. */
+/** Decodes an error that `encodeError` wrote. */
 export function decodeError(source: Uint8Array): Error {
   return fromWireError(decode(wireError, source));
 }
@@ -144,7 +147,10 @@ function parseDetails(details: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Details are for people and may hold anything; what JSON cannot say is left out. */
+/**
+ * Serializes an error's details, which may hold any value. Values that JSON cannot represent are
+ * left out.
+ */
 function stringify(details: unknown): string {
   try {
     return JSON.stringify(details, (_key, value) =>

@@ -1,25 +1,28 @@
-/** A node, as far as staying in touch with it goes. */
+/** A node, as `chooseContacts` sees it. */
 export interface Contact {
   readonly nodeId: number;
-  /** Name of its machine; missing for a node that has its machine to itself. */
+  /** The name of the node's machine, or `undefined` if the node is alone on its machine. */
   readonly machine: string | undefined;
   readonly isDown: boolean;
 }
 
-/** Whom a node stays in touch with while it has nothing to say. */
+/** The peers that a node stays connected to and monitors even without traffic. */
 export interface Contacts {
-  /** Nodes that it stays connected with. */
+  /** Nodes to which a connection is kept open. */
   readonly linked: ReadonlySet<number>;
-  /** Those among them that it pings regularly, since it has to notice at once that they fail. */
+  /** The subset of `linked` that is pinged regularly, so that a failure is detected quickly. */
   readonly watched: ReadonlySet<number>;
 }
 
 /**
- * One node speaks for each machine: the first that is not down. It watches the others of its
- * machine and those that speak for other machines, and each node watches the one that speaks for
- * its own. A machine alone needs no watch, since nobody could take over.
+ * Chooses the peers that this node stays connected to and monitors.
  *
- * @param closeNodes nodes that share groups with this one; `undefined` while it starts
+ * Each machine has a representative: its node with the lowest id that is not down. A representative
+ * watches the other nodes of its machine and the representatives of other machines. Every other
+ * node watches its own representative. If there is only one machine, a node watches only its
+ * `closeNodes`, since no other machine could take over.
+ *
+ * @param closeNodes nodes that share Raft groups with this node; `undefined` while it starts
  */
 export function chooseContacts(
   own: Contact,
@@ -45,12 +48,13 @@ export function chooseContacts(
   if (closeNodes === undefined) return { linked, watched: linked };
   if (speakers.size === 1) return { linked, watched: closeNodes };
   if (!isSpeaker || neighbours.length > 0) return { linked, watched: new Set(regulars) };
-  // A node alone on its machine speaks for nobody else, and watches those that matter to itself.
+  // A node that is alone on its machine represents no other node, so it watches only the
+  // representatives of the nodes that it shares groups with.
   const close = peers.filter(({ nodeId }) => closeNodes.has(nodeId));
   return { linked, watched: new Set(close.map(speakerOf)) };
 }
 
-/** What groups nodes by machine. */
+/** Returns the key that groups nodes by machine: the machine's name, or else the node id. */
 export function machineOf({ machine, nodeId }: Pick<Contact, "machine" | "nodeId">) {
   return machine ?? nodeId;
 }

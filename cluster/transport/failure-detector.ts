@@ -1,22 +1,27 @@
-/** An echo waits in queues on both sides, so it gets this many times the limit. */
+/**
+ * An echo waits in queues on both sides, so its timeout is this multiple of the silence timeout.
+ */
 const ECHO_FACTOR = 2;
-/** Longest patience, in multiples of the limit. */
+/** The maximum factor by which the silence timeout is extended. */
 const PATIENCE_MAX = 8;
-/** Patience while a delay is expected. */
+/** The minimum timeout factor while a delay is expected. */
 const DELAYED_PATIENCE = 3;
-/** After that long without another mistake patience is halved. */
+/** The timeout factor is halved after this long without a false alarm. */
 const CALM_MS = 60_000;
-/** After this share of the limit others are to look at the peer, too. */
+/**
+ * After this fraction of the timeout the peer is suspected, and other nodes should watch it too.
+ */
 const DOUBT_SHARE = 0.5;
 
 /**
- * Watches one peer for silence, in both directions.
+ * Detects when the link to one peer falls silent in either direction.
  *
- * Hearing from the peer proves its direction; that it echoes what was sent to it proves the other.
- * The peer itself notices that first and says so by closing, unless that does not arrive either.
+ * Any message from the peer shows that the inbound direction works. An echo of this node's
+ * timestamps shows that the outbound direction works. Usually the peer notices an outbound failure
+ * first and closes the connection, but that signal may be lost too.
  *
- * On machines that are too busy, peers that are well fall silent for a while. Each mistake doubles
- * the patience, since moving what the peer led would only add to the work.
+ * On overloaded machines, healthy peers fall silent for a while. Each false alarm doubles the
+ * timeout, because moving the peer's leaderships would only add load.
  */
 export class FailureDetector {
   readonly #silenceMs: number;
@@ -32,62 +37,68 @@ export class FailureDetector {
     this.#silenceMs = silenceMs;
   }
 
-  /** Starts over: both directions work as of now. */
+  /** Resets the detector, as if both directions had just worked. */
   restart(nowMs: number): void {
     this.#heardAtMs = nowMs;
     this.#echoedAtMs = nowMs;
   }
 
-  /** Has the longest patience with a peer that is heard for the last time before then. */
+  /** Uses the longest timeout for any silence that begins before `untilMs`. */
   beLenient(untilMs: number): void {
     this.#lenientUntilMs = untilMs;
   }
 
-  /** The same with less patience, for a peer that may lead partitions. */
+  /**
+   * Extends the timeout for any silence that begins before `untilMs`. It extends less than
+   * `beLenient`, because the peer may lead partitions.
+   */
   expectDelay(untilMs: number): void {
     this.#delayedUntilMs = Math.max(this.#delayedUntilMs, untilMs);
   }
 
-  /** When something came from the peer last, or the detector started over. */
+  /** The time of the last message from the peer, or of the last `restart`. */
   get heardAtMs(): number {
     return this.#heardAtMs;
   }
 
-  /** Something came from the peer. */
+  /** Records that a message arrived from the peer. */
   hear(nowMs: number): void {
     this.#heardAtMs = nowMs;
   }
 
-  /** The peer has received what was sent at a time of this node's clock. */
+  /** Records that the peer has received a message sent at `sentAtMs`, by this node's clock. */
   echo(sentAtMs: number): void {
     this.#echoedAtMs = Math.max(this.#echoedAtMs, sentAtMs);
   }
 
-  /** Leaves time out of account in which this node itself did not run. */
+  /** Discounts a period in which this node itself was not running. */
   excuse(pauseMs: number): void {
     this.#heardAtMs += pauseMs;
     this.#echoedAtMs += pauseMs;
   }
 
-  /** The peer was taken for silent, and was only slow. */
+  /** Doubles the timeout, after a peer that was declared silent turned out to be only slow. */
   regret(nowMs: number): void {
     this.#patience = Math.min(this.#patience * 2, PATIENCE_MAX);
     this.#mistakenAtMs = nowMs;
   }
 
-  /** Last moment at which the peer is not silent yet, if nothing more comes. */
+  /** The time after which the peer counts as silent, unless more messages arrive. */
   get patienceEndsAtMs(): number {
     const isLenient = this.#heardAtMs < this.#lenientUntilMs;
     const least = this.#heardAtMs < this.#delayedUntilMs ? DELAYED_PATIENCE : 1;
     return this.#endAtMs(isLenient ? PATIENCE_MAX : Math.max(this.#patience, least));
   }
 
-  /** Last moment at which nothing is unusual yet. */
+  /** The time after which the peer is suspected, unless more messages arrive. */
   get doubtBeginsAtMs(): number {
     return this.#endAtMs(this.#patience * DOUBT_SHARE);
   }
 
-  /** Since when the silence of a peer counts that others begin to doubt. */
+  /**
+   * Returns the time from which to count the silence of a peer that other nodes have begun to
+   * suspect.
+   */
   doubtedSinceMs(nowMs: number): number {
     return Math.max(this.#heardAtMs, nowMs - this.#silenceMs * DOUBT_SHARE);
   }

@@ -1,18 +1,23 @@
 import { ByteWriter } from "#base/byte-writer";
 
-/** Where frames leave: a stream that takes one message at a time. */
+/** The destination of frames: a stream that accepts one message at a time. */
 export interface FrameSink {
-  /** Writes one message; calls back when the next may follow. Keeps the bytes until then. */
+  /**
+   * Writes one message, and calls back when the next may follow. The sink keeps the bytes until
+   * then.
+   */
   write(bytes: Uint8Array, onWritten: () => void): void;
 }
 
-/** How much may wait, and what happens then. */
 export interface FrameQueueOptions {
-  /** Bytes that may wait; the oldest frames are dropped beyond it. `Infinity` for no limit. */
+  /**
+   * The maximum number of queued bytes, beyond which the oldest frames are dropped. `Infinity` for
+   * no limit.
+   */
   readonly bytesMax: number;
   /** Runs a function when the turn of the event loop ends. */
   readonly defer: (run: () => void) => void;
-  /** Frames need not keep their order: small ones pass large ones, which take a while. */
+  /** If true, small frames may overtake large frames, which take long to send. */
   readonly isUnordered?: boolean;
 }
 
@@ -21,32 +26,38 @@ interface SealedBatch {
   readonly frameCount: number;
 }
 
-/** Size from which frames do not go into one message with later ones. */
+/** A batch is closed once it has this many bytes, and later frames go into the next message. */
 const BATCH_BYTES = 256 * 1024;
 const BUFFER_BYTES_MIN = 1024;
 const BUFFER_BYTES_MAX = 64 * 1024;
 
 /**
- * Gathers the frames of a turn into one message, and what comes while the stream is busy into the
- * next ones.
+ * Batches frames into messages for a stream. The frames of one event loop turn form one message,
+ * and frames added while the stream is busy form the following messages. One message is in flight
+ * at a time.
  *
- * A producer writes a frame into `writer` and calls `added`; one that was refused halfway, and so
- * never `added`, leaves nothing. One message is under way at a time.
+ * A producer writes a frame into `writer` and then calls `added`. A frame that fails halfway,
+ * without a call of `added`, is discarded.
  */
 export class FrameQueue {
   readonly #writer = new ByteWriter(BUFFER_BYTES_MIN);
   readonly #options: FrameQueueOptions;
   #sink: FrameSink | undefined;
   #sealed: SealedBatch[] = [];
-  /** Large frames that others may pass. */
+  /** Large frames that smaller frames may overtake. */
   #passed: SealedBatch[] = [];
-  /** Small frames have gone before the first of those: it is next. */
+  /**
+   * True if small frames have just overtaken the first large frame, which is therefore sent next.
+   */
   #isPassedDue = false;
-  /** Frames that leave with the next message. */
+  /** Urgent frames, which are sent with the next message. */
   readonly #urgent = new ByteWriter(BUFFER_BYTES_MIN);
   #urgentFrames = 0;
   #sealedBytes = 0;
-  /** Frames that are whole, and their bytes; the writer may hold the beginning of another one. */
+  /**
+   * The number and the bytes of complete frames in the open batch. The writer may also hold the
+   * start of an incomplete frame.
+   */
   #openFrames = 0;
   #openBytes = 0;
   #isBusy = false;
@@ -59,7 +70,7 @@ export class FrameQueue {
     this.#options = options;
   }
 
-  /** Takes the next frame, which counts once `added` is called. */
+  /** The writer for the next frame. The frame is queued once `added` is called. */
   get writer(): ByteWriter {
     return this.#writer.cutTo(this.#openBytes);
   }
@@ -69,30 +80,33 @@ export class FrameQueue {
     return this.#sealedBytes + this.#openBytes + this.#urgent.length;
   }
 
-  /** True if so many bytes may join what waits; one frame above the limit goes alone. */
+  /**
+   * True if this many more bytes fit within `bytesMax`. An empty queue accepts a frame of any size.
+   */
   hasRoomFor(bytes: number, bytesMax: number): boolean {
     return this.queuedBytes === 0 || this.queuedBytes + bytes <= bytesMax;
   }
 
-  /** Frames dropped since the queue exists, for want of room or of a connection. */
+  /** The total number of frames dropped because the queue was full or had no connection. */
   get droppedFrames(): number {
     return this.#droppedFrames;
   }
 
-  /** Frames given to a stream since the queue exists. */
+  /** The total number of frames written to a stream. */
   get sentFrames(): number {
     return this.#sentFrames;
   }
 
-  /** Messages given to a stream since the queue exists. */
+  /** The total number of messages written to a stream. */
   get sentBatches(): number {
     return this.#sentBatches;
   }
 
   /**
-   * Whole frames have been written into `writer`: they leave when the turn ends.
+   * Queues the complete frames that were written into `writer`. They are sent when the event loop
+   * turn ends.
    *
-   * @param frameCount how many of them statistics count
+   * @param frameCount the number of frames to count in the statistics
    */
   added(frameCount = 1): void {
     const frameBytes = this.#writer.length - this.#openBytes;
@@ -107,9 +121,12 @@ export class FrameQueue {
     this.#flushLater();
   }
 
-  /** As `added`, for a small frame that passes the messages that wait for the stream. */
+  /**
+   * Queues a small frame from `writer` so that it overtakes the messages that wait for the stream.
+   */
   addedUrgent(frameCount = 1): void {
-    // A stream that takes nothing keeps no more of them than of other frames.
+    // Queue the frame normally if there is nothing to overtake, or if the urgent buffer is full.
+    // This bounds urgent frames when the stream is stalled.
     if (this.#sealed.length === 0 || this.#urgent.length >= BUFFER_BYTES_MAX) {
       this.added(frameCount);
       return;
@@ -127,7 +144,7 @@ export class FrameQueue {
     });
   }
 
-  /** Lets what waits leave now, unless the stream is busy or missing. */
+  /** Sends the next queued message immediately, unless the stream is busy or missing. */
   flush(): void {
     const sink = this.#sink;
     if (sink === undefined || this.#isBusy) return;
@@ -141,7 +158,7 @@ export class FrameQueue {
     this.#sentBatches++;
     this.#isBusy = true;
     sink.write(this.#withUrgent(batch.bytes), () => {
-      // An answer of a stream that was replaced says nothing about the present one.
+      // Ignore the callback of a stream that has been replaced.
       if (this.#sink !== sink) return;
       this.#isBusy = false;
       this.flush();
@@ -149,8 +166,9 @@ export class FrameQueue {
   }
 
   /**
-   * One message for both: a busy node may send only one in a turn. Urgent frames go last, since the
-   * batch may have earlier ones from the time when nothing waited.
+   * Appends the urgent frames to a batch, because a busy node may send only one message per event
+   * loop turn. They go last, since the batch may hold earlier urgent frames that were queued
+   * normally.
    */
   #withUrgent(batch: Uint8Array): Uint8Array {
     if (this.#urgent.length === 0) return batch;
@@ -162,20 +180,20 @@ export class FrameQueue {
     return bytes;
   }
 
-  /** Connects the queue with a stream; what has gathered leaves at once. */
+  /** Attaches a stream, and starts sending the queued frames immediately. */
   attach(sink: FrameSink): void {
     this.#sink = sink;
     this.#isBusy = false;
     this.flush();
   }
 
-  /** The stream is gone; what waits is kept for the next one. */
+  /** Detaches the stream. Queued frames are kept for the next stream. */
   detach(): void {
     this.#sink = undefined;
     this.#isBusy = false;
   }
 
-  /** Drops everything that waits. */
+  /** Drops all queued frames. */
   clear(): void {
     this.#seal();
     const dropped = [...this.#sealed, ...this.#passed];
@@ -188,7 +206,7 @@ export class FrameQueue {
     this.#sealedBytes = 0;
   }
 
-  /** Makes a message of the last frame alone; the open batch begins anew with what was before. */
+  /** Moves the last frame into a separate message. The frames before it stay in the open batch. */
   #setAside(frameBytes: number, frameCount: number): void {
     const start = this.#openBytes;
     const bytes = this.#writer.detach(BUFFER_BYTES_MAX);
@@ -197,7 +215,7 @@ export class FrameQueue {
     if (start > 0) this.#writer.writeRaw(bytes.subarray(0, start));
   }
 
-  /** Closes the open batch, and makes room for it. */
+  /** Closes the open batch, and drops the oldest batches if the queue exceeds its limit. */
   #seal(): void {
     const length = this.#openBytes;
     if (length === 0) return;

@@ -26,20 +26,29 @@ import { SnapshotSender } from "./snapshot-sender.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 import type { ToolWitness } from "./tool-witness.ts";
 
-/** A tick that is late by more than this means that this node itself was held up. */
+/** A tick that is late by more than this means that this node itself was paused. */
 const LATE_MS = 100;
-/** Others have given this node up by then, or are about to: the log says why. */
+/**
+ * A pause longer than this is logged as a warning, because peers have declared this node down by
+ * then, or are about to.
+ */
 const TOLD_MS = 1_000;
-/** A node that is as busy as this soon gives calls away, and has to know how busy others are. */
+/**
+ * From this busy share on, a node may soon offload calls, so it needs the busy shares of its peers.
+ */
 const BUSY_SHARE_MIN = 0.4;
-/** Busy for so long, it connects for that with nodes that it has nothing else to say to. */
+/**
+ * After being busy for this long, a node connects to all peers to learn their busy shares, even
+ * without other traffic.
+ */
 const BUSY_MS_MIN = 5_000;
 
 /**
- * Nodes talk over gRPC streams, one connection per peer, direction and purpose.
+ * Implements the node transport over gRPC streams, with one connection per peer, direction and
+ * purpose.
  *
- * Everything sent to a peer within a turn of the event loop leaves as one message per stream. A
- * node without peers loads and opens nothing.
+ * All frames for a peer from one event loop turn are sent as one message per stream. A node without
+ * peers neither loads grpc-js nor opens connections.
  */
 export class GrpcNodeTransport implements NodeTransport {
   readonly #options: NodeTransportOptions;
@@ -119,7 +128,7 @@ export class GrpcNodeTransport implements NodeTransport {
   }
 
   accept(socket: Duplex): void {
-    // Errors of a connection end it; they matter where its streams are.
+    // A socket error ends the connection, and is handled by the streams on it.
     socket.on("error", () => undefined);
     if (this.#isClosed) {
       socket.destroy();
@@ -258,7 +267,9 @@ export class GrpcNodeTransport implements NodeTransport {
     });
   }
 
-  /** The peer behind the greeting of a member, which may be news. */
+  /**
+   * Returns the peer for a greeting member, adding it if it is new, or the error that refuses it.
+   */
   #admit(identity: NodeIdentity): Peer | ClusterError {
     const { nodeId, generation, advertisedAddress } = identity;
     const details = { nodeId, generation };
@@ -288,7 +299,7 @@ export class GrpcNodeTransport implements NodeTransport {
     return peer;
   }
 
-  /** Tells peers what this node needs of them. */
+  /** Sets for each given peer whether it is kept connected and whether it is pinged regularly. */
   #assign(peers: readonly Peer[], closeNodes: ReadonlySet<number> | undefined): void {
     const own = { nodeId: this.#identity.nodeId, machine: this.#options.machine, isDown: false };
     const contacts = chooseContacts(own, [...this.#peers.values()], closeNodes);
@@ -298,7 +309,10 @@ export class GrpcNodeTransport implements NodeTransport {
     }
   }
 
-  /** One timer pings all peers and looks for silence: most of what an idle node costs is waking. */
+  /**
+   * Starts the single timer that pings all peers and checks for silence. Wake-ups are most of an
+   * idle node's cost.
+   */
   #startTicks(): void {
     if (this.#timer === undefined) this.#scheduleTick(this.#msToNextTick());
   }
@@ -329,7 +343,10 @@ export class GrpcNodeTransport implements NodeTransport {
     for (const peer of peers) peer.tick(pauseMs);
   }
 
-  /** Sooner than usual when a peer that has missed its pings runs out of time before. */
+  /**
+   * Returns the delay until the next tick. It is shorter than usual if a silent peer's deadline
+   * comes first.
+   */
   #msToNextTick(): number {
     const peers = [...this.#peers.values()];
     const { clock, settings } = this.#environment;
@@ -340,7 +357,10 @@ export class GrpcNodeTransport implements NodeTransport {
     return Math.max(1, Math.min(leftMs, isPinging ? settings.pingMs : msToNextSecond(nowMs)));
   }
 
-  /** A rest is over: the next tick comes after the usual time. */
+  /**
+   * Moves the next tick forward to at most one ping interval from now, because a peer needs regular
+   * pings again.
+   */
   #hurryTick(): void {
     const delayMs = Math.min(this.#msToNextTick(), this.#environment.settings.pingMs);
     const dueMs = this.#environment.clock.monotonicMs() + delayMs;
@@ -352,7 +372,7 @@ export class GrpcNodeTransport implements NodeTransport {
   #peerChanged(change: PeerChange): void {
     const { nodeId, isAlive, cause, generation } = change;
     const text = isAlive ? "Connected with a node" : "A node is down";
-    // A node that stops leaves the others; they are well.
+    // Do not log peers as down while this node is closing, since they are healthy.
     if (!this.#isClosed) this.#options.logger.info(text, { nodeId, cause, generation });
     if (!isAlive) {
       for (const { target, sender } of this.#sending) {
@@ -362,17 +382,20 @@ export class GrpcNodeTransport implements NodeTransport {
     for (const listener of [...this.#listeners]) listener(change);
     if (this.#isClosed || (cause !== "silent" && cause !== "refused")) return;
     this.#spread({ nodeId, kind: "lost", isOwn: true });
-    // Another node speaks for its machine now.
+    // The lost node's machine may have a new representative, so reassign the contacts soon.
     this.#hurryTick();
   }
 
-  /** Passes on what those would miss that rest with a node, or have no connection with it. */
+  /**
+   * Gossips a suspicion about a node to the peers that would miss it, because they ping that node
+   * rarely or are not connected to it.
+   */
   #spread(news: PeerNews): void {
     const { nodeId, kind } = news;
     const subject = this.#peers.get(nodeId);
     if (!subject?.isNews(kind)) return;
     for (const peer of this.#peers.values()) {
-      // With one node of a machine, the others may be gone.
+      // If one node of a machine is silent, the machine's other nodes may be down too.
       if (kind === "silent" && machineOf(peer) === machineOf(subject)) peer.check();
       if (peer !== subject) peer.tell(news);
     }
@@ -390,7 +413,7 @@ export class GrpcNodeTransport implements NodeTransport {
   }
 }
 
-/** A snapshot that is being sent, or waits for that. */
+/** A snapshot that is being sent, or is queued for sending. */
 class SnapshotSending {
   readonly target: SnapshotTarget;
   sender: SnapshotSender | undefined;

@@ -1,8 +1,9 @@
 /**
- * The one file that knows grpc-js: connections with one stream each, on both sides.
+ * Wraps grpc-js, which no other file uses. It dials and accepts connections that carry one stream
+ * each.
  *
- * The library is loaded when the first connection is made or taken, so that a node without peers
- * does not pay for it. Messages pass through as bytes; proto/node.proto says what is in them.
+ * The library is loaded when the first connection is made or accepted, so that a node without peers
+ * does not pay for it. Messages pass through as bytes, and proto/node.proto defines their contents.
  */
 import type { Http2Server, ServerOptions } from "node:http2";
 import type { Socket } from "node:net";
@@ -20,56 +21,62 @@ import type { LinkSecurity } from "./link-security.ts";
 export type Grpc = (typeof GrpcLibrary)["default"];
 
 export interface DialedStreamEvents {
-  /** The other side has greeted and accepted; messages may be written from now on. */
+  /**
+   * Called when the remote node has accepted the stream and sent its greeting. Messages may be
+   * written from then on.
+   */
   onOpen(hello: Hello): void;
   onMessage(bytes: Uint8Array): void;
-  /** The connection has ended or never came to be; called once, not after `destroy`. */
+  /** Called once when the connection ends or cannot be established, but not after `destroy`. */
   onEnd(error: ClusterError): void;
 }
 
 /** A connection with one stream. */
 export interface NodeStream extends FrameSink {
-  /** Bytes that have come over the connection, those of unfinished messages too. */
+  /** Bytes received on the connection, including those of incomplete messages. */
   readonly bytesRead: number;
-  /** Ends stream and connection at once; what is under way may be lost. */
+  /** Ends the stream and its connection immediately. Messages in flight may be lost. */
   destroy(): void;
 }
 
 /** A stream that another node has opened, before it is accepted. */
 export interface IncomingStream {
   readonly hello: Hello;
-  /** The connection that it came over. */
+  /** The connection that carries the stream. */
   readonly connection: Duplex | undefined;
-  /** Answers the greeting; messages and `onEnd` follow. */
+  /**
+   * Accepts the stream and sends this node's greeting. `events` then receives the messages and the
+   * end.
+   */
   accept(own: Hello, events: IncomingStreamEvents): ServedStream;
-  /** Turns the caller away with a reason. */
+  /** Refuses the stream with an error for the caller. */
   refuse(error: ClusterError): void;
 }
 
 export interface IncomingStreamEvents {
   onMessage(bytes: Uint8Array): void;
-  /** The caller will write no more, or is gone; called once. */
+  /** Called once when the caller has finished writing or has disconnected. */
   onEnd(): void;
 }
 
-/** An accepted stream; what it receives waits while it is paused. */
+/** An accepted stream. While it is paused, incoming messages are held back. */
 export interface ServedStream extends NodeStream {
   pause(): void;
   resume(): void;
 }
 
-/** What a node does with the streams and calls that it gets. */
+/** Handles the streams and provisioning calls that a node receives. */
 export interface Inbound {
   take(purpose: LinkPurpose, stream: IncomingStream): void;
   /**
-   * Answers Restate's `ProvisionCluster`.
+   * Handles Restate's `ProvisionCluster` call.
    *
-   * @param read gives the request, of which nothing is read before that
+   * @param read reads the request. No part of it is read before this is called.
    */
   provision(connection: Duplex | undefined, read: () => Promise<Uint8Array>): Promise<Uint8Array>;
 }
 
-/** Where and why to connect. */
+/** The address, purpose and greeting of a new connection. */
 export interface DialOptions {
   readonly address: string;
   readonly purpose: LinkPurpose;
@@ -83,7 +90,10 @@ const PATHS: Readonly<Record<LinkPurpose, string>> = {
   snapshot: "/stet.node.v1.NodeLink/Snapshot",
 };
 const PROVISION_PATH = "/restate.node_ctl_svc.NodeCtlSvc/ProvisionCluster";
-/** For callers that know only the statuses of gRPC. They try again after any other error. */
+/**
+ * Maps error codes to gRPC statuses, for callers that understand only those. Such callers retry
+ * after any other error.
+ */
 const STATUSES: Readonly<Record<string, keyof Grpc["status"]>> = {
   ALREADY_PROVISIONED: "ALREADY_EXISTS",
   CALLER_REFUSED: "PERMISSION_DENIED",
@@ -91,7 +101,10 @@ const STATUSES: Readonly<Record<string, keyof Grpc["status"]>> = {
 };
 const HELLO_KEY = "stet-hello-bin";
 const ERROR_KEY = "stet-error-bin";
-/** Bytes that may be under way per connection before the receiver has taken them. */
+/**
+ * The HTTP/2 flow control window: the bytes that may be in flight on a connection before the
+ * receiver reads them.
+ */
 const WINDOW_BYTES = 1024 * 1024;
 
 const COMMON_OPTIONS = {
@@ -103,18 +116,19 @@ const COMMON_OPTIONS = {
 
 const DIAL_OPTIONS = {
   ...COMMON_OPTIONS,
-  // A connection belongs to one stream, and the node that dials decides about retries.
+  // Each stream gets a separate connection, and the dialing node handles retries itself.
   "grpc.use_local_subchannel_pool": 1,
   "grpc.enable_retries": 0,
-  // Without room for copies a write counts as done when it is, and not at once: what comes
-  // meanwhile leaves as one message, instead of as many that the library sends one per turn.
+  // Without a retry buffer, a write's callback runs when the write has completed rather than
+  // immediately. Frames queued in the meantime then form one message, instead of many that grpc-js
+  // would send one per event loop turn.
   "grpc.per_rpc_retry_buffer_size": 0,
   "grpc.enable_http_proxy": 0,
   "grpc.service_config_disable_resolution": 1,
 };
 
 export async function loadGrpc(): Promise<Grpc> {
-  // It is CommonJS: a bundle names nothing but the whole of it.
+  // grpc-js is CommonJS, so a bundle exposes only its default export.
   const { default: grpc } = await import("@grpc/grpc-js");
   return grpc;
 }
@@ -129,7 +143,7 @@ export function toTarget(address: string): string {
   return address.replace(/^https?:\/\//, "").replace(/\/+$/, "");
 }
 
-/** As `toTarget`, with what says that the node speaks TLS. */
+/** Normalizes an address to `host:port`, keeping an `https://` prefix, which selects TLS. */
 export function toLink(address: string): string {
   return address.startsWith("https://") ? `https://${toTarget(address)}` : toTarget(address);
 }
@@ -162,7 +176,8 @@ class DialedStream implements NodeStream {
     this.#stream.on("data", (bytes: Buffer) => {
       if (!this.#isEnded) events.onMessage(bytes);
     });
-    // Every end of a stream comes with a status, after the last message; errors are part of it.
+    // Errors can be ignored, because every stream ends with a status that includes the error and
+    // follows the last message.
     this.#stream.on("error", () => undefined);
     this.#stream.once("status", (status) => {
       if (this.#isEnded) return;
@@ -184,8 +199,8 @@ class DialedStream implements NodeStream {
   destroy(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    // A peer that does not read would keep the connection for as long as it takes to empty it.
-    // Only a connection of TCP can be reset: a Unix socket has no port.
+    // Reset the connection, because a peer that does not read would keep it open until the buffers
+    // drain. Only TCP can be reset, and a socket without a port is a Unix socket.
     if (this.#socket?.remotePort === undefined) this.#socket?.destroy();
     else this.#socket.resetAndDestroy();
     this.#stream.cancel();
@@ -195,7 +210,7 @@ class DialedStream implements NodeStream {
   #open(answer: GrpcLibrary.Metadata, events: DialedStreamEvents): void {
     if (this.#isEnded) return;
     const [encoded] = answer.get(HELLO_KEY);
-    // Without a greeting it is a refusal, and the status tells why.
+    // A response without a greeting is a refusal, and the status will give the reason.
     if (encoded === undefined) return;
     let hello: Hello;
     try {
@@ -209,7 +224,7 @@ class DialedStream implements NodeStream {
   }
 }
 
-/** Takes connections of other nodes. */
+/** Accepts gRPC connections from other nodes. */
 export class GrpcAcceptor {
   readonly #grpc: Grpc;
   readonly #server: GrpcLibrary.Server;
@@ -230,13 +245,14 @@ export class GrpcAcceptor {
         "bidi",
       );
     }
-    // As a stream, since grpc-js would read the request of a unary call before any check.
+    // Register the method as a stream, because grpc-js would read the request of a unary call
+    // before any check.
     const provision = (call: ServerCall) => this.#provision(call, inbound);
     this.#server.register(PROVISION_PATH, provision, asBuffer, same, "bidi");
     this.#injector = this.#server.createConnectionInjector(grpc.ServerCredentials.createInsecure());
   }
 
-  /** Takes a connection whose first bytes, still unread, are HTTP/2's. */
+  /** Accepts a connection whose first bytes, still unread, are the HTTP/2 preface. */
   accept(socket: Duplex): void {
     const { remoteAddress, remotePort } = socket as Socket;
     const name = `${remoteAddress}:${remotePort}`;
@@ -308,18 +324,18 @@ export class GrpcAcceptor {
   }
 }
 
-/** What a server of the library is made of. */
+/** The private members of a grpc-js server that this file patches. */
 interface ServerInternals {
   readonly commonServerOptions: ServerOptions;
   createHttp2Server(credentials: GrpcLibrary.ServerCredentials): Http2Server;
 }
 
 /**
- * Lets other nodes send more than 64 KiB before this one has taken them: entries of many megabytes
- * would otherwise take a round trip for each piece, and hold up everything behind them.
+ * Raises the server's HTTP/2 flow control windows above the default 64 KiB. Otherwise an entry of
+ * many megabytes would need a round trip for each piece, and delay everything behind it.
  *
- * grpc-js sets the window of connections that it makes, not of those that it takes. The version is
- * pinned for this.
+ * grpc-js sets the window of outgoing connections only. Its version is pinned because this function
+ * uses its internals.
  */
 function widenWindows(server: GrpcLibrary.Server): void {
   const internals = server as unknown as ServerInternals;
@@ -334,8 +350,9 @@ function widenWindows(server: GrpcLibrary.Server): void {
 }
 
 /**
- * Neither nodes nor commands compress messages. grpc-js would unpack a few kilobytes of another
- * client to the largest message that nodes may send; without the header it leaves them unreadable.
+ * Disables decompression by deleting the `grpc-encoding` header. Neither nodes nor the CLI compress
+ * messages, and grpc-js would inflate a few kilobytes from another client up to the maximum message
+ * size.
  */
 function unpackNothing(server: GrpcLibrary.Server): void {
   const internals = server as unknown as ServerInternals;
@@ -389,10 +406,10 @@ function serveStream(
 }
 
 /**
- * Credentials for plain text that show the socket.
+ * Creates plaintext credentials that expose the socket.
  *
- * grpc-js gives no other access to it, and a connection to a node that has stopped reading can only
- * be ended there. The version is pinned for this.
+ * grpc-js gives no other access to the socket, which is needed to end a connection to a node that
+ * has stopped reading. Its version is pinned because this function uses its internals.
  */
 function socketCredentials(
   grpc: Grpc,

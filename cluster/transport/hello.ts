@@ -11,9 +11,9 @@ import {
   uint,
 } from "#base/wire-codec";
 
-/** Who a node says it is, at the start of every stream in both directions. */
+/** The identity that a node claims. Both sides send it at the start of every stream. */
 export interface NodeIdentity {
-  /** Empty for tools, which may then make calls and nothing else. */
+  /** Empty for tools, which may only make calls. */
   readonly clusterName: string;
   /** 0 while the node does not belong to a cluster yet. */
   readonly clusterFingerprint: bigint;
@@ -21,30 +21,30 @@ export interface NodeIdentity {
   readonly nodeId: number;
   /** Grows with every start of the node. */
   readonly generation: number;
-  /** Where other nodes reach this one; empty for tools. */
+  /** The address at which other nodes reach this node. Empty for tools. */
   readonly advertisedAddress: string;
 }
 
-/** An identity on its way to another node. */
+/** The greeting that opens a stream, with the sender's identity and protocol versions. */
 export interface Hello {
   readonly identity: NodeIdentity;
-  /** Node that is meant to answer; 0 for any. */
+  /** The node that the sender expects to reach, or 0 for any node. */
   readonly targetNodeId: number;
   readonly protocolVersion: number;
   /** Oldest version that the sender speaks. */
   readonly protocolVersionMin: number;
 }
 
-/** What a connection is for; members only have anything but `calls`. */
+/** The purpose of a connection. Only cluster members may use purposes other than `calls`. */
 export type LinkPurpose = "raft" | "calls" | "snapshot";
 
-/** Version of what nodes say to each other. */
+/** The version of the protocol between nodes. */
 const PROTOCOL_VERSION = 1;
 const PROTOCOL_VERSION_MIN = 1;
 
 const FINGERPRINT = /^[0-9a-f]{1,32}$/;
 
-/** Hexadecimal, for it does not fit a number. */
+/** Encodes the cluster fingerprint as hexadecimal text, because it does not fit in a number. */
 const fingerprintCodec: Codec<bigint> = {
   wireType: 2,
   write: (writer, value) => writer.writeString(value.toString(16)),
@@ -72,7 +72,7 @@ const helloCodec = message<HelloRecord>({
   targetNodeId: optional(8, uint),
 });
 
-/** What this node says first. */
+/** Creates this node's greeting. */
 export function createHello(identity: NodeIdentity, targetNodeId: number): Hello {
   return {
     identity,
@@ -95,9 +95,10 @@ export function decodeHello(source: Uint8Array): Hello {
 }
 
 /**
- * Why two nodes must not talk about something; `undefined` when they may.
+ * Returns the error that forbids a connection between two nodes for this purpose, or `undefined` if
+ * it is allowed.
  *
- * Incarnations are not compared here, since that takes knowing earlier ones.
+ * Generations are not compared here, because that requires the peer's earlier generations.
  */
 export function findMismatch(
   own: NodeIdentity,

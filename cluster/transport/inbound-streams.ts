@@ -20,26 +20,34 @@ import type { Peer, PeerInbound } from "./peer.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { SnapshotHandler } from "./snapshot-transport.ts";
 
-/** Snapshots that are received at the same time. */
+/** The maximum number of snapshots that are received concurrently. */
 const INCOMING_SNAPSHOTS_MAX = 2;
 
-/** What taking streams from other nodes takes. */
 export interface InboundOptions {
   readonly environment: LinkEnvironment;
   readonly services: LocalServices;
-  /** The peer that a member is, made known by its greeting; an error turns it away. */
+  /**
+   * Returns the peer for a greeting member, registering it if necessary, or an error that refuses
+   * it.
+   */
   admit(identity: NodeIdentity): Peer | ClusterError;
   onExpected(caller: NodeIdentity): void;
   snapshotHandler(): SnapshotHandler | undefined;
 }
 
-/** What each kind of stream is for; calls name their service only later. */
+/**
+ * The operation that is audited for each kind of stream. A call stream has a generic operation,
+ * because services are named only later.
+ */
 const OPERATIONS: Readonly<Record<LinkPurpose, Operation>> = {
   ...STREAMS,
   calls: { ...STREAMS.raft, name: "connect", text: "Call services of this node" },
 };
 
-/** Greets the nodes that connect to this one, and hands on what they send. */
+/**
+ * Checks the greetings of incoming streams, and routes their messages to the peer, the call server
+ * or the snapshot receiver.
+ */
 export class InboundStreams implements Inbound {
   readonly #options: InboundOptions;
   readonly #snapshots = new Semaphore(INCOMING_SNAPSHOTS_MAX);
@@ -48,7 +56,7 @@ export class InboundStreams implements Inbound {
     this.#options = options;
   }
 
-  /** Takes a stream, or turns its node away. */
+  /** Accepts or refuses an incoming stream. */
   take(purpose: LinkPurpose, stream: IncomingStream): void {
     const { environment } = this.#options;
     const own = environment.identity();
@@ -89,7 +97,10 @@ export class InboundStreams implements Inbound {
     }
   }
 
-  /** The caller does not greet, and counts as a tool: it needs the same certificate and role. */
+  /**
+   * Handles Restate's `ProvisionCluster` call. Its caller sends no greeting and is treated as a
+   * tool, so it needs a tool's certificate and role.
+   */
   async provision(
     connection: Duplex | undefined,
     read: () => Promise<Uint8Array>,
@@ -110,7 +121,10 @@ export class InboundStreams implements Inbound {
     );
   }
 
-  /** Why a caller is not what it says; undefined if it may be. */
+  /**
+   * Returns the reason why the caller's certificate does not support its claimed identity, or
+   * `undefined` if it does.
+   */
   #distrustOf({ connection, hello }: IncomingStream): string | undefined {
     const trust = this.#options.environment.security?.trust(connection) ?? "node";
     if (typeof trust === "object") return trust.refusal;
@@ -118,12 +132,14 @@ export class InboundStreams implements Inbound {
     return trust === "node" || isTool ? undefined : "its certificate is for tools, not for nodes";
   }
 
-  /** The peer behind a greeting; tools and nodes that have not joined are none. */
+  /**
+   * Returns the peer that sent a greeting, or `undefined` for tools and nodes that have not joined.
+   */
   #findPeer(identity: NodeIdentity): Peer | ClusterError | undefined {
     const own = this.#options.environment.identity();
     if (!isMember(identity) || !isMember(own)) return undefined;
     if (identity.nodeId !== own.nodeId) return this.#options.admit(identity);
-    // A call to itself by address is harmless.
+    // A node that calls its own address is harmless.
     if (identity.generation === own.generation) return undefined;
     return new ClusterError(
       identity.generation < own.generation ? "STALE_GENERATION" : "NODE_MISMATCH",

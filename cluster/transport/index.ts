@@ -1,8 +1,9 @@
 /**
- * How nodes talk: batched Raft messages, calls by service name, and snapshots.
+ * The transport between nodes: batched Raft messages, calls by service name, and snapshots.
  *
- * Payloads are opaque. It does not decide who is a member or who leads. The caller bounds what it
- * sends; Raft messages may be dropped, never delivered twice as something else.
+ * Payloads are opaque, and the transport decides neither membership nor leadership. The caller
+ * limits how much it sends. Raft messages may be dropped, but are never redelivered as different
+ * messages.
  */
 export { GrpcNodeTransport } from "./grpc-node-transport.ts";
 export type { NodeIdentity } from "./hello.ts";

@@ -7,7 +7,7 @@ import type { PeerChange } from "./node-peers.ts";
 import type { NodeTransportOptions, NodeTransportSettings } from "./node-transport.ts";
 import type { PeerNews } from "./peer-news.ts";
 
-/** What all connections of a node share. */
+/** The dependencies and callbacks that all connections of a node share. */
 export interface LinkEnvironment
   extends Pick<
     NodeTransportOptions,
@@ -15,22 +15,21 @@ export interface LinkEnvironment
   > {
   readonly settings: NodeTransportSettings;
   readonly warnings: OccasionalLog;
-  /** Share of the time in which this node has work to do. */
+  /** Returns the fraction of time in which this node is busy. */
   busyShare(): number;
-  /** This node, as of now. */
+  /** Returns this node's current identity. */
   identity(): NodeIdentity;
   grpc(): Promise<Grpc>;
   deliver(group: number, message: Message, fromNode: number): void;
   peerChanged(change: PeerChange): void;
-  /** A peer needs pings again: the next tick comes after the usual time, not after a rest. */
+  /** Moves the next tick forward to the regular ping interval, because a peer needs pings again. */
   hurryTick(): void;
-  /** A node was not heard for a while, or is down: here, or as a peer says. */
+  /** Gossips that a node is silent or down, whether this node or a peer has noticed it. */
   spread(news: PeerNews): void;
-  /** Another node has turned this one away. */
+  /** Called when another node refuses a connection from this node. */
   refused(error: ClusterError, address: string): void;
 }
 
-/** Settings of a node that were not given. */
 export const DEFAULT_SETTINGS: NodeTransportSettings = {
   pingMs: 300,
   restPingMs: 10_000,

@@ -3,17 +3,23 @@ import type { Duplex } from "node:stream";
 import type { Operation } from "#base/operation";
 
 /**
- * Who the other end of a connection may be: a node, a tool of an operator, or neither, for a reason
- * that completes "refuses this caller: …".
+ * The trust that a connection has earned: as a node, as an operator's tool, or none. A refusal
+ * completes the sentence "Node … refuses this caller: …".
  */
 export type Trust = "node" | "tool" | { readonly refusal: string };
 
-/** Protects connections between nodes, and tells whom to trust. */
+/** Encrypts connections between nodes, and authenticates and authorizes callers. */
 export interface LinkSecurity {
-  /** What encrypts a new connection to an address; undefined: it stays plain text. */
+  /**
+   * Returns the function that encrypts a new connection to an address, or `undefined` for
+   * plaintext.
+   */
   protect(address: string): ((socket: Socket) => Promise<Socket>) | undefined;
-  /** Whom a connection to this node comes from, as far as its certificate proves it. */
+  /** Classifies the caller of an incoming connection by its certificate. */
   trust(connection: Duplex | undefined): Trust;
-  /** Why the roles of its certificate deny a connection an operation; undefined if they do not. */
+  /**
+   * Returns the reason why the roles in a connection's certificate deny an operation, or
+   * `undefined` if they allow it.
+   */
   refusalOf(operation: Operation, connection: Duplex | undefined): string | undefined;
 }

@@ -12,13 +12,20 @@ interface Registered {
   readonly handler: NodeCallHandler;
 }
 
+/**
+ * The services that this node offers to other nodes and to tools. It checks a caller's kind and
+ * role before it runs a handler.
+ */
 export class LocalServices {
   readonly #registered = new Map<string, Registered>();
-  /** Follows what tools ask for. */
+  /** Observes the requests of tools, for the audit log. */
   witness: ToolWitness | undefined;
   readonly #security: Pick<LinkSecurity, "refusalOf"> | undefined;
 
-  /** Roles hold from the first call on; the witness comes only when the audit log is open. */
+  /**
+   * Roles are enforced from the first call on. The witness is set later, when the audit log is
+   * open.
+   */
   constructor(security?: Pick<LinkSecurity, "refusalOf">) {
     this.#security = security;
   }
@@ -55,7 +62,7 @@ export class LocalServices {
     const run = () => handler(payload, caller.nodeId, call);
     if (operation.callers === "members") return run();
     const request = readToolRequest(operation, payload);
-    // Members pass on what their admin API has recorded.
+    // A member only forwards requests that its admin API has already audited.
     const isOfTool = operation.callers === "tools" && caller.kind !== "members";
     if (!isOfTool || this.witness === undefined) return run();
     return this.witness.carryOut({ operation, connection, request }, run);
@@ -65,7 +72,7 @@ export class LocalServices {
     if (caller.kind === "members") return undefined;
     const reason = this.#security?.refusalOf(operation, caller.connection);
     if (reason === undefined) return undefined;
-    // Every command asks this to find a member.
+    // Any role may send a dry run, because every CLI command uses it to find a cluster member.
     const isProbe =
       operation.name === "cluster.provision" &&
       readToolRequest(operation, payload)["isDryRun"] === true;

@@ -1,26 +1,26 @@
 import type { ServiceName } from "#base/service-table";
 
-/** The side of a call that answers it. */
+/** A call as its handler sees it. */
 export interface IncomingCall {
   /**
-   * Runs the callback once if the caller does not wait any more: the caller gave up, timed out
-   * or is not connected. The answer is dropped then. Replaces an earlier callback.
+   * Runs the callback once if the caller gives up, times out or disconnects. The response is then
+   * dropped. Replaces an earlier callback.
    */
   onAbandoned(callback: () => void): void;
   /**
-   * Runs `hold` with the size of the answer if that has to wait for room on its way, and what
-   * `hold` returns when it waits no longer: for who can produce less meanwhile. Left out where
-   * nothing waits.
+   * Registers a backpressure hook, for handlers that can produce less. `hold` is called with the
+   * response's size if the response has to wait for capacity, and the function that it returns is
+   * called when the wait ends. Absent if responses never wait.
    */
   whileWaiting?(hold: (bytes: number) => () => void): void;
 }
 
 /**
- * Answers the calls of one service on this node; payloads are opaque.
+ * Handles the calls of one service on this node. Payloads are opaque.
  *
- * May take any time. The payload is a view of a larger buffer: a handler that keeps a small part of
- * it for long copies that part. An error with a `code` (and `details`) reaches the caller as such;
- * every other error arrives with the code `INTERNAL`.
+ * A handler may take any amount of time. The payload is a view into a larger buffer, so a handler
+ * that keeps a small part for long should copy it. An error's `code` and `details` reach the caller
+ * unchanged. An error without a code arrives with the code `INTERNAL`.
  *
  * @param fromNode node id of the caller; 0 for tools and for nodes that are not members yet
  */
@@ -32,31 +32,34 @@ export type NodeCallHandler = (
 
 export interface NodeCallOptions {
   /**
-   * Milliseconds after which the call fails with `CALL_TIMED_OUT`. Left out: no deadline, but the
-   * call fails with `NODE_UNREACHABLE` as soon as the connection to the node is lost.
+   * Milliseconds after which the call fails with `CALL_TIMED_OUT`. Without it there is no deadline,
+   * but the call fails with `NODE_UNREACHABLE` as soon as the connection to the node is lost.
    */
   readonly timeoutMs?: number | undefined;
-  /** Gives the call up: it fails with `CALL_ABANDONED` and the handler is told. */
+  /** Cancels the call, which fails with `CALL_ABANDONED`. The handler is notified. */
   readonly signal?: AbortSignal | undefined;
-  /** Does the same when this caller leaves, and costs far less than a signal. */
+  /**
+   * Cancels the call when this upstream caller abandons its own call. It is far cheaper than a
+   * signal.
+   */
   readonly caller?: Pick<IncomingCall, "onAbandoned"> | undefined;
 }
 
 /** Request and reply between nodes, by service name. */
 export interface NodeCalls {
-  /** Registers the handler of a service; a second one for the same name is a defect. */
+  /** Registers the handler of a service. Registering a name twice is a bug. */
   register(service: ServiceName, handler: NodeCallHandler): void;
   /**
-   * Calls a service on a node, this node included.
+   * Calls a service on a node, which may be this node.
    *
    * The handler runs at most once per call. After `NODE_UNREACHABLE`, `CALL_TIMED_OUT` and
    * `CALL_ABANDONED` it is unknown whether it ran.
    *
    * @param payload must not be changed while the call runs
    * @throws ClusterError `NODE_UNREACHABLE`, `SERVICE_UNKNOWN`, `CALLER_REFUSED`, `CALL_TIMED_OUT`,
-   *         `CALL_ABANDONED`, `OVERLOADED` (too much waits for the node already: the handler
-   *         did not run) or the error of the handler, as `ClusterError` when its code is one, else
-   *         as `RemoteCallError`
+   *   `CALL_ABANDONED`, or `OVERLOADED` (too much is queued for the node, and the handler did not
+   *   run). The handler's own error arrives as `ClusterError` if it has a cluster error code, else
+   *   as `RemoteCallError`.
    */
   call(
     target: { readonly nodeId: number; readonly service: string },
@@ -65,7 +68,10 @@ export interface NodeCalls {
   ): Promise<Uint8Array>;
 }
 
-/** Calls by address, where the node id is not known: joining by seed address, and tools. */
+/**
+ * Calls to nodes whose id is unknown, by address. Tools use them, and nodes that join through a
+ * seed address.
+ */
 export interface AddressCalls {
   /**
    * Calls a service on whichever node answers at an address (`host:port`, or with `http://`).
@@ -81,7 +87,7 @@ export interface AddressCalls {
   ): Promise<Uint8Array>;
 }
 
-/** An error that the handler on another node threw, with a code that the cluster does not know. */
+/** An error that a handler on another node threw, with a code that is not a cluster error code. */
 export class RemoteCallError extends Error {
   override readonly name = "RemoteCallError";
   readonly code: string;

@@ -1,4 +1,7 @@
-/** Restate's method `ProvisionCluster` (proto/restate/node_ctl.proto), as `cluster.provision`. */
+/**
+ * Implements Restate's `ProvisionCluster` (proto/restate/node_ctl.proto) on top of the service
+ * `cluster.provision`.
+ */
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import {
@@ -30,7 +33,10 @@ interface Request {
   readonly ofPartitions: Replication | undefined;
   readonly provider: string | undefined;
   readonly ofLogs: Replication | undefined;
-  /** A list of numbers comes packed, or one by one. */
+  /**
+   * Protobuf sends a repeated number either packed or as separate values, so field 7 is read both
+   * ways.
+   */
   readonly disabledFeatures: Uint8Array | undefined;
   readonly disabledFeature: number | undefined;
 }
@@ -66,8 +72,11 @@ const responseCodec = message({
 });
 
 /**
- * @param provision calls the service `cluster.provision` in the name of the caller
- * @throws ClusterError `INVALID_REQUEST`, or as the service does
+ * Translates a `ProvisionCluster` request into calls of `cluster.provision`, and encodes the
+ * response.
+ *
+ * @param provision calls the service `cluster.provision` on behalf of the caller
+ * @throws ClusterError `INVALID_REQUEST`, or the service's error
  */
 export async function answerProvision(
   body: Uint8Array,
@@ -81,7 +90,8 @@ export async function answerProvision(
   const ofPartitions = copiesOf(request.ofPartitions);
   let copies = copiesOf(request.ofLogs);
   if (ofPartitions !== undefined) {
-    // In Restate this number does not lower the copies of the log, so it must not here.
+    // In Restate, the partition replication never lowers the log replication, so use the larger
+    // value.
     const ofLogs = copies ?? (await ask({ isDryRun: true }));
     copies = {
       nodeCopies: Math.max(ofLogs.nodeCopies, ofPartitions.nodeCopies),
@@ -92,7 +102,7 @@ export async function answerProvision(
   const replication = { text: formatReplication(created) };
   const log = { provider: PROVIDER, replication };
   const settings = { partitionCount: created.partitionCount, replication, log };
-  // Our codecs write the length of a message before it; gRPC has that in its frame.
+  // Strip the length prefix that our codecs write, because the gRPC frame already has the length.
   return decode(bytes, encode(responseCodec, { isDryRun, settings }));
 }
 

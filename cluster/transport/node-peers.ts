@@ -1,31 +1,34 @@
-/** What is known of a peer before it is connected. */
+/** The address and identity details of a peer that are available before connecting. */
 export interface PeerAddress {
-  /** `host:port`, or the same with `http://` before it. */
+  /** `host:port`, optionally prefixed with `http://`. */
   readonly address: string;
   /**
-   * The least incarnation that may speak for the node; 0 when unknown. Addresses of unknown
-   * incarnations do not replace what a greeting has said, unless the peer is down.
+   * The lowest generation that is accepted for the node, or 0 if unknown. An address with an
+   * unknown generation replaces the address from a greeting only if the peer is down.
    */
   readonly generation: number;
-  /** Name of the first node of its machine; left out if it is alone there, or unknown. */
+  /**
+   * The name of the first node on the peer's machine. Absent if the peer is alone there, or if
+   * unknown.
+   */
   readonly machine?: string | undefined;
 }
 
 /**
- * `connecting` until the first connection or failure; then `up` or `down`. A peer is `unused` while
- * there was nothing to send to it: it has no connection, and counts as alive.
+ * A peer is `connecting` until the first connection or failure, and then `up` or `down`. While
+ * there is nothing to send to it, a peer is `unused`: it has no connection and counts as alive.
  */
 export type PeerState = "unused" | "connecting" | "up" | "down";
 
 /**
- * Why a peer went up or down.
+ * The reason why a peer went up or down.
  *
- * `refused`: its process is gone; the connection broke and the port refuses new ones.
- * `silent`: nothing was heard for a while; it is frozen, cut off or overwhelmed.
- * `restarted`: another incarnation answers; what the old one held in memory is gone. The peer goes
- * down, and up once it is connected anew.
- * `reconnected`: it was up and is; the connection broke and was made again at once. What was under
- * way is lost, Raft messages included.
+ * - `refused`: the connection broke and the port refuses new connections, so the process is gone.
+ * - `silent`: nothing was received for a while, so the peer is frozen, unreachable or overloaded.
+ * - `restarted`: a newer generation responds, so the peer's in-memory state is lost. The peer goes
+ *   down, and up again once it is connected.
+ * - `reconnected`: the connection broke and was restored immediately, so the peer stayed up.
+ *   Everything in flight is lost, including Raft messages.
  */
 export type PeerChangeCause =
   | "connected"
@@ -40,22 +43,24 @@ export interface PeerChange {
   readonly nodeId: number;
   readonly isAlive: boolean;
   readonly cause: PeerChangeCause;
-  /** Highest incarnation heard of. */
+  /** The highest generation seen for the peer. */
   readonly generation: number;
 }
 
-/** How the connection to one peer is doing; totals since the process started. */
+/** The status of the connection to one peer. Counters are totals since the process started. */
 export interface PeerStatus {
   readonly nodeId: number;
   readonly state: PeerState;
   readonly address: string;
-  /** Highest incarnation heard of; 0 when none. */
+  /** The highest generation seen for the peer, or 0. */
   readonly generation: number;
-  /** Round trip of the last ping, the peer's wait before it answered left out; 0 when unknown. */
+  /**
+   * The round-trip time of the last ping, excluding the time that the peer held it. 0 if unknown.
+   */
   readonly rttMs: number;
-  /** Share of the time in which it had work to do when it was last heard; 0 when unknown. */
+  /** The fraction of time in which the peer is busy, as of its last ping. 0 if unknown. */
   readonly busyShare: number;
-  /** Encoded Raft messages and calls that have not left yet. */
+  /** Bytes of encoded Raft messages and calls that are queued for sending. */
   readonly queuedBytes: number;
   readonly raftMessagesSent: number;
   readonly raftMessagesDropped: number;
@@ -66,13 +71,19 @@ export interface PeerStatus {
   readonly callsPending: number;
 }
 
-/** The other nodes, as far as connections go. */
+/** Manages the set of peers, and reports their liveness. */
 export interface NodePeers {
-  /** Adds a peer or changes its address; it is connected from now on, or when it is needed. */
+  /**
+   * Adds a peer or changes its address. The peer is connected immediately, or when it is first
+   * needed.
+   */
   setPeer(nodeId: number, peer: PeerAddress): void;
   /** Drops the connection and refuses the node until `setPeer` names it again. */
   removePeer(nodeId: number): void;
-  /** True while both directions work: sent pings are answered in time. True for unused peers. */
+  /**
+   * True while the connection works in both directions, so that pings are echoed in time. Also true
+   * for unused peers.
+   */
   isAlive(nodeId: number): boolean;
   /** All peers by ascending node id. */
   peers(): readonly PeerStatus[];

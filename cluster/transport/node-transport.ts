@@ -12,7 +12,7 @@ import type { RaftTransport } from "./raft-transport.ts";
 import type { SnapshotTransport } from "./snapshot-transport.ts";
 import type { ToolWitness } from "./tool-witness.ts";
 
-/** Times and bounds of the connections between nodes. */
+/** Timeouts and limits of the connections between nodes. */
 export interface NodeTransportSettings {
   /** Milliseconds between pings; default 300. */
   readonly pingMs: number;
@@ -22,13 +22,19 @@ export interface NodeTransportSettings {
   readonly idleMs: number;
   /** Milliseconds of silence after which a peer is down; default 1,200. */
   readonly silenceMs: number;
-  /** Milliseconds until a connection must stand, greeting included; default 1,000. */
+  /** Milliseconds allowed for connecting, including the greeting; default 1,000. */
   readonly connectMs: number;
-  /** Raft bytes that may wait per peer; the oldest are dropped beyond it. Default 8 MiB. */
+  /**
+   * Maximum bytes of queued Raft messages per peer, beyond which the oldest are dropped. Default 64
+   * MiB.
+   */
   readonly raftQueueBytesMax: number;
-  /** Bytes of calls that may wait per peer; further calls are `OVERLOADED`. Default 64 MiB. */
+  /**
+   * Maximum bytes of queued calls per peer, beyond which calls fail with `OVERLOADED`. Default 64
+   * MiB.
+   */
   readonly callQueueBytesMax: number;
-  /** Calls per peer and direction that may wait for an answer; default 262,144. */
+  /** Maximum pending calls per peer and direction; default 262,144. */
   readonly pendingCallsMax: number;
   /** Milliseconds without progress after which a snapshot is aborted; default 30,000. */
   readonly snapshotIdleMs: number;
@@ -45,33 +51,40 @@ export interface NodeTransportOptions {
   readonly settings?: Partial<NodeTransportSettings>;
   /** Protects connections; without it, they are plain text. */
   readonly security?: LinkSecurity | undefined;
-  /** Name of the first node of this machine; left out for a node that is alone there. */
+  /** The name of the first node on this machine. Absent if this node is alone there. */
   readonly machine?: string | undefined;
-  /** Share of the time in which this node has work to do, for the others; left out: none. */
+  /**
+   * Returns the fraction of time in which this node is busy, which pings report to peers. Defaults
+   * to 0.
+   */
   busyShare?(): number;
   /**
-   * Nodes that share groups with this one, so that it has to notice at once when they fail. Others
-   * are pinged only now and then, unless calls to them wait for an answer. Left out or `undefined`:
-   * not known yet, and all connected nodes are pinged.
+   * Returns the nodes that share Raft groups with this node, whose failure it must detect quickly.
+   * Other nodes are pinged only occasionally, unless calls to them are pending. If the function is
+   * absent or returns `undefined`, all connected nodes are pinged.
    */
   closeNodes?(): ReadonlySet<number> | undefined;
   /**
-   * Has the last word on a node that greets as a member of this cluster: an error turns it away.
-   * Nodes that no `setPeer` has named are admitted otherwise, for they may have just joined.
+   * Can refuse a node that greets as a member of this cluster, by returning an error. Otherwise
+   * even a node that no `setPeer` has named is admitted, because it may have just joined.
    */
   admit?(identity: NodeIdentity): ClusterError | undefined;
-  /** Called while this node has no cluster, when a member takes it for another member. */
+  /**
+   * Called when a cluster member connects and expects this node to be a member, while this node has
+   * no cluster.
+   */
   onExpected?(caller: NodeIdentity): void;
   /**
-   * Called when another node turns this one away, each time it tries.
+   * Called each time another node refuses a connection from this node.
    *
-   * `STALE_GENERATION` means that a newer incarnation of this node has been seen: stop.
-   * `NODE_REMOVED`, `CLUSTER_MISMATCH`, `PROTOCOL_MISMATCH` and `NODE_MISMATCH` need an operator.
+   * `STALE_GENERATION` means that a newer generation of this node has been seen, so this process
+   * must stop. `NODE_REMOVED`, `CLUSTER_MISMATCH`, `PROTOCOL_MISMATCH` and `NODE_MISMATCH` need an
+   * operator.
    */
   onRefused?(error: ClusterError, address: string): void;
 }
 
-/** Everything nodes say to each other, over one implementation. */
+/** The complete transport between nodes: Raft messages, calls, snapshots and peer liveness. */
 export interface NodeTransport
   extends RaftTransport,
     NodeCalls,
@@ -79,11 +92,14 @@ export interface NodeTransport
     SnapshotTransport,
     NodePeers {
   readonly identity: NodeIdentity;
-  /** Changes who this node is, after it has joined; peers are connected anew. */
+  /** Sets this node's identity after it has joined, and reconnects to all peers. */
   identify(identity: NodeIdentity): void;
-  /** Takes a connection to this node's port whose first bytes are HTTP/2's. */
+  /** Accepts a connection to this node's port that begins with the HTTP/2 preface. */
   accept(socket: Duplex): void;
-  /** Has a witness follow what tools ask this node for; left out where there are none. */
+  /**
+   * Sets the witness that audits the requests of tools. Absent in transports that tools cannot
+   * reach.
+   */
   watchTools?(witness: ToolWitness): void;
   /** Ends all connections; pending calls fail with `CLUSTER_CLOSED`. */
   close(): Promise<void>;

@@ -4,27 +4,33 @@ import { dial, type Grpc, type NodeStream, toLink } from "./grpc.ts";
 import { createHello, findMismatch, type Hello, type LinkPurpose } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 
-/** The streams to a peer: one connection each, so that bulk on one does not delay the other. */
+/**
+ * The outbound streams to a peer. Each has a separate connection, so that bulk data on one stream
+ * does not delay the other.
+ */
 export interface PeerStreams {
   readonly raft: NodeStream;
   readonly calls: NodeStream;
 }
 
 export interface PeerDialerEvents {
-  /** Why the node that answered is not the peer; `undefined` when it is. */
+  /** Returns an error if the node that responded is not the expected peer, else `undefined`. */
   check(hello: Hello): ClusterError | undefined;
   onOpen(streams: PeerStreams): void;
   onCalls(bytes: Uint8Array): void;
   /** An open connection broke or was dropped. */
   onLost(error: ClusterError): void;
-  /** An attempt failed; the next follows after a delay. */
+  /** Called when a connection attempt has failed. The next attempt follows after a delay. */
   onFailed(error: ClusterError): void;
 }
 
 const DELAY_MS_MIN = 50;
 const DELAY_MS_MAX = 1000;
 const DELAY_GROWTH = 1.5;
-/** One after the other, so that an attempt that fails costs one connection. */
+/**
+ * The streams are opened in this order, one at a time, so that a failed attempt costs only one
+ * connection.
+ */
 const PURPOSES: readonly LinkPurpose[] = ["raft", "calls"];
 
 /**
@@ -48,7 +54,7 @@ export class PeerDialer {
   #streams = new Map<LinkPurpose, NodeStream>();
   #timer: ScheduledCall | undefined;
   #failures = 0;
-  /** Sets late answers of earlier attempts apart. */
+  /** The number of the current attempt, used to ignore late events of earlier attempts. */
   #attempt = 0;
 
   constructor(
@@ -70,7 +76,7 @@ export class PeerDialer {
     return this.#state === "open";
   }
 
-  /** True until the first attempt. */
+  /** True before the first connection attempt, and after `retire`. */
   get isUnused(): boolean {
     return this.#state === "waiting" && this.#timer === undefined;
   }
@@ -79,7 +85,10 @@ export class PeerDialer {
     return this.#state === "dialing";
   }
 
-  /** Connects now instead of after the delay; nothing happens when it is connected. */
+  /**
+   * Connects immediately instead of after the backoff delay. Does nothing if already connecting or
+   * connected.
+   */
   hurry(): void {
     if (this.#state !== "waiting") return;
     this.#timer?.cancel();
@@ -87,14 +96,14 @@ export class PeerDialer {
     this.#dial();
   }
 
-  /** Goes to another address from now on. */
+  /** Changes the peer's address, and reconnects if the dialer is in use. */
   moveTo(address: string): void {
     if (toLink(address) === toLink(this.#address)) return;
     this.#address = address;
     if (!this.isUnused) this.restart();
   }
 
-  /** Connects anew. */
+  /** Drops the connection and reconnects immediately. */
   restart(): void {
     if (this.#state === "closed") return;
     this.reset();
@@ -110,7 +119,7 @@ export class PeerDialer {
     if (wasOpen) this.#events.onLost(unreachable(this.#address, "the connection was dropped"));
   }
 
-  /** Closes the connection as if there had been none; `hurry` opens it again. */
+  /** Closes the connection and returns to the unused state. `hurry` opens it again. */
   retire(): void {
     this.#drop();
     this.#state = "waiting";
@@ -118,7 +127,7 @@ export class PeerDialer {
     this.#failures = 0;
   }
 
-  /** Drops the connection for good. */
+  /** Drops the connection permanently. */
   close(): void {
     this.#drop();
     this.#state = "closed";
@@ -201,7 +210,7 @@ export class PeerDialer {
   #wait(): void {
     this.#state = "waiting";
     const delayMs = Math.min(DELAY_MS_MIN * DELAY_GROWTH ** this.#failures++, DELAY_MS_MAX);
-    // Up to a fifth longer, so that nodes that lost each other do not keep in step.
+    // Add up to 20 % of jitter, so that nodes that lost their connection do not retry in lockstep.
     const jitterMs = this.#environment.random.nextBelow(Math.ceil(delayMs / 5));
     this.#timer = this.#environment.scheduler.after(delayMs + jitterMs, () => this.#dial());
   }
@@ -215,7 +224,7 @@ export class PeerDialer {
   }
 }
 
-/** The error of a node that cannot be reached. */
+/** Creates the `NODE_UNREACHABLE` error for a node or address. */
 export function unreachable(target: string, reason: string): ClusterError {
   return new ClusterError("NODE_UNREACHABLE", `No connection to ${target}: ${reason}`, {
     details: { target },

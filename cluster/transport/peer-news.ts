@@ -1,20 +1,25 @@
-/** What a node tells others about a third one. */
+/** A report that a node seems to have failed, which nodes gossip to their peers. */
 export interface PeerNews {
   readonly nodeId: number;
-  /** `silent`: not heard for a while, though it may just be slow. `lost`: down. */
+  /**
+   * `silent` means that nothing was received from the node for a while, though it may just be slow.
+   * `lost` means that it is down.
+   */
   readonly kind: "silent" | "lost";
-  /** True if this node has noticed it; false if a peer has said so. */
+  /** True if this node has observed the failure itself, false if a peer has reported it. */
   readonly isOwn: boolean;
 }
 
-/** The same news about the same node are passed on once in that time. */
+/** The same kind of report about a node is gossiped at most once in this time. */
 const PAUSE_MS = 1_000;
 
-/** Remembers what was told about a node, so that news do not go in circles. */
+/** Throttles the gossip about one node, so that reports do not circulate forever. */
 export class NewsLog {
   readonly #toldAtMs = new Map<PeerNews["kind"], number>();
 
-  /** True if this is to be told now; the next time comes after a pause. */
+  /**
+   * True if a report of this kind may be gossiped now. If so, the next is allowed after `PAUSE_MS`.
+   */
   isDue(kind: PeerNews["kind"], nowMs: number): boolean {
     if (nowMs - (this.#toldAtMs.get(kind) ?? Number.NEGATIVE_INFINITY) < PAUSE_MS) return false;
     this.#toldAtMs.set(kind, nowMs);

@@ -1,16 +1,17 @@
 import type { NodeTransportSettings } from "./node-transport.ts";
 import { PING_NEEDS } from "./raft-codec.ts";
 
-/** A rest begins after so many regular pings without a need. */
+/** A node stops needing regular pings after this many ping intervals without a call of `need`. */
 const CALM_PINGS = 10;
-/** A ping that is late by more than this, as a share of the pause between two, is missing. */
+/** On an idle link, a ping counts as missed if it is late by this fraction of `restPingMs`. */
 const LATE_SHARE_MAX = 0.25;
 
 /**
- * Whether two nodes may leave out most of their pings.
+ * Negotiates whether the link to a peer may rest, which means that both nodes ping only every
+ * `restPingMs`.
  *
- * Each says with its pings what it needs. Both rest once each has told the other that it needs
- * nothing. Builds that do not say so get every ping.
+ * Each ping states whether its sender needs regular pings. The link rests once both nodes have
+ * stated that they do not. Older versions, which do not state this, get every ping.
  */
 export class PeerRest {
   readonly #settings: Pick<NodeTransportSettings, "pingMs" | "restPingMs">;
@@ -20,18 +21,18 @@ export class PeerRest {
   #isReleased = false;
   #pingedAtMs = 0;
 
-  /** @param onEnd called when the rest ends, whichever side ends it */
+  /** @param onEnd called when either node resumes regular pings */
   constructor(settings: Pick<NodeTransportSettings, "pingMs" | "restPingMs">, onEnd: () => void) {
     this.#settings = settings;
     this.#onEnd = onEnd;
   }
 
-  /** True while both sides go without regular pings. */
+  /** True while neither node sends regular pings. */
   get isResting(): boolean {
     return this.#hasReleased && this.#isReleased;
   }
 
-  /** This node needs regular pings, now and for a while. */
+  /** Records that this node needs regular pings for the next `CALM_PINGS` intervals. */
   need(nowMs: number): void {
     this.#neededUntilMs = nowMs + CALM_PINGS * this.#settings.pingMs;
   }
@@ -41,42 +42,47 @@ export class PeerRest {
     return nowMs < this.#neededUntilMs;
   }
 
-  /** True if a ping is to leave with this tick. */
+  /** True if a ping should be sent in this tick. */
   isPingDue(nowMs: number): boolean {
     const isRestOver = nowMs - this.#pingedAtMs >= this.#settings.restPingMs;
     return !this.isResting || this.isNeeded(nowMs) || isRestOver;
   }
 
   /**
-   * True if a ping is to be answered. A peer that does not rest has missed what this node needs;
-   * one that does need not ping again soon.
+   * True if a received ping should be answered while the link is idle. A peer that still pings
+   * regularly has missed that this node needs no pings. Any other peer then need not ping again
+   * soon.
    */
   isAnswerDue(nowMs: number): boolean {
     return this.isResting && nowMs - this.#pingedAtMs >= this.#settings.pingMs;
   }
 
-  /** True if the peer has missed its ping, by what was heard last. */
+  /** True if the peer on an idle link has missed its ping, given the time of its last message. */
   isOverdue(nowMs: number, heardAtMs: number): boolean {
     const silenceMsMax = this.#settings.restPingMs * (1 + LATE_SHARE_MAX);
     return this.isResting && nowMs - heardAtMs > silenceMsMax;
   }
 
-  /** A ping leaves; returns the need that it tells. */
+  /** Records that a ping is being sent, and returns the need to state in it. */
   tell(nowMs: number): number {
     this.#pingedAtMs = nowMs;
     const hasReleased = !this.isNeeded(nowMs);
-    // What the peer said before its rest proves nothing: it may be silent by now.
+    // When this node resumes regular pings, discard the peer's earlier statement that it needs
+    // none, since the peer may be silent by now.
     const isWaking = this.isResting && !hasReleased;
     this.#change(hasReleased, this.#isReleased && !isWaking);
     return hasReleased ? PING_NEEDS.rest : PING_NEEDS.pings;
   }
 
-  /** The peer has told its need. */
+  /** Records the need that the peer stated in a ping. */
   hear(need: number): void {
     this.#change(this.#hasReleased, need === PING_NEEDS.rest);
   }
 
-  /** A connection was lost or made: both sides tell again what they need. */
+  /**
+   * Resumes regular pings after a connection was lost or established, until both nodes state their
+   * needs again.
+   */
   reset(): void {
     this.#change(false, false);
   }

@@ -13,20 +13,23 @@ import { NewsLog, type PeerNews } from "./peer-news.ts";
 import { PeerRest } from "./peer-rest.ts";
 import { PING_NEEDS, type Ping, readRaftBatch, writePing, writeRaftMessage } from "./raft-codec.ts";
 
-/** A silent peer that is back within that time was never away. */
+/**
+ * A silent peer that returns within this time was only slow, so declaring it down was a false
+ * alarm.
+ */
 const SLOW_MS_MAX = 2_500;
-/** While so much waits, no entries join it. */
+/** Messages with entries are dropped while this many bytes are queued for the peer. */
 const CROWDED_BYTES = 8 * 1024 * 1024;
-/** A call that waits for less than this share of the pause between pings needs none. */
+/** A call pending for less than this fraction of the ping interval does not trigger pings. */
 const PROMPT_SHARE = 0.5;
-/** Nodes of one machine start together and keep each other waiting for so long. */
+/** Nodes that start together on one machine may starve each other of CPU for this long. */
 const CROWDED_START_MS = 10_000;
 /** After a long pause, a node needs up to this long to work off its backlog and connect again. */
 const THAW_MS = 10_000;
-/** A peer that is this busy so soon after its return applies what it has missed, in long turns. */
+/** A peer this busy so soon after its return is catching up, in long event loop turns. */
 const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000 };
 
-/** Messages that keep or elect a leader. They pass the entries that wait, as pings do. */
+/** Message types that maintain or elect a leader. Like pings, they overtake queued entries. */
 const URGENT: ReadonlySet<Message["type"]> = new Set([
   "heartbeat",
   "heartbeat-response",
@@ -41,17 +44,19 @@ export interface PeerInbound {
   close(): void;
 }
 
-/** Its stream of Raft messages. */
+/** The stream of Raft messages that the peer has opened to this node. */
 export interface PeerInboundRaft extends PeerInbound {
-  /** Bytes that have come so far, those of unfinished messages too. */
+  /** Returns the bytes received so far, including those of incomplete messages. */
   bytesRead(): number;
 }
 
 /**
- * One other node: the streams to it, the streams from it, and whether it is there.
+ * The link to one other node: the streams in both directions, and its liveness. `GrpcNodeTransport`
+ * holds one per node and calls `tick`.
  *
- * It is up while it can be reached and is heard. What it sends comes over streams that it opens
- * itself, so each side proves that the other can reach it.
+ * The peer is up while this node can connect to it and receives its messages. Each node sends over
+ * streams that it opens itself, so a peer that is up is reachable in both directions.
+ * `FailureDetector` decides when it is silent, and `PeerRest` decides when pings may be rare.
  */
 export class Peer {
   readonly nodeId: number;
@@ -59,28 +64,28 @@ export class Peer {
   readonly #dialer: PeerDialer;
   readonly #detector: FailureDetector;
   readonly #rest: PeerRest;
-  /** Since when its silence counts, if its rest ends before the next tick. */
+  /** The time from which silence counts, if regular pings resume before the next tick. */
   #awaitedSinceMs: number | undefined;
   readonly #raft: FrameQueue;
   readonly #calls: CallClient;
   readonly #inbound = new Set<PeerInbound>();
   #inboundRaft: PeerInboundRaft | undefined;
-  /** Bytes that had come with the last message, or when the peer was last looked at. */
+  /** Bytes read from the inbound Raft stream, as of the last message or tick. */
   #bytesRead = 0;
   #outboundRaft: NodeStream | undefined;
-  /** Bytes that had come back over it when the peer was last looked at. */
+  /** Bytes read from the outbound Raft connection, as of the last tick. */
   #bytesReturned = 0;
   #state: Exclude<PeerState, "unused"> = "connecting";
-  /** True if it counts as alive without proof, until it was tried. */
+  /** True if the peer is assumed to be alive until a connection attempt shows otherwise. */
   #isAssumed = false;
   #isLinked = true;
   #isWatched = true;
-  /** Whether there was more than pings since the last tick, and when there was last. */
+  /** True if more than pings was exchanged since the last tick. `#usedAtMs` is the last use. */
   #isInUse = true;
   #usedAtMs = 0;
   #machine: string | undefined;
   readonly #news = new NewsLog();
-  /** When it went down for its silence, if that was the last thing to happen. */
+  /** The time when the peer went down for silence. A restart or another cause clears it. */
   #silencedAtMs: number | undefined;
   #returnedAtMs = Number.NEGATIVE_INFINITY;
   #generation: number;
@@ -125,7 +130,7 @@ export class Peer {
     return this.#dialer.address;
   }
 
-  /** Name of its machine, if it is not alone there. */
+  /** The name of the peer's machine, unless the peer is alone there. */
   get machine(): string | undefined {
     return this.#machine;
   }
@@ -144,8 +149,8 @@ export class Peer {
   }
 
   /**
-   * Takes what this node needs of the peer while it has nothing to say to it: a connection, and to
-   * notice at once when it fails.
+   * Sets whether the peer is kept connected without traffic (`isLinked`), and whether it is pinged
+   * regularly to detect failure quickly (`isWatched`).
    */
   assign({ isLinked, isWatched }: { isLinked: boolean; isWatched: boolean }): void {
     this.#isLinked = isLinked;
@@ -155,7 +160,7 @@ export class Peer {
     else this.#isAssumed = this.address !== "";
   }
 
-  /** Starts to connect; a peer without an address is waited for. */
+  /** Starts to connect. A peer without an address has to connect to this node first. */
   start(): void {
     if (this.address === "") return;
     if (this.#isUnused) this.#detector.restart(this.#nowMs());
@@ -163,10 +168,10 @@ export class Peer {
   }
 
   /**
-   * Takes news of the peer from elsewhere.
+   * Updates the peer's address, generation and machine.
    *
-   * What the peer's own greeting said counts more than an address without a generation, unless it
-   * leads nowhere.
+   * An address without a generation replaces the address from the peer's own greeting only if the
+   * peer is down.
    */
   update({ address, generation, machine }: PeerAddress): void {
     if (machine !== undefined && machine !== this.#machine) {
@@ -179,14 +184,14 @@ export class Peer {
     if (address !== "") this.#dialer.moveTo(address);
   }
 
-  /** Connects anew, since this node has become another. */
+  /** Reconnects, because this node's identity has changed. */
   reconnect(): void {
     if (this.address !== "" && !this.#isUnused) this.#dialer.restart();
   }
 
   send(group: number, message: Message): void {
-    // Large entries of many groups would push each other out for ever: those that wait go first,
-    // and Raft sends the others again.
+    // Drop new entries when the queue is crowded, or large entries of many groups would evict each
+    // other forever. The queued entries are sent first, and Raft resends the dropped entries.
     const isCrowdedOut = message.entries.length > 0 && this.#raft.queuedBytes >= CROWDED_BYTES;
     if (this.#state === "down" || isCrowdedOut) {
       this.#dropped++;
@@ -217,12 +222,12 @@ export class Peer {
     return this.#calls.call(service, payload, options);
   }
 
-  /** There was more than pings, in either direction. */
+  /** Records traffic other than pings, in either direction. */
   noteUse(): void {
     this.#isInUse = true;
   }
 
-  /** The peer has opened its stream of Raft messages; an earlier one is closed. */
+  /** Registers the Raft stream that the peer has opened, and closes any earlier stream. */
   setInboundRaft(inbound: PeerInboundRaft): void {
     this.#inboundRaft?.close();
     this.#inboundRaft = inbound;
@@ -230,23 +235,23 @@ export class Peer {
     this.#lastPing = undefined;
     this.#resetRest();
     this.#detector.hear(this.#nowMs());
-    // A node that can connect to this one can probably be reached, too.
+    // A peer that can connect to this node is probably reachable too.
     this.start();
     this.#checkUp();
   }
 
-  /** The peer has opened another stream, which ends with it. */
+  /** Registers a stream that the peer has opened, so that it is closed when the peer goes down. */
   addInbound(inbound: PeerInbound): void {
     this.#inbound.add(inbound);
   }
 
-  /** A stream of the peer has ended. */
+  /** Unregisters an inbound stream that has ended. */
   removeInbound(inbound: PeerInbound): void {
     this.#inbound.delete(inbound);
     if (this.#inboundRaft === inbound) this.#inboundRaft = undefined;
   }
 
-  /** Takes what came over the peer's stream of Raft messages; throws `WireFormatError`. */
+  /** Handles a batch from the peer's Raft stream. Throws `WireFormatError` if it is malformed. */
   receiveRaft(batch: Uint8Array): void {
     this.#detector.hear(this.#nowMs());
     this.#bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
@@ -260,7 +265,7 @@ export class Peer {
     });
   }
 
-  /** When the peer is to be looked at unless it is heard. */
+  /** Returns the time of the next silence check, if no message arrives before then. */
   dueAtMs(nowMs: number): number {
     const isAtEase = this.#state === "down" || this.#rest.isResting || this.#isUnused;
     if (isAtEase) return Number.POSITIVE_INFINITY;
@@ -275,27 +280,28 @@ export class Peer {
   }
 
   /**
-   * Pings, and looks for silence; called at least once per `pingMs` unless the peer rests.
+   * Sends a ping if one is due, and checks for silence. Called at least once per `pingMs`, unless
+   * the link is idle.
    *
-   * @param pauseMs how long this node itself did not run since the last time
+   * @param pauseMs the time for which this node itself was paused since the last tick
    */
   tick(pauseMs: number): void {
     if (this.#isUnused) return;
     const nowMs = this.#nowMs();
     const { settings } = this.#environment;
     this.#detector.excuse(pauseMs);
-    // The peer has probably given this node up, and needs time to connect again.
+    // The peer has probably declared this node down, and needs time to reconnect.
     if (pauseMs > settings.silenceMs) this.#detector.expectDelay(nowMs + THAW_MS);
-    // Part of a large message: pings and echoes wait behind it, and the peer is well.
+    // A large message is arriving and delays pings and echoes, but the peer is healthy.
     const bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
     if (bytesRead > this.#bytesRead) this.#detector.restart(nowMs);
     this.#bytesRead = bytesRead;
-    // While a large message leaves, nothing comes back but room for more: the peer takes it.
+    // While a large message is sent, returning flow control updates show that the peer reads.
     const bytesReturned = this.#outboundRaft?.bytesRead ?? 0;
     if (bytesReturned > this.#bytesReturned) this.#detector.echo(nowMs);
     this.#bytesReturned = bytesReturned;
     const isWaitedFor = this.#calls.pendingCount > 0 || this.#raft.queuedBytes > 0;
-    // The answer to a call that was just made is on its way: the next tick looks again.
+    // A very recent call needs no pings yet: its response is probably in flight.
     const promptMs = settings.pingMs * PROMPT_SHARE;
     const isPrompt = nowMs - (this.#awaitedSinceMs ?? Number.NEGATIVE_INFINITY) < promptMs;
     const isLate = isWaitedFor && !isPrompt;
@@ -318,19 +324,22 @@ export class Peer {
     }
   }
 
-  /** True if others are to hear of this about the peer. */
+  /** True if a report of this kind about the peer should be gossiped now. */
   isNews(kind: PeerNews["kind"]): boolean {
     return this.#news.isDue(kind, this.#nowMs());
   }
 
-  /** Tells the peer about another node; one that rests hears only what it would miss. */
+  /**
+   * Sends the peer a report about another node. A peer that is pinged rarely gets only first-hand
+   * reports of silence, which it would otherwise miss.
+   */
   tell(news: PeerNews): void {
     const isMissed = news.isOwn && news.kind === "silent";
     if (this.#state !== "up" || !this.#dialer.isOpen) return;
     if (isMissed || !this.#rest.isResting) this.#sendPing(this.#nowMs(), news);
   }
 
-  /** Another node does not hear the peer, or one of its machine: makes sure that it is there. */
+  /** Pings a rarely pinged peer, because it or a node on its machine was reported silent. */
   check(): void {
     if (this.#state !== "up" || !this.#dialer.isOpen || !this.#rest.isResting) return;
     const nowMs = this.#nowMs();
@@ -339,14 +348,17 @@ export class Peer {
     this.#sendPing(nowMs);
   }
 
-  /** The peer is down for another node: so it is for this one, unless that knows better. */
+  /**
+   * Handles a report that the peer is down. An unused peer is marked down and dialed. For a peer in
+   * use, this node relies on its own detector.
+   */
   doubt(): void {
     if (!this.#isUnused) return;
     this.#change("down", "silent");
     this.start();
   }
 
-  /** Ends everything with the peer. */
+  /** Closes all streams, and fails the pending calls. */
   close(makeError: () => Error): void {
     this.#dialer.close();
     this.#closeInbound();
@@ -415,6 +427,7 @@ export class Peer {
     if (isRefusedConnection(error) && this.#state !== "down") this.#goDown("refused");
   }
 
+  /** Marks the peer as up once both the outbound streams and its inbound Raft stream are open. */
   #checkUp(): void {
     if (this.#state === "up" || !this.#dialer.isOpen || this.#inboundRaft === undefined) return;
     const nowMs = this.#nowMs();
@@ -425,7 +438,7 @@ export class Peer {
     this.#change("up", "connected");
   }
 
-  /** Another incarnation of the peer is there: nothing of the old one may go on. */
+  /** Switches to a newer generation of the peer, dropping the old streams and queued messages. */
   #renew(generation: number): void {
     const isKnown = this.#generation !== 0;
     this.#generation = generation;
@@ -447,7 +460,7 @@ export class Peer {
     this.#dialer.reset();
     this.#closeInbound();
     this.#raft.clear();
-    // Calls that wait for a connection that is being made; others fail with theirs.
+    // Fail the calls that wait for a connection. Other calls have failed with their connection.
     this.#calls.fail(() => this.#unreachable(`it is down (${cause})`));
     this.#silencedAtMs = cause === "silent" ? this.#nowMs() : undefined;
     this.#change("down", cause);
@@ -509,26 +522,29 @@ export class Peer {
     const wasResting = this.#rest.isResting;
     this.#rest.hear(need);
     if (this.#isUnused && need !== PING_NEEDS.rest) this.start();
-    // The peer counts the time until it hears from this node.
+    // A peer that resumes regular pings has started its timeout, so reply immediately.
     const isAwaited = wasResting && !this.#rest.isResting;
     const isAnswered = isAwaited || this.#rest.isAnswerDue(nowMs);
     if (isAnswered && this.#dialer.isOpen) this.#sendPing(nowMs);
     const { spread } = this.#environment;
     if (silentNode !== 0) spread({ nodeId: silentNode, kind: "silent", isOwn: false });
     if (lostNode !== 0) spread({ nodeId: lostNode, kind: "lost", isOwn: false });
-    // An echo of what an earlier incarnation of this node sent is in another clock's time.
+    // Ignore an echo from an earlier generation of this node, which used another clock.
     if (echoedUs === 0 || echoedUs > nowUs) return;
     this.#detector.echo(echoedUs / 1000);
     this.#rttMs = Math.max(nowUs - echoedUs - heldUs, 0) / 1000;
   }
 
-  /** Silence counts from now on, or since a call waits, or others doubt the peer. */
+  /**
+   * Restarts the failure detector when regular pings resume. Silence counts from now, or from when
+   * a call began to wait or other nodes began to suspect the peer.
+   */
   #restEnded(): void {
     this.#detector.restart(this.#awaitedSinceMs ?? this.#nowMs());
     this.#environment.hurryTick();
   }
 
-  /** Nothing was to be said for long: the connection closes, and the peer counts as alive. */
+  /** Closes the connection after a long idle time. The peer is assumed to be alive. */
   #retire(): void {
     this.#dialer.retire();
     this.#raft.detach();
@@ -540,13 +556,13 @@ export class Peer {
     this.#rest.reset();
   }
 
-  /** Both sides tell again what they need. */
+  /** Resumes regular pings, until both nodes state again that they do not need them. */
   #resetRest(): void {
     if (this.#isWatched) this.#rest.need(this.#nowMs());
     this.#rest.reset();
   }
 
-  /** Neighbours that start at the same time have a processor for a moment only. */
+  /** Extends the timeout for a peer on this machine, since starting nodes compete for CPU. */
   #expectCrowd(): void {
     const isNeighbour = this.#machine !== undefined && this.#machine === this.#environment.machine;
     if (isNeighbour) this.#detector.beLenient(this.#nowMs() + CROWDED_START_MS);

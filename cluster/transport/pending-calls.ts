@@ -3,10 +3,10 @@ import type { ScheduledCall, Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import type { NodeCallOptions } from "./node-calls.ts";
 
-/** What is waited for, in messages of errors. */
+/** The service and node of a call, for error messages. */
 export interface CallTarget {
   readonly service: string;
-  /** The node, as people call it. */
+  /** The node's name in error messages. */
   readonly node: string;
 }
 
@@ -14,17 +14,17 @@ interface PendingCall {
   resolve(payload: Uint8Array): void;
   reject(error: Error): void;
   timer: ScheduledCall | undefined;
-  /** Takes the listener off the signal. */
+  /** Removes the abort listener from the call's signal. */
   stopListening: (() => void) | undefined;
 }
 
 /**
- * The calls that wait for an answer: each ends once, by its reply, its deadline, its signal or the
- * loss of the connection.
+ * Tracks outgoing calls that wait for a response. Each call ends exactly once: by its response, its
+ * timeout, its abort signal or the loss of the connection.
  */
 export class PendingCalls {
   readonly #scheduler: Scheduler;
-  /** Tells the other side that the caller does not wait any more. */
+  /** Notifies the remote node that the caller has stopped waiting. */
   readonly #onGivenUp: (id: number) => void;
   readonly #calls = new ChurningMap<number, PendingCall>();
   #lastId = 0;
@@ -38,7 +38,7 @@ export class PendingCalls {
     return this.#calls.size;
   }
 
-  /** Adds a call; `send` gets its id, at once. */
+  /** Registers a call, and passes its id to `send` synchronously. */
   add(
     target: CallTarget,
     { timeoutMs, signal, caller }: NodeCallOptions,
@@ -65,17 +65,17 @@ export class PendingCalls {
     return result;
   }
 
-  /** Ends a call with its result; one that has ended before is ignored. */
+  /** Resolves a call with its response. Does nothing if the call has already ended. */
   resolve(id: number, payload: Uint8Array): void {
     this.#take(id)?.resolve(payload);
   }
 
-  /** Ends a call with an error; one that has ended before is ignored. */
+  /** Rejects a call with an error. Does nothing if the call has already ended. */
   reject(id: number, error: Error): void {
     this.#take(id)?.reject(error);
   }
 
-  /** Ends all calls with an error of their own. */
+  /** Rejects all pending calls, each with a newly created error. */
   rejectAll(makeError: () => Error): void {
     for (const id of this.#calls.keys()) this.#take(id)?.reject(makeError());
   }

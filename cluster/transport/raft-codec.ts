@@ -1,8 +1,8 @@
 /**
- * Raft messages on the wire: `RaftBatch` of proto/node.proto, written by hand.
+ * Hand-written codec for Raft messages on the wire: `RaftBatch` of proto/node.proto.
  *
- * It is the hottest codec between nodes. Zero values take no bytes. Payloads of entries are copied
- * once, into the batch; reading returns views of it.
+ * It is the hottest codec between nodes. Zero values take no bytes. Entry payloads are copied once,
+ * into the batch, and decoding returns views into the batch.
  */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import type { ByteWriter } from "#base/byte-writer";
@@ -26,33 +26,39 @@ import {
   type Snapshot,
 } from "#raft";
 
-/** A sign of life; times are microseconds of clocks with an arbitrary origin. */
+/**
+ * A liveness message between nodes. Times are in microseconds, from clocks with an arbitrary
+ * origin.
+ */
 export interface Ping {
-  /** When it left, by the sender's clock. */
+  /** The time of sending, by the sender's clock. */
   readonly sentAtUs: number;
-  /** `sentAtUs` of the last ping that came the other way; 0 for none. */
+  /** The `sentAtUs` of the last ping that the sender received from this peer, or 0. */
   readonly echoedUs: number;
-  /** How long ago that one came, by the sender's clock. */
+  /** The time since the sender received the echoed ping. */
   readonly heldUs: number;
-  /** How busy the sender is, in thousandths; 0 from builds that do not say. */
+  /** The fraction of time in which the sender is busy, in thousandths. Older versions send 0. */
   readonly busyPermille: number;
-  /** What the sender needs of the receiver, by `PING_NEEDS`; 0 from builds that do not say. */
+  /** One of `PING_NEEDS`, stating whether the sender needs regular pings. Older versions send 0. */
   readonly need: number;
-  /** A node that the sender has not heard for a while; the receiver sees for itself. 0 for none. */
+  /**
+   * A node that has been silent toward the sender for a while, or 0. The receiver checks that node
+   * itself.
+   */
   readonly silentNode: number;
-  /** A node that is down for the sender; 0 for none. */
+  /** A node that the sender considers down, or 0. */
   readonly lostNode: number;
 }
 
-/** What a node needs of the one that it pings. */
+/** The ping rates that a node can request from a peer. */
 export const PING_NEEDS = {
-  /** Nothing for now: an occasional ping is enough. */
+  /** An occasional ping is enough for now. */
   rest: 1,
-  /** Regular pings, so that it notices silence quickly. */
+  /** The node needs regular pings, so that it notices silence quickly. */
   pings: 2,
 } as const;
 
-/** Takes what a batch holds, in order. */
+/** Receives the messages and pings of a batch, in order. */
 export interface RaftBatchVisitor {
   message(group: number, message: Message): void;
   ping(ping: Ping): void;
@@ -71,7 +77,10 @@ type NetworkMessageType = Exclude<
   | "storage-apply-response"
 >;
 
-/** Numbers are never reused. A kind that is missing here stays in the process. */
+/**
+ * Wire numbers of the message types, which are never reused. Types that are missing here never
+ * leave the process.
+ */
 const TYPE_NUMBERS: Record<NetworkMessageType, number> = {
   propose: 1,
   append: 2,
@@ -131,22 +140,23 @@ const pingCodec = messageOf<Ping>({
 const BATCH_MESSAGE_TAG = 1 * 8 + 2;
 const BATCH_PING_TAG = 2 * 8 + 2;
 
-/** Appends a message to a batch; what was written before is part of the same batch. */
+/** Appends a Raft message to the batch in `writer`. */
 export function writeRaftMessage(writer: ByteWriter, group: number, message: Message): void {
   writer.writeVarint(BATCH_MESSAGE_TAG);
   writeRaftEnvelope(writer, group, message);
 }
 
-/** Appends a sign of life to a batch. */
+/** Appends a ping to the batch in `writer`. */
 export function writePing(writer: ByteWriter, ping: Ping): void {
   writer.writeVarint(BATCH_PING_TAG);
   pingCodec.write(writer, ping);
 }
 
 /**
- * Reads a batch and hands out its parts in order; payloads are views of `batch`.
+ * Decodes a batch and passes its parts to the visitor in order. Payloads are views into `batch`.
  *
- * @throws WireFormatError on anything but a batch; parts before the fault were handed out
+ * @throws WireFormatError if the batch is malformed. The visitor has received the parts before the
+ *   fault.
  */
 export function readRaftBatch(batch: Uint8Array, visitor: RaftBatchVisitor): void {
   const reader = new ByteReader(batch);
@@ -163,7 +173,7 @@ export function readRaftBatch(batch: Uint8Array, visitor: RaftBatchVisitor): voi
   }
 }
 
-/** Writes a group and a message of it, with their length before them. */
+/** Writes a group id and a Raft message, with a length prefix. */
 export function writeRaftEnvelope(writer: ByteWriter, group: number, message: Message): void {
   const mark = writer.beginLength();
   writeNumber(writer, 1, group);
@@ -192,7 +202,7 @@ export function writeRaftEnvelope(writer: ByteWriter, group: number, message: Me
   writer.endLength(mark);
 }
 
-/** Reads what `writeRaftEnvelope` wrote; payloads are views of the source. */
+/** Decodes the output of `writeRaftEnvelope`. Payloads are views into the source. */
 export function readRaftEnvelope(reader: ByteReader): { group: number; message: Message } {
   const outerEnd = reader.enter();
   let group = 0;

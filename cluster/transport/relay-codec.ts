@@ -1,14 +1,14 @@
-/** Calls that go through a third node; see `relayed-transport.ts`. */
+/** Encodes calls that are relayed through a third node. See `relayed-transport.ts`. */
 import { bytes, type Codec, field, message, string, uint } from "#base/wire-codec";
 
-/** Service that passes a call on to a node that this one reaches. */
+/** The service on the relay node, which forwards a call to its target. */
 export const RELAY_SERVICE = "node.relay";
-/** Service that takes a call which another node has passed on. */
+/** The service on the target node, which handles a call that a relay has forwarded. */
 export const RELAYED_SERVICE = "node.relayed";
 
 /** A call on its way through a third node. */
 export interface RelayedCall {
-  /** Greeting of the node that calls, for the one that answers. */
+  /** The calling node's encoded greeting, for the target node. */
   readonly hello: Uint8Array;
   readonly targetNode: number;
   readonly service: string;
@@ -22,9 +22,9 @@ export const relayedCallCodec: Codec<RelayedCall> = message<RelayedCall>({
   payload: field(4, bytes),
 });
 
-/** Part of a snapshot that goes through a third node: one frame of the stream that it replaces. */
+/** One frame of a snapshot stream, sent as a relayed call. */
 export interface RelayedFrame {
-  /** Tells the snapshots of a sender apart. */
+  /** The id of the snapshot, unique per sender. */
   readonly snapshot: number;
   readonly frame: Uint8Array;
 }

@@ -1,32 +1,36 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { NodePeers, PeerChange } from "./node-peers.ts";
 
-/** A node that is reached through another one. */
+/** The route to a node through a relay node. */
 export interface RelayRoute {
   readonly relayNode: number;
-  /** Incarnation of the node that is reached. */
+  /** The generation of the target node. */
   readonly generation: number;
 }
 
-/** What finding ways around broken links takes. */
 export interface RelayRoutesOptions {
   readonly peers: Pick<NodePeers, "isAlive" | "peers">;
   readonly scheduler: Scheduler;
-  /** Asks a node through another one for its incarnation; rejects when that is no way. */
+  /**
+   * Pings a node through a relay, and resolves with its generation. Rejects if that route does not
+   * work.
+   */
   ping(relayNode: number, targetNode: number): Promise<number>;
-  /** A node can be reached through another one, or no longer. */
+  /** Called when a node becomes reachable through a relay, or stops being reachable. */
   onChange(change: PeerChange): void;
 }
 
-/** A connection that broke is mostly made again sooner. */
+/**
+ * The delay before the first search for a relay. A broken connection is usually restored sooner.
+ */
 const FIRST_LOOK_MS = 250;
 const LOOK_MS_MAX = 2_000;
-/** Ways in use are tried that often. */
+/** Routes that are in use are pinged at this interval. */
 const PING_MS = 500;
-/** Nodes that are asked at a time whether they reach another one. */
+/** The maximum number of candidate relays that are tried concurrently for one node. */
 const ASKED_MAX = 3;
 
-/** Which nodes are reached through a third one, since there is no direct connection. */
+/** Finds and monitors a relay route for each node that has no direct connection. */
 export class RelayRoutes {
   readonly #options: RelayRoutesOptions;
   readonly #nodes = new Set<number>();
@@ -41,28 +45,28 @@ export class RelayRoutes {
     this.#options = options;
   }
 
-  /** Nodes that are reached through others now. */
+  /** The current routes, by target node. */
   get all(): ReadonlyMap<number, RelayRoute> {
     return this.#routes;
   }
 
-  /** A node belongs to the cluster. */
+  /** Adds a node of the cluster. */
   add(nodeId: number): void {
     if (this.#nodes.has(nodeId)) return;
     this.#nodes.add(nodeId);
     this.#lookSoon();
   }
 
-  /** A node belongs to it no longer. */
+  /** Removes a node that has left the cluster, and drops its route. */
   remove(nodeId: number): void {
     this.#nodes.delete(nodeId);
     this.#drop(nodeId, "removed");
   }
 
-  /** The direct connection with a node has come or gone. */
+  /** Updates the routes after a direct connection has gone up or down. */
   note({ nodeId, isAlive }: PeerChange): void {
     this.#nodes.add(nodeId);
-    // The listeners hear of the direct connection itself.
+    // Do not call `onChange`, because listeners are notified of the direct connection anyway.
     if (isAlive) this.#routes.delete(nodeId);
     for (const [target, { relayNode }] of this.#routes) {
       if (relayNode === nodeId && !isAlive) this.#drop(target, "silent");
@@ -101,6 +105,10 @@ export class RelayRoutes {
     return [...this.#nodes].filter((nodeId) => !this.#options.peers.isAlive(nodeId));
   }
 
+  /**
+   * Verifies a node's current route, or tries several relays concurrently if it has none. Reports
+   * any change through `onChange`.
+   */
   async #look(nodeId: number): Promise<void> {
     const route = this.#routes.get(nodeId);
     const relays = route === undefined ? this.#relays() : [route.relayNode];
@@ -121,7 +129,7 @@ export class RelayRoutes {
     return { relayNode, generation: await this.#options.ping(relayNode, nodeId) };
   }
 
-  /** Some of the nodes that are connected, others each time. */
+  /** Picks up to `ASKED_MAX` connected nodes as candidate relays, rotating with each search. */
   #relays(): number[] {
     const { peers } = this.#options;
     const isUntried = new Set(

@@ -7,7 +7,7 @@ import { relayedFrameCodec } from "./relay-codec.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { IncomingSnapshot, SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 
-/** Sends one frame to the node that the snapshot is for; resolves when that has taken it. */
+/** Sends one snapshot frame to the target node, and resolves when that node has consumed it. */
 export type FrameCall = (payload: Uint8Array, timeoutMs: number | undefined) => Promise<unknown>;
 
 const PIECE_BYTES = 256 * 1024;
@@ -35,17 +35,20 @@ export async function sendRelayedSnapshot(
       }
     }
   } catch (error) {
-    // Without effect when the receiver has given it up before.
+    // This has no effect if the receiver has already aborted the snapshot.
     await send({ kind: "failed", error: error as Error }, IDLE_MS).catch(() => undefined);
     throw error;
   }
   await send({ kind: "end", bytes: length, crc32: checksum });
 }
 
-/** Takes snapshots that come frame by frame, as calls. */
+/** Receives relayed snapshots, which arrive as one call per frame. */
 export class RelayedSnapshots {
   readonly #scheduler: Scheduler;
-  /** By node: each sends one at a time, so a new one shows that the one before has broken off. */
+  /**
+   * Incoming snapshots by sender. A node sends one at a time, so a new snapshot means that its
+   * previous snapshot has failed.
+   */
   readonly #inflows = new Map<number, Inflow>();
   readonly #turn = new Semaphore(1);
   handler: SnapshotHandler | undefined;
@@ -54,7 +57,7 @@ export class RelayedSnapshots {
     this.#scheduler = scheduler;
   }
 
-  /** Takes a frame; the last one is answered when the handler has finished. */
+  /** Handles one frame. The response to the last frame waits until the handler has finished. */
   async take(payload: Uint8Array, fromNode: number): Promise<Uint8Array> {
     const { snapshot, frame } = decode(relayedFrameCodec, payload);
     const read = decodeSnapshotFrame(frame);
@@ -90,7 +93,7 @@ export class RelayedSnapshots {
   }
 }
 
-/** One snapshot on its way in: a frame at a time. */
+/** One incoming relayed snapshot. It passes frames to the handler one at a time. */
 class Inflow {
   readonly snapshot: number;
   readonly #scheduler: Scheduler;
@@ -98,7 +101,7 @@ class Inflow {
   #taken: (() => void) | undefined;
   #wake: (() => void) | undefined;
   #error: Error | undefined;
-  /** Settles with the handler. */
+  /** Settles when the snapshot handler finishes. */
   finished: Promise<void> = Promise.resolve();
 
   constructor(snapshot: number, scheduler: Scheduler) {
@@ -106,7 +109,7 @@ class Inflow {
     this.#scheduler = scheduler;
   }
 
-  /** Takes the work of the handler; what comes after it is refused. */
+  /** Tracks the handler's promise. Frames that arrive after it has settled are refused. */
   finish(work: Promise<void>): void {
     this.finished = work;
     work.then(
@@ -115,7 +118,7 @@ class Inflow {
     );
   }
 
-  /** Resolves when the reader asks for the next. */
+  /** Passes a frame to the handler, and resolves when the handler requests the next frame. */
   async push(frame: SnapshotFrame): Promise<void> {
     if (this.#error !== undefined) throw this.#error;
     this.#frame = frame;
@@ -127,7 +130,7 @@ class Inflow {
     if (this.#error !== undefined && frame.kind === "chunk") throw this.#error;
   }
 
-  /** Ends what is under way with an error. */
+  /** Fails the transfer with an error. */
   abort(error: Error): void {
     this.#error ??= error;
     this.#taken?.();

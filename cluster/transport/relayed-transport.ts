@@ -19,33 +19,35 @@ import { RelayedSnapshots, sendRelayedSnapshot } from "./relayed-snapshots.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 import type { ToolWitness } from "./tool-witness.ts";
 
-/** Services that answer relayed calls only. */
+/** These services are reachable only through relayed calls. */
 const PING_SERVICE = "relayed.ping";
 const RAFT_SERVICE = "relayed.raft";
 const SNAPSHOT_SERVICE = "relayed.snapshot";
 
-/** A way that does not answer within that time is none. */
+/** A route that does not respond to a ping within this time counts as broken. */
 const PING_TIMEOUT_MS = 1_200;
 const RAFT_TIMEOUT_MS = 5_000;
-/** Raft messages that may wait for one node; while so much waits, no entries join them. */
+/**
+ * The maximum bytes of queued Raft messages per node. From `CROWDED_BYTES` on, messages with
+ * entries are dropped.
+ */
 const RAFT_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 const CROWDED_BYTES = 8 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
-/** What going around broken links takes. */
 export interface RelayedTransportOptions
   extends Pick<NodeTransportOptions, "scheduler" | "defer" | "admit" | "logger"> {
-  /** Hears which nodes cannot reach each other. */
+  /** Receives `LINK_BROKEN` for the nodes that cannot be reached directly. */
   readonly conditions: Conditions;
 }
 
 /**
- * Reaches nodes through a third one while the link to them is broken: calls, Raft messages and
- * snapshots, so that the layers above notice no more than a longer way.
+ * Wraps a transport, and relays calls, Raft messages and snapshots through a third node while the
+ * direct link to a node is broken. Higher layers notice only the extra latency.
  *
- * Exactly one node stands between: a relay uses its own connections only, and nothing goes in
- * circles. A way is used after a ping has come back over it, so all three nodes know this service.
- * A call is sent over one way, once: its caller decides whether it is sent again.
+ * A route has exactly one relay, which uses only its direct connections, so there are no loops. A
+ * route is used only after a ping has returned over it, which shows that all three nodes support
+ * relaying. A call is sent once, over one route, and its caller decides whether to retry.
  */
 export class RelayedTransport implements NodeTransport {
   readonly #inner: NodeTransport;
@@ -140,7 +142,7 @@ export class RelayedTransport implements NodeTransport {
       return;
     }
     const queue = this.#raftQueueOf(nodeId);
-    // As for direct connections: Raft sends the entries later.
+    // Drop entries when the queue is crowded, as a direct connection does. Raft resends them later.
     if (message.entries.length > 0 && queue.queuedBytes >= CROWDED_BYTES) return;
     writeRaftMessage(queue.writer, group, message);
     queue.added();
@@ -162,7 +164,8 @@ export class RelayedTransport implements NodeTransport {
     const service = { nodeId, service: SNAPSHOT_SERVICE };
     return sendRelayedSnapshot(++this.#snapshotCount, target, {
       chunks,
-      // One way to the end: the direct connection may come back, and break again.
+      // Use the same route for the whole snapshot, since the direct connection may come back and
+      // break again.
       call: (payload, timeoutMs) =>
         this.#callThrough(route.relayNode, service, { payload, options: { timeoutMs } }),
     });
@@ -198,7 +201,9 @@ export class RelayedTransport implements NodeTransport {
     return () => this.#listeners.delete(callback);
   }
 
-  /** Undefined while there is a direct connection, or no way at all. */
+  /**
+   * Returns the relay route to a node, or `undefined` if there is a direct connection or no route.
+   */
   #routeTo(nodeId: number): RelayRoute | undefined {
     const route = this.#routes.all.get(nodeId);
     return route === undefined || this.#inner.isAlive(nodeId) ? undefined : route;
@@ -227,7 +232,7 @@ export class RelayedTransport implements NodeTransport {
     return decodeHello(reply).identity.generation;
   }
 
-  /** Passes a call on, over a direct connection. */
+  /** Forwards a call to its target node, over a direct connection. */
   async #passOn(payload: Uint8Array, from: number, call: IncomingCall): Promise<Uint8Array> {
     const { hello, targetNode } = decode(relayedCallCodec, payload);
     if (decodeHello(hello).identity.nodeId !== from) {
@@ -238,7 +243,7 @@ export class RelayedTransport implements NodeTransport {
     return this.#inner.call(target, payload, { caller: call });
   }
 
-  /** Answers a call as if it had come from its caller directly. */
+  /** Handles a relayed call as if its original caller had sent it directly. */
   async #answer(payload: Uint8Array, call: IncomingCall): Promise<Uint8Array> {
     const relayed = decode(relayedCallCodec, payload);
     const hello = decodeHello(relayed.hello);
@@ -252,7 +257,10 @@ export class RelayedTransport implements NodeTransport {
     return this.#services.run({ service: relayed.service, caller }, relayed.payload, call);
   }
 
-  /** One batch at a time is on its way; what comes meanwhile is the next. */
+  /**
+   * Returns the queue of relayed Raft messages for a node. One batch is in flight at a time, and
+   * later messages form the next batch.
+   */
   #raftQueueOf(nodeId: number): FrameQueue {
     let queue = this.#raftQueues.get(nodeId);
     if (queue === undefined) {
@@ -262,7 +270,7 @@ export class RelayedTransport implements NodeTransport {
       const target = { nodeId, service: RAFT_SERVICE };
       queue.attach({
         write: (bytes, onWritten) => {
-          // What is lost, Raft sends again.
+          // Errors are ignored, because Raft resends lost messages.
           this.call(target, bytes, { timeoutMs: RAFT_TIMEOUT_MS }).then(onWritten, onWritten);
         },
       });
@@ -292,7 +300,7 @@ export class RelayedTransport implements NodeTransport {
   }
 }
 
-/** The relay, or the node behind it, does not know how to pass calls on. */
+/** True if the error shows that the relay or the target runs an older version without relaying. */
 function isEarlierBuild(error: unknown): boolean {
   if (!(error instanceof ClusterError) || error.code !== "SERVICE_UNKNOWN") return false;
   const { service } = error.details;

@@ -6,20 +6,20 @@ import type { Message } from "#raft";
 import { decodeError, encodeError } from "./calls-codec.ts";
 import { readRaftEnvelope, writeRaftEnvelope } from "./raft-codec.ts";
 
-/** The whole of an image, to be compared with what arrived. */
+/** The length and checksum of the whole snapshot image, which the receiver verifies. */
 export interface SnapshotEnd {
   readonly bytes: number;
   readonly crc32: number;
 }
 
-/** What sender and receiver of a snapshot say to each other. */
+/** A frame that the sender or the receiver of a snapshot sends. */
 export type SnapshotFrame =
   | { readonly kind: "header"; readonly group: number; readonly message: Message }
   | { readonly kind: "chunk"; readonly bytes: Uint8Array }
   | ({ readonly kind: "end" } & SnapshotEnd)
-  /** The receiver has room: chunks may follow. */
+  /** The receiver has capacity for the transfer, so chunks may follow. */
   | { readonly kind: "accepted" }
-  /** The receiver is still at work. */
+  /** A keep-alive from the receiver, whose handler is still running. */
   | { readonly kind: "working" }
   | { readonly kind: "done" }
   | { readonly kind: "failed"; readonly error: Error };

@@ -7,20 +7,20 @@ import type { LinkEnvironment } from "./link-environment.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { SnapshotHandler } from "./snapshot-transport.ts";
 
-/** Chunks that may wait for the handler before the stream is held back. */
+/** The stream is paused while this many chunks wait for the handler. */
 const WAITING_CHUNKS_MAX = 4;
-/** The sender hears that the handler is at work this often within its idle time. */
+/** The number of `working` frames that are sent per idle timeout while the handler runs. */
 const WORKING_PER_IDLE_TIME = 4;
 
 export interface SnapshotReceiverOptions {
   readonly environment: LinkEnvironment;
   readonly fromNode: number;
   readonly handler: SnapshotHandler;
-  /** Resolves when there is room for another transfer; the result gives the room back. */
+  /** Waits for a free transfer slot, and resolves with the function that frees it. */
   acquire(): Promise<() => void>;
 }
 
-/** One snapshot on its way from another node. */
+/** Receives one snapshot from another node, and passes its chunks to the snapshot handler. */
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   readonly #frames: SnapshotFrame[] = [];
@@ -33,7 +33,9 @@ export class SnapshotReceiver {
     this.#options = options;
   }
 
-  /** Takes the snapshot that the stream brings; never rejects. */
+  /**
+   * Receives the snapshot from the stream, and reports the outcome to the sender. Never rejects.
+   */
   async run(stream: ServedStream): Promise<void> {
     this.#stream = stream;
     let release: (() => void) | undefined;
@@ -54,7 +56,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Takes what the stream brings. */
+  /** Queues a frame from the stream. */
   receive(bytes: Uint8Array): void {
     try {
       this.#frames.push(decodeSnapshotFrame(bytes));
@@ -69,7 +71,10 @@ export class SnapshotReceiver {
     this.#wake?.();
   }
 
-  /** The stream is gone: the handler's chunks end with an error. */
+  /**
+   * Aborts the transfer, usually because the stream has ended. The handler's chunk iterator then
+   * throws.
+   */
   abort(error: Error = aborted("The connection to the sender was lost")): void {
     this.#error ??= error;
     this.#wake?.();
@@ -110,7 +115,10 @@ export class SnapshotReceiver {
     }
   }
 
-  /** The next frame; only waiting for the sender counts as idle. */
+  /**
+   * Waits for the next frame. Only time spent waiting for the sender counts toward the idle
+   * timeout.
+   */
   async #next(): Promise<SnapshotFrame> {
     const { scheduler, settings } = this.#options.environment;
     let idle: ScheduledCall | undefined;

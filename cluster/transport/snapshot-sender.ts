@@ -9,14 +9,15 @@ import { unreachable } from "./peer-dialer.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { SnapshotTarget } from "./snapshot-transport.ts";
 
-/** Bytes of one chunk on the wire. */
+/** The maximum size of one chunk on the wire. */
 export const CHUNK_BYTES_MAX: number = 256 * 1024;
 
 /**
- * One snapshot on its way to another node, over a connection of its own.
+ * Sends one snapshot to another node, over a dedicated connection.
  *
- * Header, answer `accepted`, chunks, end, answer `done`. One chunk is under way at a time; the
- * windows of the connection hold about four more.
+ * It sends the header, waits for `accepted`, sends the chunks and the end frame, and waits for
+ * `done`. It writes one chunk at a time, and the connection's flow control windows buffer about
+ * four more.
  */
 export class SnapshotSender {
   readonly #environment: LinkEnvironment;
@@ -41,7 +42,8 @@ export class SnapshotSender {
     try {
       await this.#connect();
       await this.#write({ kind: "header", group, message });
-      // Waits its turn over there for as long as the node is up.
+      // Wait for a transfer slot on the receiver, without a timeout, for as long as that node is
+      // up.
       await this.#until(() => this.#isAccepted);
       await this.#sendChunks(chunks);
       this.#touch();
@@ -77,7 +79,7 @@ export class SnapshotSender {
         }
       }
     } catch (error) {
-      // Not awaited: the source may be what hangs.
+      // Do not await this, because the chunk source may be the part that hangs.
       iterator.return?.().catch(() => undefined);
       throw error;
     }
@@ -153,7 +155,10 @@ export class SnapshotSender {
     }
   }
 
-  /** Waits for a promise, or for the transfer to fail; one at a time. */
+  /**
+   * Waits for a promise, but rejects as soon as the transfer fails. Only one such wait may be
+   * active at a time.
+   */
   #guard<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#error !== undefined) reject(this.#error);
@@ -168,7 +173,7 @@ export class SnapshotSender {
     this.#reject?.(error);
   }
 
-  /** Something moved: starts the idle time anew. */
+  /** Restarts the idle timeout, because the transfer has made progress. */
   #touch(): void {
     const { scheduler, settings } = this.#environment;
     this.#idle?.cancel();

@@ -1,10 +1,12 @@
 import type { Message } from "#raft";
 
-/** Where a snapshot goes, and the Raft message that announces it. */
+/** The destination of a snapshot, and the Raft message that announces it. */
 export interface SnapshotTarget {
   readonly nodeId: number;
   readonly group: number;
-  /** The message of kind `snapshot`; its data stays small, for the image travels in chunks. */
+  /**
+   * The Raft message of type `snapshot`. Its data is small, because the image is sent in chunks.
+   */
   readonly message: Message;
 }
 
@@ -14,34 +16,38 @@ export interface IncomingSnapshot {
   readonly group: number;
   readonly message: Message;
   /**
-   * The image in order, in pieces of up to 256 KiB; read once. Reading slowly slows the sender.
+   * The image, in pieces of up to 256 KiB. It can be read once, and slow reading slows down the
+   * sender.
    *
-   * Ends only after length and checksum of the whole were verified; throws `SNAPSHOT_ABORTED` when
-   * the connection is lost, the sender gives up, nothing arrives for 30 s or the checksum differs.
+   * The iterator ends only after the image's length and checksum were verified. It throws
+   * `SNAPSHOT_ABORTED` if the connection is lost, the sender gives up, nothing arrives for 30 s or
+   * the checksum differs.
    */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
 /**
- * Takes one snapshot; resolves when it is durable here. An error reaches the sender.
+ * Stores one incoming snapshot, and resolves when it is durable. An error is passed to the sender.
  *
- * At most two run at once; further senders wait.
+ * At most two handlers run concurrently, and further senders wait.
  */
 export type SnapshotHandler = (snapshot: IncomingSnapshot) => Promise<void>;
 
 /** Carries images of state machines between nodes; Raft messages never wait behind them. */
 export interface SnapshotTransport {
   /**
-   * Sends a snapshot; resolves when the receiver's handler has finished.
+   * Sends a snapshot, and resolves when the receiver's handler has finished.
    *
-   * One at a time leaves this node; further ones wait in order, and `chunks` is not touched before
-   * its turn. It is always closed (`return`) if it was started, and not started if the wait failed.
+   * A node sends one snapshot at a time, and queues the rest in order. Iteration of `chunks` starts
+   * only when the transfer does, and never if the wait fails. Once started, the iterator is always
+   * closed with `return`.
    *
-   * @param chunks pieces of any size; not changed, and not kept after the next is asked for
+   * @param chunks pieces of any size. A piece is not changed, and not kept after the next is
+   *   requested.
    * @throws ClusterError `NODE_UNREACHABLE`, `SNAPSHOT_ABORTED`, or the error of the handler or of
-   *         `chunks`
+   *   `chunks`
    */
   sendSnapshot(target: SnapshotTarget, chunks: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Sets who takes snapshots that arrive; called once, before the first. */
+  /** Sets the handler of incoming snapshots. Call it once, before the first snapshot arrives. */
   onSnapshot(handler: SnapshotHandler): void;
 }

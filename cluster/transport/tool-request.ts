@@ -4,11 +4,12 @@ import { decodeJson } from "#base/json-bytes";
 import type { Service } from "#base/service-table";
 import { REQUEST_BYTES_MAX, TOOL_REQUESTS } from "#base/tool-requests";
 
-/** The members of a request, unchecked. */
+/** The JSON fields of a tool's request, not yet validated. */
 export type ToolMembers = Readonly<Record<string, unknown>>;
 
 /**
- * Holds a request of a tool, or of a node that joins, to what its service has declared.
+ * Parses the request of a tool or a joining node, and checks its size and any dry-run flag against
+ * the service's declaration.
  *
  * @throws ClusterError `INVALID_REQUEST`
  */
@@ -30,7 +31,7 @@ function membersOf(payload: Uint8Array): ToolMembers {
   try {
     return decodeJson<ToolMembers | null>(payload) ?? {};
   } catch {
-    // A service that reads its request refuses what is no JSON.
+    // Invalid JSON is left to the service, which refuses it if it reads its request.
     return {};
   }
 }

@@ -2,20 +2,22 @@ import type { Duplex } from "node:stream";
 import type { Operation } from "#base/operation";
 import type { ToolMembers } from "./tool-request.ts";
 
-/** What a tool asks for: a `stet` command, or another program that speaks the protocol. */
+/**
+ * A call from a tool, which is a `stet` command or another program that speaks the node protocol.
+ */
 export interface ToolCall {
   readonly operation: Operation;
-  /** Over which it came; undefined in a network without sockets. */
+  /** The call's socket, or `undefined` in a network without sockets. */
   readonly connection: Duplex | undefined;
 }
 
-/** Follows what tools ask a node for, so that it can be recorded. */
+/** Observes the calls that tools make to a node, so that the audit log can record them. */
 export interface ToolWitness {
-  /** Has a call carried out that is allowed. */
+  /** Runs a permitted call through `run`, and records it. */
   carryOut(
     call: ToolCall & { readonly request: ToolMembers },
     run: () => Promise<Uint8Array>,
   ): Promise<Uint8Array>;
-  /** Told of callers that were refused because of what they are. */
+  /** Called when a caller is refused because of its identity or role. */
   refused(call: ToolCall): void;
 }
