@@ -1,17 +1,20 @@
 import { ERRORS, type ErrorCode, type ErrorDefinition, type RestateCode } from "#core/errors/index";
 import { hideSignedTokens, shortenText } from "#core/model/index";
 
-/** Messages quote what was sent, which may be of any size. */
+/** Error messages are truncated to this length, because they quote client input of any size. */
 const MESSAGE_LENGTH_MAX = 8 * 1024;
 
 export interface AdminErrorOptions {
-  /** `json`: message and code; `message-only`: as `/query` answers; `text`: plain text. */
+  /**
+   * The form of the response body: `json` has message and code, `message-only` is the JSON that
+   * `/query` uses, and `text` is plain text.
+   */
   readonly form?: "json" | "message-only" | "text" | "empty";
   readonly headers?: Readonly<Record<string, string>>;
   readonly cause?: unknown;
 }
 
-/** An answer that is not the success of a route; the server writes it as it is. */
+/** An error response of the admin API. The server sends it to the client unchanged. */
 export class AdminError extends Error {
   override readonly name = "AdminError";
   readonly code: ErrorCode;
@@ -32,19 +35,21 @@ export class AdminError extends Error {
     return ERRORS[this.code].status;
   }
 
-  /** The code that clients of the original know for it. */
+  /** Restate's code for this error, which Restate's clients recognize. */
   get restateCode(): RestateCode | undefined {
     return restateCodeOf(this.code);
   }
 }
 
-/** The code that the original has for the same error, if it has one. */
+/** Returns Restate's code for the same error, if there is one. */
 export function restateCodeOf(code: ErrorCode): RestateCode | undefined {
   const definition: ErrorDefinition = ERRORS[code];
   return definition.restateCode;
 }
 
-/** A refusal in plain text: what a request is answered before its route looks at it. */
+/**
+ * Creates a plain-text error, the form used when a request is refused before its route handles it.
+ */
 export function textError(code: ErrorCode, message: string): AdminError {
   return new AdminError(code, message, { form: "text" });
 }
@@ -65,7 +70,10 @@ export function invalidField(
   return new AdminError(code, `The request field '${field}' is invalid. Reason: ${reason}`);
 }
 
-/** A deletion without `force`, which the API names and does not define. */
+/**
+ * Creates the error for deleting a deployment without `force`, a mode that the API names but does
+ * not define.
+ */
 export function unforcedDeletion(): AdminError {
   return new AdminError(
     "NOT_SUPPORTED",

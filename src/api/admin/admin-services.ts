@@ -41,41 +41,41 @@ import type { StreamPlaces } from "./views/event-stream.ts";
 import type { LiveAnswers } from "./views/live-answers.ts";
 import type { OutlookService } from "./views/outlook-service.ts";
 
-/** What `GET /version` answers, besides the API versions. */
+/** The response of `GET /version`, apart from the API versions. */
 export interface VersionInfo {
-  /** Release of the original that tools take this server for; they choose queries by it. */
+  /** The Restate version that this server reports. Tools choose their queries by it. */
   readonly version: string;
   /** The version of Stet. */
   readonly ownVersion: string;
-  /** Address of the ingress that clients are told. */
+  /** The ingress address that is advertised to clients. */
   readonly ingressEndpoint: string;
   readonly features: Readonly<Record<string, boolean>>;
 }
 
-/** What `GET /cluster-health` answers. */
+/** The response of `GET /cluster-health`. */
 export interface ClusterHealth {
   readonly clusterName: string;
   /** Node ids of the metadata group. */
   readonly metadataMembers: readonly number[];
 }
 
-/** The answer of a query, in the form that the request asked for. */
+/** The result of a query, in the requested format. */
 export interface QueryReply {
   readonly contentType: string;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** The whole answer, if it is ready. */
+  /** The complete result, if it is already available. */
   readonly whole?: Uint8Array;
   /** Frees the memory of a chunk that has been sent. */
   readonly release?: (chunk: Uint8Array) => void;
 }
 
-/** The client of a query. Routes give the signal; `servicesFor` adds the rest. */
+/** The client of a query. Routes provide the signal, and `servicesFor` adds the other fields. */
 export interface Asker {
-  /** Clients share the places for requests evenly. */
+  /** Identifies the client, so that query slots are shared evenly between clients. */
   readonly client?: string;
-  /** What the answer may show; everything when left out. */
+  /** Restricts the data that the result may show. Without it, the result may show everything. */
   readonly view?: View;
-  /** Ends the request when its client has left. */
+  /** Cancels the query when the client disconnects. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -88,29 +88,42 @@ export interface QueryRunner {
    * @throws an error with `status` and `message` when the statement is refused
    */
   query(sql: string, format: "json" | "arrow", asker: Asker): Promise<QueryReply>;
-  /** Answers what pages and commands ask of all invocations: JSON, as `lists.ts` says. */
+  /**
+   * Runs a predefined query across all invocations for the console or the CLI. The result is JSON,
+   * as defined in `lists.ts`.
+   */
   ask(question: Question, asker?: Asker): Promise<Uint8Array>;
-  /** As `ask`, if the answer is there in a moment; else undefined. Begins no index. */
+  /**
+   * Runs a predefined query like `ask`, but returns `undefined` unless the result is available
+   * within the timeout. Never starts building the SQL index.
+   */
   glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;
-  /** Loads the query engine, since a client is about to ask. Begins no index. */
+  /** Loads the query engine ahead of an expected query. Never starts building the SQL index. */
   prepare(): void;
 }
 
 /** Sends a call under the rules of the ingress; rejects with `ServerError` if it is refused. */
 export type SendCall = (
   call: NamedCall,
-  /** The secret by which the sender was let in, and its limits; `servicesFor` adds them. */
+  /**
+   * The secret that authenticated the sender, and the sender's limits. `servicesFor` fills this in.
+   */
   sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<{ readonly invocationId: InvocationId; readonly isNew: boolean }>;
 
-/** Asks a service of the node port of this node, or of another one; resolves with its answer. */
+/**
+ * Calls a service on the node port of this node or another node, and resolves with the response.
+ */
 export type AskService = (
   service: ServiceName,
   question: Uint8Array,
   options: NodeCallOptions & { readonly node?: number | undefined },
 ) => Promise<Uint8Array>;
 
-/** What the node gives to the admin API: the common services, and those of each feature. */
+/**
+ * The services that the node provides to the admin API: the common services, plus those of each
+ * feature.
+ */
 export type AllServices = AdminServices &
   AccessServices &
   CertificateServices &
@@ -126,7 +139,7 @@ export type AllServices = AdminServices &
   SigningServices &
   StreamViewServices &
   SubscriptionServices & {
-    /** Without it, the server records no requests. */
+    /** The audit log. Without it, the server records no requests. */
     readonly audit?: Audit | undefined;
   };
 
@@ -135,7 +148,7 @@ export interface AdminServices {
   readonly registry: SchemaRegistry;
   readonly rules: RuleRegistry;
   readonly board: Board;
-  /** Format that the cluster has released. */
+  /** Returns the storage format that the cluster has enabled. */
   readonly format: () => number;
   readonly copies: DocumentCopies;
   readonly auditStore: Pick<AuditStore, "lines" | "segments">;
@@ -145,7 +158,7 @@ export interface AdminServices {
   readonly payloadRules: PayloadRules;
   readonly inspection: PartitionInspection;
   readonly changes: Pick<ClusterChanges, "subscribe">;
-  /** Where to keep what was read of invocations and objects. */
+  /** Caches for data that was read from invocations and objects. */
   readonly caches: ContentCaches;
   readonly streams: StreamPlaces;
   readonly live: Pick<LiveAnswers, "answer" | "next">;
@@ -155,14 +168,16 @@ export interface AdminServices {
   readonly operations: OperationDirectory;
   /** Undefined on nodes without a query engine. */
   readonly introspection: QueryRunner | undefined;
-  /** Time for one query, list or search. */
+  /** The timeout of one query, list or search. */
   readonly queryTimeoutMs: number;
   readonly discover: Discover;
   readonly post: Post;
   readonly pause: (durationMs: number) => Promise<void>;
   /** To be called after every change of deployments. */
   readonly noteDeploymentChange: () => void;
-  /** Waits until the other nodes have the registry of this one. Missing without a cluster. */
+  /**
+   * Waits until the other nodes have this node's version of the registry. Absent without a cluster.
+   */
   readonly spreadRegistry?: () => Promise<void>;
   readonly awaitLimits: RuleServices["awaitLimits"];
   /** The OpenAPI document of a service on the ingress, as a JSON value. */

@@ -46,28 +46,34 @@ export type AdminOptions = Omit<
   | "streams"
 > &
   Pick<SharedListOptions, "documents"> & {
-    /** Waits before a deployment that is not there yet is asked again. */
+    /** Waits before discovery retries a deployment that is not reachable yet. */
     readonly pause?: AllServices["pause"];
-    /** Without it, removed deployments are kept for calls for ever. */
+    /**
+     * Finds the deployments that calls still need. Without it, removed deployments are kept
+     * forever.
+     */
     readonly callInventory?: CallInventory;
-    /** Requests served at a time; beyond, 429. */
+    /** The maximum number of concurrent requests. Further requests get status 429. */
     readonly concurrentRequestsMax?: number | undefined;
-    /** Without it, tokens have no rate here. */
+    /** Enforces the rate limits of tokens. Without it, the admin API does not limit rates. */
     readonly rates?: RateOptions | undefined;
-    /** Without it, the node is alone. */
+    /** Reaches the admin APIs of the other nodes. Without it, the node acts as a single node. */
     readonly peers?: Peers;
-    /** Folder of the built console; without it, there is none. */
+    /** The folder of the built console. Without it, no console is served. */
     readonly webUiFolder?: string | undefined;
   };
 
 export interface Admin {
-  /** Answers a request, whichever way it came. */
+  /** Handles an admin request from any HTTP version or listener. */
   readonly handle: HttpHandler;
-  /** Answers what the admin API of another node asks through `Peers`. */
+  /** Handles a request that the admin API of another node has sent through `Peers`. */
   answerPeer(question: Uint8Array): Uint8Array;
-  /** How much is held for clients now; all 0 when there are none. */
+  /**
+   * Returns the numbers of requests, body bytes and streams currently held for clients. All are 0
+   * when idle.
+   */
   held(): Readonly<Record<string, number>>;
-  /** Idempotent. */
+  /** Stops all background work. It is safe to call this twice. */
   close(): void;
 }
 
@@ -87,7 +93,7 @@ export function createAdmin(options: AdminOptions): Admin {
   const outlook = new OutlookService(registry.view());
   const unfollow = registry.onChange((snapshot) => {
     outlook.noteRegistry(snapshot, options.clock.nowMs());
-    // Lists say whose deployment is gone.
+    // Refresh live lists, because they mark invocations whose deployment is gone.
     live.noteChange();
   });
   options.caches.onDrop(() => live.forget());
@@ -125,12 +131,15 @@ export function createAdmin(options: AdminOptions): Admin {
 /** Created once, since capturing its stack takes longer than many requests. */
 const GONE = new DOMException("The client has left", "AbortError");
 
-/** What the server knows of a client besides the headers of its request. */
+/** The client's connection, and the signal that aborts when it disconnects. */
 type Client = Pick<Asked, "connection" | "signal">;
 type Asked = RouteRequest<unknown, unknown>;
 type Unread = { readonly search: string; readonly hold: BodyHold };
 
-/** A client that has the answer to such a request may call any node at once. */
+/**
+ * True if the operation may change the registry. Its response then waits until the other nodes have
+ * the change, because the client may call any node right afterwards.
+ */
 function mayChangeRegistry({ access, subject }: Operation): boolean {
   return access === "change" && (subject === "deployments" || subject === "services");
 }
@@ -165,19 +174,19 @@ class AdminServer {
     this.#requestsMax = concurrentRequestsMax;
   }
 
-  /** Requests under way, answers that are being sent included. */
+  /** The number of requests in progress, including those whose response is being sent. */
   get requestCount(): number {
     return this.#requestCount;
   }
 
-  /** Of the large bodies of these requests. */
+  /** The bytes held for the large bodies of requests in progress. */
   get bodyBytes(): number {
     return this.#roomOfReads.heldBytes + this.#roomOfChanges.heldBytes;
   }
 
   /** Serves a request; never throws. */
   accept(request: HttpRequest, response: HttpResponse, connection: ConnectionFacts): void {
-    // A client that goes away is no failure of ours.
+    // A client that disconnects is not a server failure, so ignore these errors.
     response.on("error", () => undefined);
     request.on("error", () => undefined);
     this.#requestCount++;
@@ -196,7 +205,7 @@ class AdminServer {
     const client = { connection, signal: left.signal };
     const [pathname = "/", search = ""] = (request.url ?? "/").split("?", 2);
     const match = this.#router.match(request.method ?? "GET", pathname);
-    // A busy node is still healthy, so it answers probes.
+    // An overloaded node is still healthy, so health probes are exempt from the limit.
     const isProbe = match.kind === "route" && match.route === health;
     if (this.#requestCount > this.#requestsMax && !isProbe) {
       throw new AdminError("TOO_MANY_REQUESTS", "Too many requests", { form: "empty" });
@@ -253,7 +262,10 @@ class AdminServer {
     });
   }
 
-  /** Operators find a request in the audit log by what its answer says. */
+  /**
+   * Returns the request's id and sets it as `x-request-id` on the response, so that operators can
+   * find the request in the audit log.
+   */
   #nameRequest(request: HttpRequest, response: HttpResponse): string | undefined {
     const { audit, random } = this.#services;
     if (!audit?.isOn) return undefined;

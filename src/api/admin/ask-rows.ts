@@ -3,7 +3,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { AskRows } from "#runtime/replay-check/index";
 import type { QueryRunner } from "./admin-services.ts";
 
-/** Runs SQL for the node's own checks. */
+/** Returns a function that runs SQL and returns the rows, for the node's own checks. */
 export function askThrough(runner: QueryRunner, signal: AbortSignal): AskRows {
   return async <T>(query: string): Promise<readonly T[]> => {
     const answer = new ByteGatherer();

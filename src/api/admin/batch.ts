@@ -1,14 +1,14 @@
 import { z } from "zod";
 import { AdminError } from "./admin-error.ts";
 
-/** Ids that a request may name. */
+/** The maximum number of ids in one batch request. */
 export const BATCH_MAX = 1_000;
 
 type Parsed<Id> =
   | { readonly ok: true; readonly value: Id }
   | { readonly ok: false; readonly error: string };
 
-/** The ids of a batch, in the body of a request. */
+/** Returns the schema of the id list in a batch request's body. */
 export function batchSchema<Id>(parse: (text: string) => Parsed<Id>) {
   const id = z.string().transform((text, context): Id => {
     const parsed = parse(text);
@@ -19,7 +19,7 @@ export function batchSchema<Id>(parse: (text: string) => Parsed<Id>) {
   return z.array(id).describe(`At most ${BATCH_MAX}`);
 }
 
-/** @throws AdminError if there are too many */
+/** @throws AdminError if the batch has more than `BATCH_MAX` items */
 export function checkBatchSize({ length }: readonly unknown[]): void {
   if (length <= BATCH_MAX) return;
   throw new AdminError(

@@ -1,34 +1,40 @@
-/** How large the body of a request may be, and how much of such bodies a node holds at a time. */
+/** Limits the size of a request body, and the total size of the bodies that a node holds. */
 import { ByteBudget } from "#async/byte-budget";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { AdminError } from "./admin-error.ts";
 
 const LARGE_BODY_BYTES_MAX = 32 * 1024 * 1024;
-/** The work of parsing and checking JSON depends on its values far more than on its bytes. */
+/**
+ * JSON values are limited too, because the cost of parsing and validation depends far more on their
+ * number than on bytes.
+ */
 const VALUES_MAX = 10_000;
 const LIST_VALUES_MAX = 250_000;
 
 /** The sizes that a route can declare. */
 export const BODY_SIZES = {
   small: { bytesMax: REQUEST_BYTES_MAX, valuesMax: VALUES_MAX },
-  /** Long strings in a small body, such as SQL; or bytes that the node only passes on. */
+  /** For a simple body with long strings, such as SQL, or for bytes that the node only forwards. */
   text: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: VALUES_MAX },
-  /** Many ids, rules, headers or options. */
+  /** For a body with many ids, rules, headers or options. */
   lists: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: LIST_VALUES_MAX },
-  /** Inputs, results, state and documents, which have any shape. */
+  /** For inputs, results, state and documents, which may have any shape. */
   payloads: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: Number.POSITIVE_INFINITY },
 } as const;
 
 export type BodySize = keyof typeof BODY_SIZES;
 
-/** Of the large bodies of requests that are under way; readers cannot take the room of changes. */
+/**
+ * The total bytes of large bodies that requests in progress may hold. Reads and changes have
+ * separate budgets, so that reads cannot starve changes.
+ */
 export const READS_HELD_BYTES_MAX = 128 * 1024 * 1024;
 export const CHANGES_HELD_BYTES_MAX = 512 * 1024 * 1024;
 
-/** The rest of the body may be unread, so that the connection cannot be used again. */
+/** Closes the connection, which cannot be reused while the rest of the body may be unread. */
 const CLOSE = { connection: "close" };
 
-/** @param most such as `65536 bytes` */
+/** @param most the limit as text, such as `65536 bytes` */
 export function tooLarge(most: string): AdminError {
   const text = `length limit exceeded: the body of this request may have at most ${most}`;
   return new AdminError("PAYLOAD_TOO_LARGE", text, { form: "text", headers: CLOSE });
@@ -39,14 +45,18 @@ export function busy(): AdminError {
   return new AdminError("TOO_MANY_REQUESTS", text, { headers: { ...CLOSE, "retry-after": "1" } });
 }
 
-/** The room that one request has. */
+/** One request's reservation in the budget for bodies. */
 export interface BodyHold {
-  /** @throws AdminError `TOO_MANY_REQUESTS` if there is no room for so many bytes in all */
+  /**
+   * Raises the reservation to `byteCount` bytes in total.
+   *
+   * @throws AdminError `TOO_MANY_REQUESTS` if the budget is exhausted
+   */
   growTo(byteCount: number): void;
   release(): void;
 }
 
-/** Bounds the bytes that have arrived for requests that are not answered yet. */
+/** Limits the total body bytes held for requests that have no response yet. */
 export class BodyRoom {
   readonly #budget: ByteBudget;
 
@@ -62,7 +72,7 @@ export class BodyRoom {
     let held = 0;
     return {
       growTo: (byteCount) => {
-        // Small bodies always fit: their headers may be as large.
+        // Small bodies are not counted, since a request's headers may be just as large.
         if (byteCount <= REQUEST_BYTES_MAX) return;
         if (!this.#budget.take(byteCount - held)) throw busy();
         held = byteCount;

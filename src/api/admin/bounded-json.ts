@@ -1,13 +1,13 @@
-/** Parses JSON of clients with a bound on the work that it takes. */
+/** Parses JSON from clients, with a bound on the parsing cost. */
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { takeTurn } from "#platform/listener/body-turns";
 import { tooLarge } from "./body-size.ts";
 
-/** Levels of a request body below its top; no request needs more than a few. */
+/** The maximum nesting depth of a request body. No valid request needs more than a few levels. */
 const DEPTH_MAX = 128;
 
 /**
- * Counts levels and values first, which builds nothing.
+ * Parses JSON, after checking its depth and number of values in a scan that allocates nothing.
  *
  * @throws SyntaxError, or AdminError `PAYLOAD_TOO_LARGE`
  */
@@ -34,14 +34,15 @@ function endOfString(text: string, start: number): number {
   return at;
 }
 
-/** The contents of a string, up to its end or to an escape that is not complete. */
+/** Matches the contents of a JSON string, up to its closing quote or an incomplete escape. */
 const CONTENTS = /(?:[^"\\]+|\\u.{4}|\\[^u])*/sy;
 
 /**
- * Parses JSON in which only strings are long, a piece at each turn. It takes the strings out and
- * puts their numbers in their place, which leaves an outline that is quick to parse.
+ * Parses JSON in which only strings are long, and yields to the event loop after each piece. It
+ * extracts the strings and replaces each with its index, which leaves a small outline that is quick
+ * to parse.
  *
- * @throws as `parseBounded`
+ * @throws SyntaxError, or AdminError `PAYLOAD_TOO_LARGE`
  */
 export async function parseLongStrings(
   pieces: Iterable<string>,
@@ -71,7 +72,7 @@ export async function parseLongStrings(
   }
   if (open !== undefined) throw new SyntaxError("EOF while parsing a string");
   const json = withStrings(parseBounded(outline, valuesMax), strings);
-  // Putting a long string together was a turn's work.
+  // Yield again, because joining a long string takes about as long as parsing a piece.
   await takeTurn();
   return json;
 }

@@ -1,4 +1,7 @@
-/** Everything that will still need the code of a deployment: for checks, states and removals. */
+/**
+ * Finds the calls, schedules and subscriptions that still need a deployment's code. Replay checks,
+ * deployment states and removals all use this count.
+ */
 
 import { ANY, parseSink } from "#connectors/subscriptions/sink";
 import {
@@ -23,17 +26,19 @@ import type { RouteRequest } from "./route.ts";
 
 export type Asker = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
 
-/** A need, before it is known where it goes. */
+/** A need for a handler's code, before it is resolved to a deployment. */
 interface Demand extends Pick<CodeNeed, "kind" | "service" | "handler" | "count" | "example"> {
-  /** Where it has recorded steps, or where its first attempt is running. */
+  /**
+   * The deployment on which the call has recorded steps, or on which its first attempt is running.
+   */
   readonly pinned?: DeploymentId | undefined;
-  /** As it was when the call was accepted. */
+  /** The service's type at the time when the call was accepted. */
   readonly type?: ServiceType | undefined;
 }
 
 /**
- * Where the next attempt of a call goes, as the invoker decides it: that may be an older or a
- * removed deployment, if the newest one lacks the handler.
+ * Returns the deployment that the invoker will choose for a call's next attempt. That may be an
+ * older or a removed deployment, if the newest deployment lacks the handler.
  */
 export function deploymentOfCall(
   schema: SchemaSnapshot,
@@ -42,13 +47,18 @@ export function deploymentOfCall(
   return pinned ?? schema.forAcceptedCalls.resolveHandler(service, handler)?.deploymentId;
 }
 
-/** @param ids only these calls, and no schedules or subscriptions */
+/**
+ * Reports the needs for each deployment's code, and the resulting state of each deployment.
+ *
+ * @param ids if given, only these calls count, and no schedules or subscriptions
+ */
 export async function findNeeds(
   services: AdminServices,
   asker: Asker,
   ids?: readonly InvocationId[],
 ): Promise<NeedsReport> {
-  // Sources first: a call that one of them makes meanwhile is counted, too.
+  // Read schedules and subscriptions first, so that a call that they make in the meantime is
+  // counted too.
   const sources = ids === undefined ? await findSources(services, asker) : [];
   const demands = [...(await findCalls(services, asker, ids)), ...sources];
   const schema = services.registry.view();
@@ -66,7 +76,7 @@ export async function findNeeds(
   return { deployments, needs };
 }
 
-/** @throws AdminError `DEPLOYMENT_IN_USE` unless all of them are drained or unknown */
+/** @throws AdminError `DEPLOYMENT_IN_USE` unless each of the deployments is drained or unknown */
 export async function requireDrained(
   services: AdminServices,
   asker: Asker,
@@ -103,7 +113,7 @@ async function findCalls(
   );
 }
 
-/** What will make calls: also while it is paused. */
+/** Finds the schedules and subscriptions that will make calls, including paused ones. */
 async function findSources(
   { schedules, subscriptions }: AdminServices,
   { identity }: Asker,
@@ -124,7 +134,7 @@ async function findSources(
   // Tokens with limits do not see subscriptions.
   for (const { id, sink } of identity.limits === undefined ? await subscriptions.list() : []) {
     const target = parseSink(sink);
-    // With `*`, only the records know their handlers.
+    // Skip subscriptions with the handler `*`, because each record selects its handler.
     if (target.handler !== ANY) add({ kind: "subscription", ...target, example: id });
   }
   return [...found.values()];

@@ -1,11 +1,11 @@
-/** What browsers keep for the console, whose requests cannot all set headers. */
+/** The console's cookies. It needs cookies because some of its requests cannot set headers. */
 import { TOKEN_COOKIE } from "#security/auth/known-tokens";
 
-/** Names who is signed in, for the page: it cannot read the secret. */
+/** Holds the signed-in user's name, because the page cannot read the cookie with the secret. */
 const NAME_COOKIE = "stet-name";
-/** A sign-in that is under way. */
+/** Identifies a sign-in that is in progress. */
 const ATTEMPT_COOKIE = "stet-sign-in";
-/** Why one has failed, for the page. */
+/** Holds the reason why a sign-in failed, for the page to show. */
 const PROBLEM_COOKIE = "stet-problem";
 const ATTEMPT_SECONDS = 600;
 const PROBLEM_SECONDS = 60;
@@ -13,13 +13,13 @@ const PROBLEM_SECONDS = 60;
 const PROBLEM_BYTES_MAX = 1_000;
 
 interface CookieOptions {
-  /** Left out for one that ends with the browser. */
+  /** The cookie's lifetime. Without it, the cookie ends with the browser session. */
   readonly seconds?: number | undefined;
-  /** It is sent over TLS only. */
+  /** If true, the browser sends the cookie only over TLS. */
   readonly isEncrypted?: boolean | undefined;
 }
 
-/** Keeps the secret of someone who has signed in, and their name. */
+/** Returns the cookies that store a signed-in user's secret and name. */
 export function keepSignedIn(secret: string, name: string, options: CookieOptions): string[] {
   return [
     print(TOKEN_COOKIE, secret, "HttpOnly; SameSite=Strict", options),
@@ -31,7 +31,10 @@ export function forgetSignedIn(): string[] {
   return keepSignedIn("", "", { seconds: 0 });
 }
 
-/** Unlike the others, it comes back with someone whom another site sends. */
+/**
+ * Returns the cookie of a sign-in in progress. It is `SameSite=Lax`, so that the browser sends it
+ * when the identity provider redirects back.
+ */
 export function keepAttempt(attempt: string, isEncrypted: boolean): string {
   const options = { seconds: ATTEMPT_SECONDS, isEncrypted };
   return print(ATTEMPT_COOKIE, attempt, "HttpOnly; SameSite=Lax", options);
@@ -43,7 +46,7 @@ export function attemptIn(cookies: string | undefined): string | undefined {
 
 export function tellProblem(text: string): string {
   const bytes = Buffer.from(text).subarray(0, PROBLEM_BYTES_MAX);
-  // Leaves out a character of which only the beginning is there.
+  // Streaming mode drops a character that the truncation has cut in half.
   const value = encodeURIComponent(new TextDecoder().decode(bytes, { stream: true }));
   return print(PROBLEM_COOKIE, value, "SameSite=Strict", { seconds: PROBLEM_SECONDS });
 }

@@ -4,10 +4,11 @@ import type { AdminServices } from "./admin-services.ts";
 import { type RuleServices, requireFollowed } from "./routes/rules.ts";
 
 /**
- * Waits until partitions follow what these services ask for with `stet.concurrency`,
- * `stet.rate`, `stet.expires-after` and `stet.index`, so that it holds for the first calls too.
+ * Waits until the partitions apply these services' `stet.concurrency`, `stet.rate`,
+ * `stet.expires-after` and `stet.index`, so that the settings hold for the first calls too.
  *
- * @param before the registry before the change: an expiry that it has removed must have ended too
+ * @param before the registry before the change. An expiry that the change has removed must have
+ *   stopped too.
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */
 export async function followDeclaredLimits(
@@ -21,14 +22,15 @@ export async function followDeclaredLimits(
     .filter(({ name }) => names.has(name));
   const tendsObjects = [...declaring, ...earlier].some((service) => {
     const { expiresAfterMs, fields } = objectSettingsOf(service);
-    // A request that sets `never` may be a repeated one.
+    // Wait for `never` too: the request may be a retry, whose first attempt has already removed the
+    // expiry.
     return expiresAfterMs || fields.length > 0 || service.options.expires_after !== undefined;
   });
   if (tendsObjects || impliedRules(declaring).length > 0) await requireFollowed(awaitLimits);
 }
 
 /**
- * Waits until partitions follow an expiry that has changed or ended since `before`. Until then,
+ * Waits until the partitions apply any expiry that has changed or ended since `before`. Until then,
  * they may remove state that the change is meant to keep.
  *
  * @throws ServerError `PARTITION_UNAVAILABLE`

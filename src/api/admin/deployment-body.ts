@@ -20,9 +20,9 @@ const PROTOCOL_TYPES = {
 const HTTP_VERSIONS = { http1: "HTTP/1.1", h2: "HTTP/2.0" } as const;
 
 /**
- * Prints a deployment; services by name and revision, or complete.
+ * Builds the response body for a deployment, with the given service summaries or details.
  *
- * @param hidesSecrets prints `***` for values of headers, the query of the address, and the role
+ * @param hidesSecrets prints `***` for header values, the address's query string, and the role
  */
 export function deploymentBody<Service>(
   deployment: StoredDeployment,
@@ -91,13 +91,18 @@ function releaseOf(
   { document }: SchemaSnapshot,
 ): ReleaseSummary | undefined {
   const release = currentReleaseOf(document, deployment);
-  // The registry forgets old releases, but not that their deployments take no calls.
+  // The registry forgets old releases, but `isHeld` still records that the deployment takes no
+  // calls.
   if (release === undefined) return deployment.isHeld && { state: "rolled-back", percent: 0 };
   const { state, percent } = lastChangeOf(release);
   return { state, percent };
 }
 
-/** @param rules without them, the reports say nothing about rules */
+/**
+ * Builds the response bodies for a deployment's services.
+ *
+ * @param rules the flow-control rules. Without them, the bodies do not mention rules.
+ */
 export function servicesOf(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,

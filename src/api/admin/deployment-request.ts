@@ -13,7 +13,9 @@ const HEADER_NAME = /^[!#$%&'*+\-.^_`|~0-9a-zA-Z]+$/;
 const ROLE_ARN = /^arn:aws[a-z-]*:iam::\d{12}:role\/[\x21-\x7e]{1,2000}$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\u{10ffff}]*$/u;
 
-/** Headers that go with every request to a deployment; names come out in lower case. */
+/**
+ * Parses the headers that are sent with every request to a deployment, and lowercases their names.
+ */
 export const additionalHeadersSchema = z
   .record(z.string(), z.string())
   .superRefine((headers, context) => {
@@ -49,10 +51,11 @@ export interface ConnectionFields {
 }
 
 /**
- * Reads them into the form that is stored. If there are both, `uri` counts and not `arn`.
+ * Converts a request's connection fields to the stored form. `uri` takes precedence over `arn`.
  *
- * @param present the deployment that is updated; it keeps what the request does not name
- * @throws AdminError that says what is wrong with them
+ * @param present the deployment that is being updated, which keeps the fields that the request
+ *   omits
+ * @throws AdminError if the fields are invalid
  */
 export function connectionOf(
   fields: ConnectionFields,
@@ -69,7 +72,7 @@ export function connectionOf(
   if (address.startsWith("arn:")) {
     if (typeof useHttp11 === "boolean" && typeof arn !== "string")
       throw otherType("lambda", "http");
-    // As in the original, a role belongs to its ARN: a new one does not inherit it.
+    // As in Restate, a role belongs to its function's ARN, so a new ARN does not inherit the role.
     const kept = typeof arn === "string" ? undefined : present?.lambda?.assumeRoleArn;
     const assumeRoleArn = typeof role === "string" ? roleOf(role) : kept;
     return { uri: address, httpVersion: "http1", additionalHeaders, lambda: { assumeRoleArn } };
@@ -89,7 +92,7 @@ function storedAddress(field: "uri" | "arn", text: string): string {
   throw invalidField(field, read.problem);
 }
 
-/** An empty text stands for no role, as a form sends it. */
+/** Parses a role's ARN. Empty text, which a form sends for an empty field, means no role. */
 function roleOf(text: string): Secret | undefined {
   const arn = text.trim();
   if (arn === "") return undefined;

@@ -2,15 +2,15 @@ import type { ErrorCode } from "#core/errors/index";
 import { AdminError, restateCodeOf } from "./admin-error.ts";
 import type { DiscoverRequest, DiscoverResponse } from "./discovery.ts";
 
-/** Whether asking again may help, and for how long it is worth it. */
+/** Classifies a failed discovery request. The kind determines how long discovery keeps retrying. */
 export type FailureKind =
-  /** The machine answers that no process listens there. */
+  /** The host refused the connection, so no process listens on the port. */
   | "refused"
-  /** The machine, or its name, is not there yet, or never will be. */
+  /** The host is unreachable or its name does not resolve, which may be temporary. */
   | "absent"
-  /** Something stands before the deployment and says that it is not there yet. */
+  /** A proxy in front of the deployment reports that it is not available yet. */
   | "unavailable"
-  /** Something went wrong that may be over with the next request. */
+  /** Any other failure that a retry may fix. */
   | "failing"
   | "final";
 
@@ -27,7 +27,7 @@ const FINAL_FAILURES = new Set([
   "BODY_TOO_LARGE",
   "INVALID_REQUEST",
   "LAMBDA_REFUSED",
-  // By then, the deployment has had enough time for a cold start.
+  // A timeout is final, because the deployment has had enough time for a cold start.
   "TIMEOUT",
 ]);
 const LOOPBACK = /^https?:\/\/(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])[:/]/;
@@ -88,7 +88,7 @@ export function transportFailure(
   return { kind, error: discoveryError(code, message, cause) };
 }
 
-/** Names the deployment in front of a reason, unless its transport has done that. */
+/** Prefixes a reason with the deployment's URI, unless the transport has already done so. */
 export function whenCalling(uri: string, reason: string): string {
   const start = `error when calling '${uri}': `;
   return reason.startsWith(start) ? reason : start + reason;
@@ -100,7 +100,10 @@ function kindOf(transportCode: string, error: unknown): FailureKind {
   return FINAL_FAILURES.has(transportCode) ? "final" : "failing";
 }
 
-/** Failures of TLS last, and their own words do not help. */
+/**
+ * Explains a TLS failure, or returns `undefined` for other errors. TLS failures are permanent, and
+ * their original messages are unhelpful.
+ */
 function describeTlsProblem(error: unknown): string | undefined {
   const cause = error instanceof Error ? error.cause : undefined;
   const code = codeOf(cause);
@@ -108,7 +111,7 @@ function describeTlsProblem(error: unknown): string | undefined {
     return "the deployment does not speak TLS; register it with http:// instead of https://";
   }
   if (!/CERT|UNABLE_TO_VERIFY/.test(code)) return undefined;
-  // What follows is advice for programs that are started by hand.
+  // Drop the rest of Node's message, which advises on command-line flags.
   const reason = (cause as Error).message.split(";", 1)[0];
   return (
     `its certificate is not accepted (${reason}). Use one that is valid for this host, and add ` +
@@ -116,7 +119,10 @@ function describeTlsProblem(error: unknown): string | undefined {
   );
 }
 
-/** Clients show the text alone, so it begins with the code. */
+/**
+ * Creates a discovery error. Clients show only the message, so it begins with Restate's code if
+ * there is one.
+ */
 export function discoveryError(code: ErrorCode, message: string, cause?: unknown): AdminError {
   const restateCode = restateCodeOf(code);
   const prefix = restateCode === undefined ? "" : `[${restateCode}] `;
@@ -137,7 +143,7 @@ function hintFor(error: unknown, uri: string): string {
   return `. Make sure that the deployment is running and that host and port are right${place}`;
 }
 
-/** Shows an answer that is no success; `notFoundHint` says what a 404 may mean. */
+/** Describes an unsuccessful response. `notFoundHint` is added for status 404. */
 export function describeAnswer(
   { status, headers, body }: DiscoverResponse,
   notFoundHint: string,
@@ -160,7 +166,7 @@ function codeOf(error: unknown): string {
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { message, cause } = error;
-  // The transport quotes its cause where that says more than itself.
+  // Do not repeat a cause that the transport's message already quotes.
   if (!(cause instanceof Error) || message.includes(cause.message)) return message;
   return `${message}: ${cause.message}`;
 }

@@ -15,11 +15,11 @@ import {
   transportFailure,
 } from "./discovery-failure.ts";
 
-/** Where and how to ask a deployment for its manifest. */
+/** A request for a deployment's manifest. */
 export interface DiscoverRequest {
-  /** Absolute address of the deployment; `/discover` goes behind its path. */
+  /** The absolute address of the deployment. `/discover` is appended to its path. */
   readonly uri: string;
-  /** The same, if `uri` hides a part of it. */
+  /** The full address, if `uri` masks a secret part of it. */
   readonly secretUri: Secret | undefined;
   readonly httpVersion: "http1" | "h2";
   /** Present if the address is the ARN of a Lambda function. */
@@ -39,20 +39,23 @@ export interface DiscoverResponse {
  * Sends one discovery request, adding the headers that every request to a deployment carries
  * (cluster name, request identity).
  *
- * Rejects with an error that has the `code` of the transport.
+ * On failure it rejects with an error that has the transport's `code`.
  */
 export type Discover = (request: DiscoverRequest) => Promise<DiscoverResponse>;
 
-/** A request that brings a deployment something. */
+/** A POST request to a deployment. */
 export interface PostRequest extends DiscoverRequest {
-  /** Behind the path of the deployment; starts with a slash. */
+  /** The path to append to the deployment's path. It starts with a slash. */
   readonly path: string;
   readonly body: Uint8Array;
-  /** Requests to one place with the same series share their connections; its abort ends them. */
+  /**
+   * Requests to the same address with the same signal share connections. Aborting the signal closes
+   * them.
+   */
   readonly series?: AbortSignal;
 }
 
-/** Sends one POST request to a deployment; as `Discover` otherwise. */
+/** Sends one POST request to a deployment, with the same added headers and errors as `Discover`. */
 export type Post = (request: PostRequest) => Promise<DiscoverResponse>;
 
 export interface DiscoveryTools {
@@ -64,11 +67,11 @@ export interface DiscoveryTools {
 /** The client that waits for a registration. */
 export interface DiscoveryClient {
   readonly userAgent: string | undefined;
-  /** Aborted when it has left. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 }
 
-/** What is wrong with a manifest, by the code that the protocol has for it. */
+/** Maps Restate's codes for invalid manifests to Stet's error codes. */
 const MANIFEST_CODES = {
   META0012: "PROTOCOL_VERSION_MISMATCH",
   META0013: "MANIFEST_INVALID",
@@ -78,25 +81,30 @@ const FIRST_DELAY_MS = 100;
 const DELAY_FACTOR = 2;
 const DELAY_MS_MAX = 1_000;
 
-/** How long discovery goes on asking after a failure, from its first request. */
+/**
+ * The time for which discovery retries after each kind of failure, counted from its first request.
+ */
 const PATIENCE_MS: Readonly<Record<FailureKind, number>> = {
-  // Enough for a process that was started together with the registration.
+  // Long enough for a process that was started together with the registration.
   refused: 2_000,
-  // Enough for a name that is about to be known.
+  // Long enough for a new host name to resolve.
   absent: 10_000,
-  // Enough for a machine or a container that has to start first.
+  // Long enough for a machine or a container to start.
   unavailable: 60_000,
   failing: 1_500,
   final: 0,
 };
-/** The official command line gives up after 13 s, and would then show no reason at all. */
+/**
+ * Matches the user agent of Restate's CLI, which gives up after 13 s and would then show no reason
+ * at all.
+ */
 const COMMAND_LINE = /^restate-cli\//;
 const COMMAND_LINE_PATIENCE_MS = 10_000;
 
 /**
- * Asks a deployment what it serves; one that is just starting is given time.
+ * Fetches a deployment's manifest, with retries in case the deployment is still starting.
  *
- * @throws AdminError that says why it does not know
+ * @throws AdminError with the reason why discovery failed
  */
 export async function discoverDeployment(
   { discover, clock, pause }: DiscoveryTools,
@@ -123,7 +131,10 @@ function patienceOf(kind: FailureKind, { userAgent = "" }: DiscoveryClient): num
   return COMMAND_LINE.test(userAgent) ? Math.min(patienceMs, COMMAND_LINE_PATIENCE_MS) : patienceMs;
 }
 
-/** Says how long it was tried, where that is worth knowing. */
+/**
+ * Adds the time spent retrying to the error message, if the deployment was unreachable or
+ * unavailable.
+ */
 function afterWaiting({ kind, error }: DiscoveryFailure, elapsedMs: number): AdminError {
   if (kind === "failing" || kind === "final") return error;
   const { code, message, cause } = error;

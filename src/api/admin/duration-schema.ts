@@ -3,7 +3,10 @@ import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import { wrongType } from "./shape-problem.ts";
 
-/** A duration of a request body, in milliseconds; null and absent are undefined. */
+/**
+ * Returns the schema of a duration in a request body. It yields milliseconds, or `undefined` for
+ * null or a missing field.
+ */
 export function durationSchema(): z.ZodType<number | undefined> {
   return z
     .string({ error: (issue) => wrongType(issue.input, "a human-friendly duration string") })

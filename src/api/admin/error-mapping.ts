@@ -2,7 +2,7 @@ import { PathSegmentError } from "#base/url-path";
 import { ERRORS, type ErrorCode, findErrorDefinition, ServerError } from "#core/errors/index";
 import { AdminError, restateCodeOf } from "./admin-error.ts";
 
-/** Failures on the way to the leader of a partition, in the words of the original. */
+/** Restate's message prefix for failures to reach a partition's leader. */
 const ROUTING_FAILURE = "Error when routing the request internally. Reason: ";
 const ROUTING_CODES: ReadonlySet<ErrorCode> = new Set([
   "PARTITION_NOT_LEADER",
@@ -10,7 +10,10 @@ const ROUTING_CODES: ReadonlySet<ErrorCode> = new Set([
   "SHUTTING_DOWN",
 ]);
 
-/** Gives every error that a route may throw its code and body; undefined: a defect. */
+/**
+ * Maps an error that a route has thrown to its response. Returns `undefined` for an unexpected
+ * error, which is a bug.
+ */
 export function toAdminError(error: unknown): AdminError | undefined {
   if (error instanceof AdminError) return error;
   if (error instanceof PathSegmentError) return new AdminError("INVALID_ARGUMENT", error.message);
@@ -29,7 +32,7 @@ function ofServerError(error: ServerError): AdminError | undefined {
     const headers = { "retry-after": String(error.details["retryAfterSeconds"]) };
     return new AdminError(code, message, { headers });
   }
-  // The same words as at the ingress.
+  // Use the same message as the ingress.
   if (code === "PARTITION_OVERLOADED") return temporary(code, `${message}. Try again`, error);
   if (ROUTING_CODES.has(code)) return temporary(code, `${ROUTING_FAILURE}${message}`, error);
   if (retryable && status === 503) return temporary(code, message, error);
@@ -38,14 +41,14 @@ function ofServerError(error: ServerError): AdminError | undefined {
   return new AdminError(code, printed, { cause: error });
 }
 
-/** Errors of the cluster that pass: no leader, a full queue, a node that is gone. */
+/** Maps transient cluster errors, such as a missing leader, a full queue or an unreachable node. */
 function ofClusterError(error: Error & { readonly code: unknown }): AdminError | undefined {
   const definition = findErrorDefinition(String(error.code));
   if (definition?.status !== 503 || !definition.retryable) return undefined;
   return temporary(error.code as ErrorCode, `${ROUTING_FAILURE}${error.message}`, error);
 }
 
-/** The same request may succeed later. */
+/** Creates an error with a `retry-after` header, for a request that may succeed later. */
 function temporary(code: ErrorCode, message: string, cause: Error): AdminError {
   return new AdminError(code, message, { headers: { "retry-after": "1" }, cause });
 }

@@ -9,12 +9,12 @@ import { AdminError } from "./admin-error.ts";
 import { type BodyHold, tooLarge } from "./body-size.ts";
 import type { ReplyStream } from "./route.ts";
 
-/** Bodies below are not worth compressing. */
+/** Smaller bodies are not worth compressing. */
 const COMPRESSED_BYTES_MIN = 1024;
 /** A body is put together in blocks of about this size. */
 const BLOCK_BYTES = 1024 * 1024;
 const gzipAsync = promisify(gzip);
-/** Bodies that are sent to several clients are compressed once. */
+/** Caches compressed bodies, so that a body sent to several clients is compressed only once. */
 const compressed = new WeakMap<Uint8Array, Promise<Uint8Array>>();
 
 export interface Answer {
@@ -26,14 +26,18 @@ export interface Answer {
 export interface BodyBounds {
   readonly bytesMax: number;
   readonly hold: BodyHold;
-  /** Whether calls go first while a large body is put together. */
+  /**
+   * If true, assembling a large body yields to the event loop between blocks, so that calls are not
+   * delayed.
+   */
   readonly takesTurns: boolean;
 }
 
 /**
- * Collects the body of a request as it was sent: a compressed one is never unpacked.
+ * Reads a request's body as it was sent, without decompressing it.
  *
- * @throws AdminError when it is too large, there is no room for it, or the client leaves
+ * @throws AdminError if the body is too large, the budget for bodies is exhausted, or the client
+ *   disconnects
  */
 export async function readBody(
   request: HttpRequest,
@@ -43,7 +47,7 @@ export async function readBody(
   const gathered = new ByteGatherer();
   const blocks: Uint8Array[] = [];
   let byteCount = 0;
-  // Leaving early must not take the connection down before the refusal is sent.
+  // Leaving the loop early must not destroy the connection before the error response is sent.
   const body = request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
   try {
     for await (const chunk of body) {
@@ -57,7 +61,7 @@ export async function readBody(
     }
   } catch (cause) {
     if (cause instanceof AdminError) throw cause;
-    // The client has gone and cannot read this, and nothing of ours has failed.
+    // The client has disconnected. It cannot read this error, and the server has not failed.
     throw new AdminError("REQUEST_ABORTED", "The request was aborted", { form: "empty", cause });
   }
   if (blocks.length === 0) return gathered.take();
@@ -107,7 +111,9 @@ export function errorAnswer(error: AdminError): Answer {
   }
 }
 
-/** Sends a complete answer; compressed if the client takes it and it is large enough. */
+/**
+ * Sends a complete response, compressed if the client accepts gzip and the body is large enough.
+ */
 export async function sendAnswer(
   request: HttpRequest,
   response: HttpResponse,
@@ -123,7 +129,7 @@ export async function sendAnswer(
     body = await packed;
     headers["content-encoding"] = "gzip";
   }
-  // These two never have a body, and a length would be that of another answer (RFC 9110, 8.6).
+  // These statuses never have a body, and a length would describe another response (RFC 9110, 8.6).
   if (answer.status !== 204 && answer.status !== 304) headers["content-length"] = body.length;
   write(response, answer.status, headers);
   if (request.method === "HEAD" || body.length === 0) response.end();
@@ -135,13 +141,13 @@ export interface StreamedAnswer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly stream: ReplyStream;
-  /** Aborts when the client has left; responses over HTTP/2 do not say so themselves. */
+  /** Aborts when the client disconnects, which an HTTP/2 response does not indicate itself. */
   readonly client: AbortSignal;
 }
 
 /**
- * Sends a body while it is produced; cuts the connection if producing fails, and stops when the
- * client has left.
+ * Streams a response body. Destroys the response if the producer fails, and stops when the client
+ * disconnects.
  */
 export async function sendStream(
   request: HttpRequest,
@@ -170,7 +176,8 @@ export async function sendStream(
   try {
     for await (const chunk of stream.chunks) {
       if (client.aborted) return;
-      // Both versions of the stream share this method, but not their overloads.
+      // The cast is needed because HTTP/1 and HTTP/2 responses both have `write`, but with
+      // different overloads.
       const isRoomLeft = (response as ServerResponse).write(chunk, (error) => {
         if (!error) stream.release?.(chunk);
       });

@@ -20,11 +20,15 @@ type Services = Pick<AdminServices, "inspection" | "clock" | "format">;
 
 export interface ForecastQuestion extends Pick<ObjectSettings, "expiresAfterMs" | "handler"> {
   readonly service: string;
-  /** The `next_page` of the page before. */
+  /** The `next_page` of the previous page. */
   readonly after?: string | undefined;
 }
 
-/** @throws AdminError `UPGRADE_UNFINISHED`, `INVALID_ARGUMENT`, or as partitions do */
+/**
+ * Computes one page of the forecast for a service.
+ *
+ * @throws AdminError `UPGRADE_UNFINISHED` or `INVALID_ARGUMENT`, or the error of a partition
+ */
 export async function forecastExpiry(
   { inspection, clock, format }: Services,
   { service, expiresAfterMs, handler, after }: ForecastQuestion,
@@ -64,8 +68,8 @@ export function expiryMsOf(snapshot: SchemaSnapshot, name: string): number | und
 }
 
 /**
- * The first page of a forecast for each service whose objects would expire sooner after a change
- * of the registry. Undefined if there are no such objects.
+ * Returns the first page of a forecast for each service whose objects would expire sooner after a
+ * change of the registry, or `undefined` if there are no such objects.
  */
 export async function forecastChange(
   services: Services,
@@ -84,8 +88,8 @@ export async function forecastChange(
 }
 
 /**
- * Makes a change of deployments, or its dry run, and says which objects it lets expire sooner.
- * It counts before the change, since they begin to go with it.
+ * Applies a change of deployments, or its dry run, with a forecast of the objects that it makes
+ * expire sooner. It counts them before the change, because the change starts their removal.
  */
 export async function changeWithForecast<Outcome extends { readonly snapshot: SchemaSnapshot }>(
   services: Services & Pick<AdminServices, "registry">,
@@ -93,7 +97,8 @@ export async function changeWithForecast<Outcome extends { readonly snapshot: Sc
   change: (isDryRun: boolean) => Promise<Outcome>,
 ): Promise<Outcome & { readonly expiry?: readonly ExpiryForecast[] | undefined }> {
   const before = services.registry.view();
-  // A first expiry removes nothing at once.
+  // A service's first expiry removes nothing immediately, so only services that already have an
+  // expiry need a forecast.
   const mayRemove = names.some((name) => expiryMsOf(before, name) !== undefined);
   if (!isDryRun && !mayRemove) return change(false);
   const planned = await change(true);

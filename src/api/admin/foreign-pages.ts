@@ -1,4 +1,7 @@
-/** Pages of other sites that are open in a browser which reaches the admin port. */
+/**
+ * Detects cross-site requests, which pages of other sites send from a browser that can reach the
+ * admin port.
+ */
 import type { IncomingHttpHeaders } from "node:http";
 import { isJson } from "./request-body.ts";
 
@@ -12,21 +15,25 @@ export function isOfForeignPage({ method, headers }: SentByPage): boolean {
   if (method === "GET" || method === "HEAD") return false;
   const site = headers["sec-fetch-site"];
   if (site !== undefined) return site === "cross-site";
-  // Without TLS, browsers say so only to localhost. What is no POST, or has JSON, they send for
-  // such a page only if the server agrees first, which this one never does.
+  // Without TLS, browsers send `sec-fetch-site` only to localhost, so check the origin instead.
+  // Other methods than POST, and JSON bodies, need a CORS preflight, which this server never
+  // approves.
   if (headers.origin === undefined || method !== "POST" || isJson(headers["content-type"])) {
     return false;
   }
   return !ownNames(headers).includes(hostnameOf(headers.origin));
 }
 
-/** Under which names the server was asked; ports are left out, since some proxies drop them. */
+/**
+ * Returns the host names to which the request was addressed. Ports are left out, since some proxies
+ * drop them.
+ */
 function ownNames(headers: IncomingHttpHeaders): string[] {
   const { host = headers[":authority"] ?? "", "x-forwarded-host": forwarded = "" } = headers;
   return `${host},${forwarded}`.split(",").map((name) => hostnameOf(`http://${name.trim()}`));
 }
 
-/** Pages without an address of their own have the origin `null`. */
+/** Returns a URL's host name, or the text itself if it is not a URL, such as the origin `null`. */
 function hostnameOf(url: string): string {
   return URL.parse(url)?.hostname ?? url;
 }

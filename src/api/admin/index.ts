@@ -1,8 +1,8 @@
 /**
  * The admin API: deployments, services, invocations, state, flow-control rules, and queries.
  *
- * Translates between HTTP and the registry, the partitions and introspection. It contacts
- * deployments for discovery and conversions only, through functions that it is given.
+ * It translates HTTP requests into calls to the registry, the partitions and introspection. It
+ * contacts deployments only for discovery and conversions, through injected functions.
  */
 
 export type { Admin } from "./admin.ts";

@@ -24,13 +24,13 @@ export type OperationOutcome =
   | { readonly kind: "restarted"; readonly newInvocationId: InvocationId }
   | { readonly kind: "failed"; readonly code: ErrorCode; readonly reason: OperationFailure };
 
-/** A failure in the words of single requests, and in those of batches. */
+/** The message of a failure, worded once for a single request and once for a batch. */
 interface OperationFailure {
   readonly single: string;
   readonly batch: string;
 }
 
-/** Reads the reply of the partition to an operation. */
+/** Converts a partition's reply into the outcome of an operation on an invocation. */
 export function operationOutcome(
   request: OperationRequest,
   reply: PartitionReply,
@@ -177,7 +177,7 @@ function refusedRestart(reason: RestartRefusal, invocationId: InvocationId): Ope
   }
 }
 
-/** Batches print the same sentences without the final dot. */
+/** Creates a failure whose batch message is the single-request message without the final period. */
 function refused(code: ErrorCode, text: string): OperationOutcome {
   return failed(code, { single: `${text}.`, batch: text });
 }

@@ -19,9 +19,11 @@ const COLUMNS =
   'journal_size AS "journalLength", pinned_deployment_id IS NOT NULL AS "isPinned"';
 
 /**
- * An invocation without steps is not pinned, and its next attempt goes to the old deployment. So
- * it counts only while its attempt runs on the new one, or if it was paused during the release:
- * nothing records on which side that was.
+ * Returns a page of the invocations that a rolled-back release has left on its deployment.
+ *
+ * An invocation without steps is not pinned, and its next attempt goes to the old deployment. So it
+ * counts only while its attempt runs on the new deployment, or if it was paused during the release,
+ * because nothing records which side it was paused on.
  */
 export async function findLeft(
   ask: AskRows,
@@ -44,7 +46,7 @@ export async function findLeft(
   return { page: rows, remaining: Number(rows[0]?.total ?? 0) - rows.length };
 }
 
-/** The same invocations as they are now, without those that have completed. */
+/** Rereads the given invocations, leaving out those that have completed. */
 export function readAgain(
   ask: AskRows,
   ids: readonly InvocationId[],
@@ -54,7 +56,9 @@ export function readAgain(
   );
 }
 
-/** Those whose last pause was caused by a failure, and not by an operator alone. */
+/**
+ * Returns the invocations whose last pause was caused by a failure, and not only by an operator.
+ */
 export async function findPausedByFailure(
   ask: AskRows,
   ids: readonly InvocationId[],

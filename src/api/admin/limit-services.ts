@@ -18,8 +18,9 @@ import type { Questions } from "./views/inspectors.ts";
 import { listWithin } from "./views/object-list.ts";
 
 /**
- * The services as a client may use them: they show nothing that it may not see, and change nothing
- * outside of its limits. Routes that keep no limits are not reached by clients that have some.
+ * Wraps the services for one client, so that they show only data that it may see and change nothing
+ * outside its token's limits. Clients with limits cannot reach the routes that do not enforce
+ * limits.
  */
 export function servicesFor(services: AllServices, identity: Identity): AllServices {
   const view = viewOf(identity);
@@ -42,9 +43,9 @@ export function servicesFor(services: AllServices, identity: Identity): AllServi
     registry: limitedRegistry as SchemaRegistry,
     inspection: limitInspection(services.inspection, limits, partitions),
     changes: { subscribe: () => withoutIds(changes.subscribe()) },
-    // Earlier counts include invocations outside of the limits.
+    // Use empty trends, because the shared counts include invocations outside the limits.
     trends: new CauseTrends(),
-    // Clients with other limits get other answers.
+    // Add the limits to the cache key, because clients with different limits get different results.
     live: {
       answer: (question, ...rest) =>
         live.answer({ ...question, name: `${name} ${question.name}` }, ...rest),
@@ -79,7 +80,10 @@ function limitQueries(runner: QueryRunner, client: string, view: View): QueryRun
   };
 }
 
-/** `contains:` then looks at id, key and error alone. */
+/**
+ * Keeps a search away from payloads. `contains:` then searches only id, key and error, and terms on
+ * payload fields are refused.
+ */
 function withoutPayloads(question: Question): Question {
   if (!("terms" in question)) return question;
   const terms = question.terms.map((term) => {
@@ -91,7 +95,7 @@ function withoutPayloads(question: Question): Question {
   return { ...question, terms };
 }
 
-/** Says only that something has changed. */
+/** Wraps a change reader so that it reports that something has changed, but no invocation ids. */
 function withoutIds(reader: ChangeReader): ChangeReader {
   return {
     get hasNews() {
@@ -102,7 +106,7 @@ function withoutIds(reader: ChangeReader): ChangeReader {
   };
 }
 
-/** What questions name, whichever they are. */
+/** The fields by which an inspection request may name its subject. */
 interface Named {
   readonly id?: InvocationId;
   readonly ids?: readonly InvocationId[];
@@ -122,7 +126,8 @@ function limitInspection(
     partitionOf: (id) => inspection.partitionOf(id),
     partitionOfKey: (key) => inspection.partitionOfKey(key),
     async inspect(whole) {
-      // The place of a call under a limit counts the calls of others, who may hold its slots.
+      // Hide a call's position in a limit's queue, because it counts other clients' calls, which
+      // may also hold the limit's slots.
       const isPlaced = whole.name === "console.invocation" || whole.name === "console.lines";
       const request = { ...(whole.request as Named), hidesPlaces: true, limits };
       const asked = isPlaced ? { ...whole, request } : whole;
@@ -155,11 +160,11 @@ function limitInspection(
           return listWithin(inspection, asked, limits);
         case "console.streams":
           return inspection.inspect({ ...asked, request: { ...(asked.request as Named), limits } });
-        // Their routes have checked the name of the stream.
+        // The routes that send these requests have already checked the stream's name.
         case "console.stream":
         case "console.last-appends":
           return inspection.inspect(asked);
-        // Their ids are from lists, which keep to the limits.
+        // The ids in these requests come from lists that already respect the limits.
         case "console.lines":
         case "console.about":
         case "console.sampled-times":

@@ -1,10 +1,10 @@
-/** Counts the unfinished calls that a change of a limit, cost or priority misses. */
+/** Counts the unfinished calls that keep their old limit, cost or priority after a change. */
 import type { ServiceReport } from "#core/api-types/registry";
 import { findFlowChanges, type SchemaSnapshot } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
 import { askThrough } from "./ask-rows.ts";
 
-/** The change is stored by then, so its answer must not wait long for a count. */
+/** The timeout of the count. The change is already stored, so its response must not wait long. */
 const COUNT_MS_MAX = 5_000;
 
 type Services = Pick<AdminServices, "introspection" | "clock">;
@@ -16,8 +16,8 @@ interface Count {
 }
 
 /**
- * Adds `missed_calls` to those of some services whose unfinished calls keep earlier values. Other
- * changes of the registry make no query.
+ * Adds `missed_calls` to each service body whose unfinished calls keep earlier flow-control values.
+ * It runs no query if the change did not affect those values.
  */
 export async function withMissedCalls<Body extends ServiceReport & { readonly name: string }>(
   services: Services,
@@ -41,7 +41,10 @@ export async function withMissedCalls<Body extends ServiceReport & { readonly na
   });
 }
 
-/** The calls that were accepted until now, by `Service/handler`; undefined if SQL does not say. */
+/**
+ * Counts the unfinished calls accepted so far, by `Service/handler`. Returns `undefined` if SQL is
+ * unavailable or fails.
+ */
 async function countUnfinished(
   { introspection, clock }: Services,
   names: readonly string[],
@@ -57,7 +60,7 @@ async function countUnfinished(
     const rows = await askThrough(introspection, AbortSignal.timeout(COUNT_MS_MAX))<Count>(query);
     return new Map(rows.map(({ service, handler, count }) => [`${service}/${handler}`, count]));
   } catch {
-    // The change holds all the same, and the answer says that the number is not known.
+    // The change has succeeded anyway, and the response reports the count as unknown.
     return undefined;
   }
 }

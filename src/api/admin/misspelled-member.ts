@@ -1,13 +1,18 @@
 /**
- * Finds a member of a body that its route would drop, although the client has probably meant a
- * member that it knows. A token with `limit` or `scopes` instead of `limits` would have no limits.
+ * Finds an unknown field in a request body that is probably a misspelling of a known field. The
+ * route would silently drop it, so a token created with `limit` or `scopes` instead of `limits`
+ * would have no limits.
  */
 import { z } from "zod";
 import { suggestKey } from "#platform/config/suggestion";
 
 const NAME_LENGTH_MAX = 100;
 
-/** @param json has passed the schema */
+/**
+ * Returns an error message for the first misspelled field, if there is any.
+ *
+ * @param json a body that has passed the schema
+ */
 export function findMisspelledMember(schema: z.ZodType, json: unknown): string | undefined {
   const inner = unwrap(schema);
   if (inner instanceof z.ZodArray && Array.isArray(json)) {

@@ -1,8 +1,9 @@
 /**
- * Moves invocations to the deployments that take the calls of their services now.
+ * Moves invocations to the deployments that currently take their services' calls.
  *
- * All are checked first, so that those which fail are never touched. The others are paused, which
- * ends their steps, checked again if their journals have grown, and resumed.
+ * All invocations get a replay check first, and those that fail it are never touched. The rest are
+ * paused, which ends their running steps. They are checked again if their journals have grown, and
+ * are then resumed on the target deployment.
  */
 import { errorMessage } from "#base/error-message";
 import type { InvocationMove, MoveOutcome } from "#core/api-types/releases";
@@ -17,7 +18,7 @@ import { findPausedByFailure, type LeftInvocation, readAgain } from "./left-invo
 import { checkReplay } from "./replay-check.ts";
 import type { RouteRequest } from "./route.ts";
 
-/** How long the step of a running invocation may take to end. */
+/** The maximum time to wait for a running invocation's step to end. */
 const PAUSE_MS_MAX = 5_000;
 const LOOK_MS = 100;
 
@@ -29,7 +30,7 @@ interface Wish {
 type Client = Pick<RouteRequest<unknown, unknown>, "identity" | "signal" | "userAgent">;
 type Result = Pick<InvocationMove, "outcome" | "reason">;
 
-/** One request. */
+/** Carries out one request to move invocations back after a rollback. */
 export class MoveBack {
   readonly #services: AdminServices;
   readonly #client: Client;
@@ -37,9 +38,9 @@ export class MoveBack {
   readonly #schema: ReturnType<AdminServices["registry"]["view"]>;
   readonly #discovered = new Map<string, DiscoveredDeployment>();
   readonly #results = new Map<InvocationId, Result>();
-  /** Entries that the journals had when they passed. */
+  /** The length that each journal had when it passed the replay check. */
   readonly #checkedLengths = new Map<InvocationId, number>();
-  /** What this request has paused, and has to resume whatever happens. */
+  /** The invocations that this request has paused, and must resume in any case. */
   readonly #paused = new Set<InvocationId>();
 
   constructor(services: AdminServices, client: Client, ask: AskRows) {
@@ -49,7 +50,11 @@ export class MoveBack {
     this.#schema = services.registry.view();
   }
 
-  /** @throws AdminError only before anything has changed */
+  /**
+   * Checks and moves a page of invocations, and returns the outcome for each.
+   *
+   * @throws AdminError only before anything has changed
+   */
   async run(page: readonly LeftInvocation[], wish: Wish): Promise<readonly InvocationMove[]> {
     const passed = await this.#check(page);
     const pausedIds = passed.filter(isPaused).map(({ id }) => id);
@@ -75,7 +80,10 @@ export class MoveBack {
     this.#results.set(id, { outcome, reason });
   }
 
-  /** Returns those that pass, and notes why the others do not. */
+  /**
+   * Returns the invocations that pass the replay check, and records the reason for each that does
+   * not.
+   */
   async #check(invocations: readonly LeftInvocation[]): Promise<readonly LeftInvocation[]> {
     const replayed = await this.#replay(invocations.filter((each) => each.journalLength > 1));
     return invocations.filter((each) => {
@@ -112,7 +120,10 @@ export class MoveBack {
     return replayed;
   }
 
-  /** Never throws, and goes on to its end when the client has left. */
+  /**
+   * Pauses, moves and resumes the invocations. It never throws, and once started it finishes even
+   * if the client disconnects.
+   */
   async #moveAll(invocations: readonly LeftInvocation[]): Promise<void> {
     if (this.#client.signal.aborted) return;
     const { clock, pause } = this.#services;
@@ -141,13 +152,13 @@ export class MoveBack {
     else if (outcome.kind !== "failed")
       this.#note(invocation, "skipped", "It was paused during the check");
     else {
-      // Without an answer from the partition, the pause may be in its log.
+      // If the partition did not respond, the pause may still have reached its log.
       if (!outcome.code.startsWith("INVOCATION_")) this.#paused.add(id);
       this.#note(invocation, "skipped", outcome.reason.batch);
     }
   }
 
-  /** Moves those that are paused by now. */
+  /** Moves the invocations that have reached the paused state. */
   async #moveStopped(invocations: readonly LeftInvocation[]): Promise<void> {
     const ids = invocations.map(({ id }) => id);
     const present = await readAgain(this.#ask, ids);
@@ -156,7 +167,8 @@ export class MoveBack {
     const grown = stopped.filter(
       (each) => each.journalLength !== this.#checkedLengths.get(each.id),
     );
-    // The others do not stay paused for as long as these are checked.
+    // Move the invocations with unchanged journals first, so that they do not stay paused while the
+    // grown journals are checked again.
     await Promise.all(stopped.map((each) => grown.includes(each) || this.#move(each)));
     await Promise.all((await this.#check(grown)).map((each) => this.#move(each)));
   }
@@ -175,7 +187,7 @@ export class MoveBack {
     if (outcome.kind !== "failed" || outcome.code.startsWith("INVOCATION_")) return;
     const reason = outcome.reason.batch;
     this.#note({ id }, "left-paused", reason);
-    // The client may have left.
+    // Log it too, because the client may have disconnected.
     this.#services.logger.warn("An invocation that was to move back may still be paused", {
       invocationId: id,
       reason,

@@ -1,11 +1,17 @@
-/** The `next_page` of a list that reads the partitions in turn: a partition and a name in it. */
+/**
+ * Encodes the `next_page` cursor of a list that reads the partitions in order. It holds a partition
+ * id and a name in that partition.
+ */
 import { invalidField } from "./admin-error.ts";
 
 export function printPlace(partitionId: number | undefined, name: string | null): string {
   return `${partitionId}.${Buffer.from(name ?? "").toString("base64url")}`;
 }
 
-/** The partitions that are still to be read, and the name behind which the first one goes on. */
+/**
+ * Decodes a `next_page` cursor into the remaining partitions, and the name after which the first of
+ * them continues.
+ */
 export function parsePlace(text: string | undefined, all: readonly number[]) {
   if (text === undefined) return { partitionIds: all, after: null };
   const [, id, name = ""] = /^(\d+)\.([\w-]*)$/.exec(text) ?? [];

@@ -7,14 +7,14 @@ import {
 import type { DeploymentChoice } from "#runtime/partition/index";
 import { AdminError, invalidField, textError } from "./admin-error.ts";
 
-/** Parses the invocation id of a path; 400 as JSON. */
+/** Parses the invocation id in a path. An invalid id causes status 400 with a JSON body. */
 export function invocationIdOf(text: string | undefined, field = "invocation_id"): InvocationId {
   const parsed = parseInvocationId(text ?? "");
   if (!parsed.ok) throw invalidField(field, parsed.error);
   return parsed.value;
 }
 
-/** Parses the deployment id of a path; 400 in plain text. */
+/** Parses the deployment id in a path. An invalid id causes status 400 with a plain-text body. */
 export function deploymentIdOf(text: string | undefined): DeploymentId {
   const parsed = parseDeploymentId(text ?? "");
   if (parsed.ok) return parsed.value;
@@ -27,8 +27,8 @@ export function deploymentIdOf(text: string | undefined): DeploymentId {
 /**
  * Parses `keep`, `latest` or a deployment id.
  *
- * @param fallback what an absent value means
- * @param place    `query parameter` or `request field`, for the error
+ * @param fallback the choice to use if the value is absent
+ * @param place    `query parameter` or `request field`, for the error message
  */
 export function deploymentChoiceOf(
   text: string | undefined,

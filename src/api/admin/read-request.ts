@@ -1,4 +1,4 @@
-/** Reads query and body of a request, as far as its route has declared that it takes them. */
+/** Reads a request's query and body, according to its route's declaration. */
 import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
 import { isForAnyone } from "#base/operation";
 import { FREE_BYTES, joinLine } from "#platform/listener/body-turns";
@@ -11,13 +11,14 @@ import type { Route, RouteRequest } from "./route.ts";
 
 type Read = Pick<RouteRequest<unknown, unknown>, "query" | "body">;
 
-/** @throws AdminError */
+/** @throws AdminError if the request is invalid or too large, or the node is busy */
 export async function readRequest(
   request: HttpRequest,
   route: Route,
   { search, hold }: { readonly search: string; readonly hold: BodyHold },
 ): Promise<Read> {
-  // Changes are for trusted roles, and must not wait behind what anyone can send.
+  // Only large reads queue for parsing. Changes come from trusted roles, and must not wait behind
+  // requests that any client can send.
   const takesTurns = route.operation.access !== "change";
   if (takesTurns && search.length > FREE_BYTES) await waitInLine(route);
   const parameters = new URLSearchParams(search);
@@ -51,7 +52,7 @@ async function waitInLine({ operation }: Route): Promise<void> {
   await turn;
 }
 
-/** Whether a request asks for the dry run that its route has. */
+/** True if the route supports a dry run and the request selects it. */
 export function isDryRun({ dryRun }: Route, read: Read): boolean {
   if (dryRun === undefined) return false;
   return (read[dryRun.in] as Readonly<Record<string, unknown>>)[dryRun.as] === true;

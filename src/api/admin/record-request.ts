@@ -12,10 +12,13 @@ import { isDryRun } from "./read-request.ts";
 import type { Route, RouteReply, RouteRequest } from "./route.ts";
 
 const REQUEST_ID_BYTES = 12;
-/** Ids of clients that can stand in a log. */
+/** Matches the client-supplied request ids that are safe to write to a log. */
 const REQUEST_ID = /^[\w.:+/=@-]{1,128}$/;
 
-/** What a request is called in the audit log: as its client or proxy says, or by a new name. */
+/**
+ * Returns a request's id for the audit log: a valid `x-request-id` from the client or a proxy, or
+ * else a random id.
+ */
 export function requestIdOf({ headers }: HttpRequest, random: Random): string {
   const given = headers["x-request-id"]?.toString() ?? "";
   if (REQUEST_ID.test(given)) return given;
@@ -31,14 +34,15 @@ export async function answerRecorded(
   const { audit = NO_AUDIT } = services;
   const handle = async () => route.handle(request, servicesFor(services, identity));
   const { operation, records } = route;
-  // The first token turns the log on, and is in it.
+  // Changes go through the audit even while it is off, because creating the first token turns the
+  // log on and must be recorded.
   if (!audit.isOn && operation.access !== "change") return handle();
   const { target = [], ...details } =
     typeof records === "function" ? await records(request, services) : {};
   const { connection, requestId } = credentials;
   const event = {
     operation,
-    // Anyone may send these, so the authorizer has asked nobody.
+    // Public operations are not authenticated, so they have no identity.
     identity: isForAnyone(operation) ? undefined : identity,
     ...printFacts({ ...details, target: [credentials.target, ...target] }),
     isDryRun: isDryRun(route, request),
@@ -60,7 +64,7 @@ interface Admitted {
 
 function endOf({ operation }: Route, { headers, recorded = {} }: RouteReply): AuditEnd {
   const { facts = {}, ...end } = recorded;
-  // The id of what the request has created.
+  // The `location` header ends with the id of the resource that the request has created.
   const created = operation.access === "change" && headers?.["location"]?.split("/").at(-1);
   return { ...end, ...printFacts({ target: [created || undefined], ...facts }) };
 }

@@ -1,4 +1,4 @@
-/** How requests describe a gradual release: at the registration, and when they change it. */
+/** The schema of a gradual release in requests, both for a registration and for a later change. */
 import { z } from "zod";
 import type { ReleaseWish } from "#runtime/schema/release-changes";
 import { durationSchema } from "./duration-schema.ts";
@@ -13,7 +13,7 @@ const steps = z
   .refine((all) => all.every((each, at) => each > (all[at - 1] ?? 0)) && all[0] !== 100, {
     error: "expected rising shares in percent that begin below 100, such as [5, 25, 50]",
   })
-  // All calls go to the new deployment when it is promoted.
+  // Drop a step of 100 %, because promotion sends all calls to the new deployment anyway.
   .transform((all) => all.filter((each) => each < 100));
 
 export const releaseSchema = z

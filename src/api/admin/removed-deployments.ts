@@ -5,20 +5,23 @@ import type { PartitionScanner } from "#runtime/partition/index";
 import type { SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import { deploymentOfCall } from "./code-needs.ts";
 
-/** What tells which deployments calls still need. */
+/** The dependencies for finding the deployments that calls still need. */
 export interface CallInventory {
   readonly scanner: Pick<PartitionScanner, "invocations">;
   readonly scheduler: Scheduler;
 }
 
-/** By then every node knows of a removal, and the calls that it let in before are recorded. */
+/**
+ * The delay before the first scan. By then every node has seen the removal, and the calls that it
+ * admitted earlier are recorded.
+ */
 const FIRST_LOOK_MS = 60_000;
-/** Between further looks, since each reads all invocations. */
+/** The interval between further scans. It is long because each scan reads all invocations. */
 const NEXT_LOOK_MS = 600_000;
 
 /**
- * Forgets removed deployments once no call needs them. The node on which deployments were changed
- * looks; what it has not finished when it stops is left to the node that makes the next change.
+ * Forgets removed deployments once no call needs them. The node on which the deployments were
+ * changed runs the scans. If it stops first, the node that makes the next change takes over.
  */
 export class RemovedDeployments {
   readonly #registry: SchemaRegistry;
@@ -33,7 +36,7 @@ export class RemovedDeployments {
     this.#logger = logger;
   }
 
-  /** Deployments have changed: looks for removed ones in a while. */
+  /** Schedules a scan after a change of deployments, unless a scan is already scheduled. */
   noteChange(): void {
     if (this.#nextLook === undefined) this.#lookAfter(FIRST_LOOK_MS);
   }
@@ -67,13 +70,16 @@ export class RemovedDeployments {
   }
 }
 
-/** Where unfinished calls go. Schedules and subscriptions never call a removed deployment. */
+/**
+ * Returns the deployments that unfinished calls go to. Schedules and subscriptions never call a
+ * removed deployment.
+ */
 async function findNeeded(
   schema: SchemaSnapshot,
   scanner: CallInventory["scanner"],
 ): Promise<ReadonlySet<DeploymentId | undefined>> {
   const needed = new Set<DeploymentId | undefined>();
-  // Not with SQL, whose index a node builds only for those who ask.
+  // Use the scanner instead of SQL, because a node builds the SQL index only when clients query it.
   for await (const page of scanner.invocations({})) {
     for (const { status, pinnedDeploymentId, attempt, target } of page) {
       if (status === "completed") continue;

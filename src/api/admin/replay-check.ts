@@ -1,4 +1,6 @@
-/** Replays recorded calls against a deployment, as the nodes reach it. */
+/**
+ * Replays recorded calls against a deployment, over the same kind of connection that the nodes use.
+ */
 
 import { revealHeaders } from "#base/secret";
 import type { ReplayReport } from "#core/api-types/replay-check";
@@ -17,7 +19,7 @@ import type { AdminServices, QueryRunner } from "./admin-services.ts";
 import { askThrough } from "./ask-rows.ts";
 import { type Asker, findNeeds } from "./code-needs.ts";
 
-/** New code, and which calls to replay against it. */
+/** The deployment with the new code, and the selection of calls to replay against it. */
 export interface ReplayCheck extends DeploymentConnection, Partial<CallChoice> {
   readonly ids?: readonly InvocationId[] | undefined;
   readonly discovered: DiscoveredDeployment;
@@ -25,23 +27,35 @@ export interface ReplayCheck extends DeploymentConnection, Partial<CallChoice> {
 }
 
 export const REPLAYED_CALLS = 1_000;
-/** Calls that have not had their turn by then are skipped; proxies wait for a minute. */
+/**
+ * Calls that have not been replayed within this time are skipped, because proxies time out after a
+ * minute.
+ */
 export const REPLAY_CHECK_MS_MAX = 45_000;
 /** Longer journals are skipped. */
 export const REPLAYED_JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
 export const REPLAY_CHECKS_MAX = 2;
-/** Problems that a refusal spells out. */
+/** The maximum number of problems that a refusal lists. */
 const PROBLEMS_SHOWN = 5;
 
-/** Checks that are running, by the clock of their node: a process may have several nodes. */
+/**
+ * The number of running checks per node. The key is the node's clock, because a process may run
+ * several nodes.
+ */
 const running = new WeakMap<object, number>();
 
-/** @throws AdminError if the client may not have calls replayed, or this node cannot do it */
+/**
+ * Returns the query runner that a replay check needs.
+ *
+ * @throws AdminError if the client's roles do not allow replay checks, or this node has no query
+ *   engine
+ */
 export function requireChecking(
   { introspection }: AdminServices,
   { roles }: Asker["identity"],
 ): QueryRunner {
-  // The client chooses where journals go, and reads how they differ.
+  // A replay check exposes payloads: the client chooses where journals are sent, and sees how they
+  // differ.
   if (!seesPayloads(roles)) {
     const text =
       "The replay check sends recorded payloads to the deployment: " +
@@ -52,7 +66,11 @@ export function requireChecking(
   throw new AdminError("QUERY_UNAVAILABLE", "The replay check needs a node that answers SQL");
 }
 
-/** @throws AdminError if the client may not, or it cannot be known what the new code would do */
+/**
+ * Replays recorded calls against new code, and reports the differences.
+ *
+ * @throws AdminError if the client may not run a check, or the check cannot be completed
+ */
 export async function checkReplay(
   services: AdminServices,
   check: ReplayCheck,
@@ -102,7 +120,10 @@ export async function checkReplay(
   }
 }
 
-/** @throws AdminError `REPLAY_FAILED` unless all replayed calls take the same steps there */
+/**
+ * @throws AdminError `REPLAY_FAILED` unless all replayed calls take the same steps with the new
+ *   code
+ */
 export async function requireReplay(
   services: AdminServices,
   check: ReplayCheck,
@@ -110,7 +131,7 @@ export async function requireReplay(
 ): Promise<void> {
   const report = await checkReplay(services, check, asker);
   const { calls, failures, skipped, handlers } = report;
-  // The check has ended early, and nothing may be changed on the strength of it.
+  // An aborted check is incomplete, so it must not permit a change.
   if (asker.signal.aborted) throw aborted();
   if (hasSkippedAll(report)) {
     const text = `None of ${skipped} calls could be replayed within the limits: use "stet replay"`;

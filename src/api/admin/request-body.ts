@@ -17,8 +17,8 @@ export interface RawBody {
 /**
  * Parses and validates a JSON body.
  *
- * @param look is shown the JSON before the route's shape drops unknown members; it may throw
- * @throws AdminError when it is not JSON or not of the route's shape
+ * @param look receives the JSON before the route's schema drops unknown fields, and may throw
+ * @throws AdminError if the body is not JSON or does not match the route's schema
  */
 export async function parseBody(
   route: Route,
@@ -35,8 +35,8 @@ export async function parseBody(
 }
 
 /**
- * The members of a body that its route does not take. Of a form or the like, only that for a dry
- * run.
+ * Parses a body that was sent to a route without one, to detect a stray dry-run flag. From a body
+ * that is not JSON, such as a form, it extracts only that flag.
  */
 export function parseUnwanted(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;
@@ -60,7 +60,7 @@ async function parse(route: Route, raw: RawBody, look: (json: unknown) => void):
   const json = await parseJson(raw, route);
   look(json);
   const parsed = route.body.safeParse(json, { error: describeIssue });
-  // Restate's routes ignore all members that they do not know.
+  // Restate's routes ignore unknown fields, so only Stet's own routes check for misspellings.
   const isOurs = route.path.startsWith("/stet/");
   const detail = parsed.success
     ? isOurs && findMisspelledMember(route.body, json)
@@ -83,7 +83,7 @@ export function parseQuery(route: Route, search: URLSearchParams): unknown {
   );
 }
 
-/** A whole number of a query string. */
+/** Returns the schema of an integer parameter in a query string. */
 export function queryNumber(min = 0) {
   return z.coerce.number().int().min(min);
 }
@@ -95,7 +95,7 @@ export function queryBoolean(): z.ZodType<boolean | undefined> {
     .optional();
 }
 
-/** True for JSON, and types that are written in it. */
+/** True for `application/json` and the `+json` media types. */
 export function isJson(contentType: string | undefined): boolean {
   const essence = contentType?.split(";", 1)[0]?.trim().toLowerCase() ?? "";
   return essence === "application/json" || /^application\/[^;]*\+json$/.test(essence);

@@ -1,4 +1,4 @@
-/** What several routes tell the audit log. */
+/** Audit log details that several routes share. */
 
 import { HIDDEN } from "#base/secret";
 import { parseFilter, printWord, type Term } from "#core/filter-words/index";
@@ -6,10 +6,14 @@ import { readDeploymentAddress, readFunctionArn } from "#runtime/schema/index";
 import { type AuditFacts, withoutCredentials } from "#security/audit/facts";
 import type { ConnectionFields } from "./deployment-request.ts";
 
-/** Where the node sends requests, and with them journals; of headers only the names. */
+/**
+ * Returns the audit details of a deployment's connection: the address that will receive requests
+ * and journals, and only the names of the headers.
+ */
 export function connectionFacts(fields: ConnectionFields): AuditFacts {
   const { uri, arn } = fields;
-  // Read as for the request itself, so that no spelling leads elsewhere than the entry says.
+  // Parse the address as the request does, so that the audit entry names the real destination
+  // however it is spelled.
   const read = typeof uri === "string" ? readDeploymentAddress(uri) : readFunctionArn(arn ?? "");
   return {
     to: read.ok ? placeOf(read.address.uri) : undefined,
@@ -18,12 +22,15 @@ export function connectionFacts(fields: ConnectionFields): AuditFacts {
   };
 }
 
-/** The stored address of a deployment without its query, which may hold a key. */
+/** Returns a deployment's stored address without its query string, which may contain a key. */
 export function placeOf(uri: string | undefined): string | undefined {
   return uri?.split("?", 1)[0];
 }
 
-/** Where the node sends events and changes, and its credentials; of the rest only the names. */
+/**
+ * Returns the audit details of a Kafka configuration: the brokers that receive events and changes,
+ * the token endpoint that receives credentials, and only the names of the properties.
+ */
 export function kafkaFacts(properties: Readonly<Record<string, string>>): AuditFacts {
   const brokers = ["bootstrap.servers", "metadata.broker.list"].flatMap(
     (name) => properties[name]?.split(",") ?? [],
@@ -35,10 +42,16 @@ export function kafkaFacts(properties: Readonly<Record<string, string>>): AuditF
   };
 }
 
-/** Fields whose values are names, which Stet stores unencrypted anyway. */
+/**
+ * Filter fields whose values are safe to log, because they are names that Stet stores unencrypted
+ * anyway.
+ */
 const NAMING = new Set(["service", "handler", "key", "scope", "id", "step", "deployment", "by"]);
 
-/** Filter words, with `?` for what they look for in payloads and errors. */
+/**
+ * Formats a filter for the audit log. Values that are searched for in payloads and errors are
+ * replaced by `?`.
+ */
 export function printFilter(show: string | undefined): string | undefined {
   const parsed = parseFilter(show ?? "");
   if (!parsed.ok) return undefined;

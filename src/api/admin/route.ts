@@ -10,10 +10,10 @@ import type { BodySize } from "./body-size.ts";
 /** Methods of admin routes. HEAD is served wherever GET is. */
 export type RouteMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
-/** Admin API version of the path prefix; without one, the newest. */
+/** The admin API version in the path prefix. A path without a prefix uses the newest version. */
 export type ApiVersion = 2 | 3 | 4 | 5;
 
-/** What a route's handler gets: validated, with defaults applied. */
+/** The request that a route's handler receives, validated and with defaults applied. */
 export interface RouteRequest<Query, Body> {
   /** Decoded path parameters; routes that take ids parse them. */
   readonly params: Readonly<Record<string, string>>;
@@ -24,7 +24,7 @@ export interface RouteRequest<Query, Body> {
   readonly accept: string | undefined;
   /** The id of the last event that the client received before its stream was cut. */
   readonly lastEventId: string | undefined;
-  /** The ETags of the answers that the client has. */
+  /** The ETags of the responses that the client has cached. */
   readonly ifNoneMatch: string | undefined;
   readonly userAgent: string | undefined;
   /** The headers that identify the client. The authorizer has checked them already. */
@@ -32,7 +32,7 @@ export interface RouteRequest<Query, Body> {
   readonly identity: Proven;
   /** The port of the connection, and the client's address. */
   readonly connection: ConnectionFacts;
-  /** Aborted when the client leaves before the answer has begun. */
+  /** Aborted when the client disconnects before the response has begun. */
   readonly signal: AbortSignal;
 }
 
@@ -40,26 +40,30 @@ export interface RouteReply {
   readonly status: number;
   /** Encoded as JSON; undefined sends no body. */
   readonly json?: unknown;
-  /** A complete body of whatever type, instead of `json`. */
+  /** A complete body of any content type, instead of `json`. */
   readonly bytes?: Uint8Array;
-  /** An encoded body that is sent as it comes, instead of `json`. */
+  /** An encoded body that is streamed, instead of `json`. */
   readonly stream?: ReplyStream;
   readonly headers?: Readonly<Record<string, string>>;
-  /** What the browser has to keep. */
+  /** Values for `set-cookie` headers. */
   readonly cookies?: readonly string[];
-  /** For the audit log, what only the handler knows: who has signed in, or why nobody has. */
+  /**
+   * Audit details that only the handler has, such as the identity that signed in, or the reason why
+   * a sign-in failed.
+   */
   readonly recorded?: Pick<AuditEnd, "identity" | "error"> & { readonly facts?: AuditFacts };
 }
 
 /**
- * What the audit log says of a request, besides who has sent it and how it ended. The target of an
- * entry always begins with the parameters of the path.
+ * Selects what the audit log records about a request, besides its sender and outcome. The target of
+ * an entry always begins with the path parameters.
  *
- * - `"path"`: no more than that.
- * - A function: the facts that it picks, before the handler runs.
+ * - `"path"`: only the path parameters.
+ * - A function: the details that it returns. It runs before the handler.
  * - `"nothing"`: no entry unless the request is refused. Only for routes that show no payloads and
  *   change nothing.
- * - `"identity"`: the same, and an entry if the reply names who has signed in or out.
+ * - `"identity"`: like `"nothing"`, but with an entry if the reply names an identity that has
+ *   signed in or out.
  */
 type Records<Needs extends Access, Request, Services> = Needs extends "read"
   ? "nothing" | "identity"
@@ -67,7 +71,7 @@ type Records<Needs extends Access, Request, Services> = Needs extends "read"
 
 type SizeFor<Needs extends Access> = Needs extends "change" ? BodySize : "small" | "text";
 
-/** The member that asks a route for its dry run. */
+/** The body field or query parameter that selects a route's dry run. */
 interface DryRun {
   readonly in: "body" | "query";
   readonly as: "dry_run" | "isDryRun";
@@ -77,18 +81,20 @@ interface DryRun {
 export interface ReplyStream {
   readonly contentType: string;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** The whole body, if it is ready. The server then sends it at once. */
+  /** The complete body, if it is already available. The server then sends it in one piece. */
   readonly whole?: Uint8Array;
   /** Frees the memory of a chunk that has been sent. */
   readonly release?: (chunk: Uint8Array) => void;
 }
 
-/** A route as data: routing, validation and the API description come from it. */
+/**
+ * A route's declaration, from which routing, validation and the OpenAPI description are derived.
+ */
 export interface Route<Services = AllServices> {
   readonly method: RouteMethod;
-  /** With `{name}` for parameters, each a whole segment. */
+  /** The path, with `{name}` for parameters. Each parameter is a whole segment. */
   readonly path: string;
-  /** The last parameter takes all segments that are left. */
+  /** If true, the last parameter takes all remaining segments. */
   readonly takesRest?: boolean;
   readonly operation: Operation;
   readonly tag: string;
@@ -108,7 +114,7 @@ export interface Route<Services = AllServices> {
   ) => RouteReply | Promise<RouteReply>;
 }
 
-/** A route before its types are erased. */
+/** A route with typed query and body, as a feature declares it. `routeWith` erases the types. */
 export interface RouteDefinition<
   Query extends z.ZodType,
   Body extends z.ZodType,
@@ -128,23 +134,35 @@ export interface RouteDefinition<
   readonly tag: string;
   readonly query?: Query;
   readonly body?: Body;
-  /** Where a payload is in the body, which stays `JsonText`: a path as of `parseJsonAround`. */
+  /**
+   * The path of a payload in the body that is kept as `JsonText`, in the form that
+   * `parseJsonAround` takes.
+   */
   readonly keeps?: readonly string[];
-  /** `bytes`: the body as it comes, of whatever type; without `body`. */
+  /** With `bytes`, the handler gets the raw body of any content type, and `body` is left out. */
   readonly takes?: Takes;
-  /** `small` if left out. Routes that readers or strangers may use parse no large structures. */
+  /**
+   * Defaults to `small`. Routes that read-only or unauthenticated clients may use cannot accept
+   * large structures.
+   */
   readonly bodySize?: SizeFor<NoInfer<Needs>>;
-  /** A request that asks for a dry run in any other way, or of a route without one, is refused. */
+  /**
+   * The flag that selects a dry run. A request that spells the flag differently, or sends it to a
+   * route without a dry run, is refused.
+   */
   readonly dryRun?: DryRun | undefined;
   readonly records: Records<
     NoInfer<Needs>,
     RouteRequest<z.output<Query>, z.output<Body>>,
     Services
   >;
-  /** How a body is refused that does not fit `body`; as the original does it for the route. */
+  /**
+   * The form of the error for a body that does not match `body`. It follows Restate's behavior for
+   * the route.
+   */
   readonly refusesBodyIn?: "json" | "text";
   readonly replies: Readonly<Record<number, string>>;
-  /** Statuses of its errors, for the description. */
+  /** The route's error statuses, for the OpenAPI description. */
   readonly errors?: readonly number[];
   readonly handle: (
     request: RouteRequest<z.output<Query>, Takes extends "bytes" ? Uint8Array : z.output<Body>>,
@@ -185,7 +203,8 @@ export function routeWith<Services>() {
     records: definition.records as Route<Services>["records"],
     refusesBodyIn: definition.refusesBodyIn ?? "text",
     errors: definition.errors ?? [],
-    // The server validates with `query` and `body` before it calls, so that the types hold.
+    // The cast is safe, because the server validates the request with `query` and `body` before it
+    // calls the handler.
     handle: definition.handle as Route<Services>["handle"],
   });
 }

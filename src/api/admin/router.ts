@@ -107,7 +107,8 @@ function decodeSegment(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {
-    // Nothing has such a name, so that the route answers that it does not exist.
+    // Keep a malformed segment unchanged. No resource has such a name, so the route responds that
+    // it does not exist.
     return segment;
   }
 }

@@ -29,7 +29,7 @@ const SERVICE_TYPES = {
 const HANDLER_TYPES = { exclusive: "Exclusive", shared: "Shared", workflow: "Workflow" } as const;
 const ON_MAX_ATTEMPTS = { pause: "Pause", kill: "Kill" } as const;
 
-/** Prints a service revision with its effective options. */
+/** Builds the response body for a service revision, with its effective options. */
 export function serviceBody(
   revision: ServiceRevision,
   snapshot: SchemaSnapshot,
@@ -67,7 +67,9 @@ export function serviceBody(
   };
 }
 
-/** Prints a handler with the options that are set on itself. */
+/**
+ * Builds the response body for a handler, with only the options that are set on the handler itself.
+ */
 export function handlerBody(
   revision: ServiceRevision,
   handler: StoredHandler,
@@ -94,7 +96,8 @@ export function handlerBody(
     input_json_schema: schemaOf(handler.input),
     output_json_schema: schemaOf(handler.output),
     retry_policy: retryBody(options.retryPolicy),
-    // A limit on the completion of a workflow shows on the service, as in the original.
+    // As in Restate, a clamped workflow completion retention is reported on the service, not the
+    // handler.
     info: infoOf({ ...options, workflowCompletionRetentionMs: undefined }, revision, {
       maxima,
       subject: "handler",
@@ -107,7 +110,7 @@ function preloadBody(preload: ReturnType<typeof statePreloadOf>): unknown {
   return preload === "all" ? "All" : { Partial: preload };
 }
 
-/** A schema says nothing about a payload that has no content type. */
+/** Returns a payload's JSON schema. A payload without a content type has no meaningful schema. */
 function schemaOf(payload: ManifestInput | ManifestOutput | undefined): unknown {
   return payload?.contentType === undefined ? undefined : payload.jsonSchema;
 }
@@ -123,7 +126,7 @@ function retryBody(policy: ManifestRetryPolicy | undefined): Readonly<Record<str
   };
 }
 
-/** What an operator should know about options that do not take effect as written. */
+/** Returns notes for operators about options that do not take effect as configured. */
 function infoOf(
   options: ManifestOptions,
   { deployment }: ServiceRevision,
@@ -150,7 +153,7 @@ function infoOf(
   return info.length === 0 ? undefined : info;
 }
 
-/** The options that a service would have if there were no limits. */
+/** Returns a service's options before they are clamped to the server's maxima. */
 function wantedOptions({ service }: ServiceRevision, defaults: SetOptions): ManifestOptions {
   const { options, handlers, type } = service;
   const run = handlers.findLast(
@@ -173,7 +176,7 @@ function settingsBody(
   return Object.fromEntries(body);
 }
 
-/** A value as the API has it. */
+/** Converts a setting's value to its form in the API. */
 export function printSetting(
   { type }: Pick<(typeof SERVICE_SETTINGS)[number], "type">,
   value: SettingValue,

@@ -1,6 +1,6 @@
 import type { z } from "zod";
 
-/** Words of the original for what a field should be, by name of the validator's type. */
+/** Maps the validator's type names to Restate's wording for the expected type. */
 const EXPECTED: Readonly<Record<string, string>> = {
   array: "a sequence",
   boolean: "a boolean",
@@ -11,10 +11,10 @@ const EXPECTED: Readonly<Record<string, string>> = {
   string: "a string",
 };
 
-/** Messages are cut at this length anyway. */
+/** The maximum length of a quoted string. Error messages are truncated to this length anyway. */
 const QUOTED_LENGTH_MAX = 8 * 1024;
 
-/** Prints a value of a request as the original names it in its messages. */
+/** Describes a value from a request in the wording of Restate's error messages. */
 export function describeValue(value: unknown): string {
   if (value === null) return "null";
   if (Array.isArray(value)) return "sequence";
@@ -31,18 +31,21 @@ export function describeValue(value: unknown): string {
 }
 
 export function wrongType(value: unknown, expected: string): string | undefined {
-  // An absent field is reported by name, where the path is known.
+  // Leave a missing field to `describeProblem`, which has its path and reports it by name.
   if (value === undefined) return undefined;
   return `invalid type: ${describeValue(value)}, expected ${expected}`;
 }
 
-/** Message of an issue that no schema words itself; for the `error` option of the validator. */
+/**
+ * Returns the default message for a validation issue. It is passed as the validator's `error`
+ * option.
+ */
 export function describeIssue(issue: z.core.$ZodRawIssue): string | undefined {
   if (issue.code !== "invalid_type") return undefined;
   return wrongType(issue.input, EXPECTED[issue.expected] ?? issue.expected);
 }
 
-/** Says where a value does not fit, and why. */
+/** Describes the first validation issue, with the path of the invalid field. */
 export function describeProblem(error: z.ZodError): string {
   const issue = error.issues[0];
   if (issue === undefined) return "invalid value";

@@ -1,4 +1,4 @@
-/** Answers `stet contracts` on the node port. */
+/** Handles the requests of `stet contracts` on the node port. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
 import type { NodeCalls } from "#cluster";
@@ -6,10 +6,10 @@ import { ServerError } from "#core/errors/index";
 import type { ContractService } from "./contract-service.ts";
 import type { ContractRequest } from "./read-contract.ts";
 
-/** What `stet contracts` sends. Any field may be missing. */
+/** A request from `stet contracts`. Any field may be missing. */
 type Command = Partial<
   Omit<ContractRequest, "descriptorSet"> & {
-    /** In base64. */
+    /** The descriptor set, in base64. */
     readonly descriptorSet: string;
     readonly isDryRun: boolean;
   }

@@ -7,27 +7,32 @@ export const CONTRACTS_DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 
 const FORMAT_VERSION = 1;
 
-/** The messages of a service, as they are kept. */
+/** The stored form of a contract, which defines the protobuf messages of a service. */
 export interface StoredContract {
   /** Name under which the service is registered. */
   readonly service: string;
-  /** Full name of the protobuf service that stands for it. */
+  /** Full name of the protobuf service that gRPC clients call to reach the service. */
   readonly protobufService: string;
-  /** Counts from one with every replacement. */
+  /** Starts at 1, and increases with every replacement. */
   readonly revision: number;
   readonly updatedAtMs: number;
-  /** By method: the field that holds the key, as a path of names in the `.proto` file. */
+  /**
+   * For each method, the request field that holds the key, as a path of names in the `.proto` file.
+   */
   readonly keys: Readonly<Record<string, string>>;
-  /** Of these, what was said when the contract was set; it holds for the next one as well. */
+  /**
+   * The key fields that were given explicitly when the contract was set. They carry over to its
+   * next revision.
+   */
   readonly keySettings: readonly string[];
-  /** A `FileDescriptorSet` in base64, with what the service needs and nothing else. */
+  /** A `FileDescriptorSet` in base64, reduced to the files that the service needs. */
   readonly descriptorSet: string;
 }
 
-/** All contracts, in the order of their services. Never changed in place. */
+/** All contracts, sorted by service name. The list is never changed in place. */
 export type ContractsDocument = readonly StoredContract[];
 
-/** What is stored, with what only a newer build knows. */
+/** The stored document. It also keeps any fields that only a newer version knows. */
 export interface StoredContracts {
   readonly contracts: ContractsDocument;
 }

@@ -1,4 +1,7 @@
-/** Which files of a descriptor set a service needs, and of these no more than it needs. */
+/**
+ * Selects the files of a descriptor set that a service needs, and strips the parts that it does not
+ * need.
+ */
 import {
   create,
   createFileRegistry,
@@ -20,16 +23,22 @@ import {
 import { ServerError } from "#core/errors/index";
 import { type RawFile, withImports } from "./raw-files.ts";
 
-/** Options that users add to fields, methods and others: nothing that a message consists of. */
+/**
+ * Matches the types that custom options extend. Such extensions are no part of any user message.
+ */
 const OPTIONS = /^\.?google\.protobuf\.\w+Options$/;
 
-/** Where the message that holds anything is: in the second one, the gRPC loader of Node has it. */
+/** Files that declare `google.protobuf.Any`. Node's gRPC loader uses the second name. */
 const ANY_FILES: ReadonlySet<string> = new Set([
   "google/protobuf/any.proto",
   "google_protobuf.proto",
 ]);
 
-/** Types of a set, by name. @throws ServerError `CONTRACT_INVALID` if they do not fit together */
+/**
+ * Builds a registry of the types in a descriptor set.
+ *
+ * @throws ServerError `CONTRACT_INVALID` if the types are inconsistent
+ */
 export function registryOf(set: FileDescriptorSet): FileRegistry {
   for (const { messageType } of set.file) messageType.forEach(nameFields);
   try {
@@ -40,7 +49,10 @@ export function registryOf(set: FileDescriptorSet): FileRegistry {
   }
 }
 
-/** Some compilers leave out the names that fields have in JSON: they follow from the others. */
+/**
+ * Fills in the JSON names of fields, which some compilers leave out because they follow from the
+ * field names.
+ */
 function nameFields({ field, nestedType }: DescriptorProto): void {
   for (const each of field) {
     if (each.jsonName === "") each.jsonName = protoCamelCase(each.name);
@@ -48,7 +60,11 @@ function nameFields({ field, nestedType }: DescriptorProto): void {
   nestedType.forEach(nameFields);
 }
 
-/** Decodes files, those first that others import. @throws ServerError `CONTRACT_INVALID` */
+/**
+ * Decodes files, which must be ordered with imports first.
+ *
+ * @throws ServerError `CONTRACT_INVALID`
+ */
 export function readFiles(files: readonly RawFile[]): FileDescriptorSet {
   try {
     const file = files.map(({ bytes }) => fromBinary(FileDescriptorProtoSchema, bytes));
@@ -60,8 +76,8 @@ export function readFiles(files: readonly RawFile[]): FileDescriptorSet {
 }
 
 /**
- * A file with what it imports. A message that holds anything may hold what no file imports: then it
- * is all files.
+ * Decodes a file and its imports. If these include `Any`, decodes all files, since an `Any` may
+ * hold a type that no file imports.
  *
  * @throws ServerError `CONTRACT_INVALID` if imported files are missing
  */
@@ -78,7 +94,7 @@ function filesWithImports(all: readonly RawFile[], starts: readonly RawFile[]): 
   throw new ServerError("CONTRACT_INVALID", `${text} with --include_imports`);
 }
 
-/** The files that a service cannot do without, as a `FileDescriptorSet`. */
+/** Encodes the files that a service needs as a `FileDescriptorSet`. */
 export function encodeNeededFiles(registry: FileRegistry, service: DescService): Uint8Array {
   const needed = findNeeded(registry, service.file);
   // In the order of the registry, in which imported files come first.
@@ -106,7 +122,7 @@ function findNeeded(registry: FileRegistry, start: DescFile): ReadonlySet<DescFi
   return needed;
 }
 
-/** Those that could be in a message that holds anything. */
+/** Returns the files with messages that an `Any` could hold. */
 function filesWithMessages({ files }: FileRegistry): DescFile[] {
   return [...files].filter(({ messages, proto }) => {
     return messages.length > 0 && proto.name !== "google/protobuf/descriptor.proto";
@@ -127,7 +143,7 @@ function filesThatExtend(registry: FileRegistry, needed: ReadonlySet<DescFile>):
   );
 }
 
-/** Files with the types that a file mentions. */
+/** Returns the files that declare the types that a file refers to. */
 function referencesOf(file: DescFile): ReadonlySet<DescFile> {
   const found = new Set<DescFile>();
   const addFields = ({ fields }: Pick<DescMessage, "fields">): void => {
@@ -150,7 +166,7 @@ function referencesOf(file: DescFile): ReadonlySet<DescFile> {
   return found;
 }
 
-/** A file without options that others have defined. */
+/** Returns a copy of a file without custom options, and with the given imports. */
 function reduced(file: FileDescriptorProto, dependency: string[]): FileDescriptorProto {
   const bytes = toBinary(FileDescriptorProtoSchema, file);
   const plain = fromBinary(FileDescriptorProtoSchema, bytes, { readUnknownFields: false });

@@ -5,14 +5,16 @@ import type { Logger } from "#base/logger";
 import { findErrorDefinition, type ServerError } from "#core/errors/index";
 import type { ContractService } from "./index.ts";
 
-/** Names of descriptor sets; what is before the dot is the name of the service. */
+/**
+ * Matches the file name of a descriptor set. The part before the extension is the name of the
+ * service.
+ */
 const FILE_NAME = /^([^.].*)\.(?:binpb|pb|desc|protoset)$/;
-/** Between two looks. Watching would miss changes in folders of the network or mounted ones. */
+/** Polling interval. A file watcher would miss changes in network folders and mounted volumes. */
 const LOOK_INTERVAL_MS = 2_000;
-/** Larger files are no descriptor sets of one service. */
+/** Maximum file size. The descriptor set of one service is never larger. */
 const FILE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** What following a folder takes. */
 export interface ContractFolderOptions {
   readonly path: string;
   readonly contracts: Pick<ContractService, "set">;
@@ -21,18 +23,19 @@ export interface ContractFolderOptions {
 }
 
 /**
- * A folder with a descriptor set for each service. Each is set at the start and when it changes;
- * a file that is gone removes nothing, since another node may still have it.
+ * Polls a folder that has a descriptor set for each service, and sets each contract at startup and
+ * when its file changes. Deleting a file removes no contract, since another node may still have the
+ * file.
  */
 export class ContractFolder {
   readonly #options: ContractFolderOptions;
-  /** Size and time of each file that was dealt with, by name. */
+  /** Size, modification time and inode of each processed file, by name. */
   readonly #seen = new Map<string, string>();
   #timer: ScheduledCall | undefined;
   #isClosed = false;
   #problem = "";
 
-  /** Looks at once, and from then on again and again. */
+  /** Scans the folder immediately, and then periodically. */
   constructor(options: ContractFolderOptions) {
     this.#options = options;
     void this.#look();
@@ -45,7 +48,8 @@ export class ContractFolder {
 
   async #look(): Promise<void> {
     const { path, logger, scheduler } = this.#options;
-    // It may be mounted later, or the metadata may have no leader: said once, and tried again.
+    // The folder may be mounted later, or the metadata may have no leader. Log each problem once,
+    // and retry.
     const error = await this.#lookAtAll().catch((failure: Error) => failure);
     const problem = error?.message ?? "";
     if (error !== undefined && problem !== this.#problem) {
@@ -56,7 +60,10 @@ export class ContractFolder {
     this.#timer = scheduler.after(LOOK_INTERVAL_MS, () => void this.#look());
   }
 
-  /** Resolves with what is wrong with a file; the others are read all the same. */
+  /**
+   * Scans all files. Resolves with the first file system error, but still reads the remaining
+   * files.
+   */
   async #lookAtAll(): Promise<Error | undefined> {
     let problem: Error | undefined;
     for (const name of (await readdir(this.#options.path)).sort()) {

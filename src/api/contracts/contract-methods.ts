@@ -1,4 +1,7 @@
-/** The messages of a contract as calls use them: protobuf outside, proto3 JSON for handlers. */
+/**
+ * Converts the messages of a contract during calls, between protobuf for clients and proto3 JSON
+ * for handlers.
+ */
 import {
   type DescMessage,
   type DescMethod,
@@ -22,17 +25,20 @@ import { MessageJson } from "./message-json.ts";
 import { requireModestSize } from "./message-size.ts";
 import { withPlainMasks } from "./plain-masks.ts";
 
-/** How a client writes its messages, and what the handler takes or gives. */
+/** The encodings that the client and the handler use for a message. */
 export interface MessageForms {
   /** The client writes messages as JSON. */
   readonly isJson: boolean;
-  /** The handler has the messages as protobuf, since it declares to have no JSON. */
+  /**
+   * The handler takes or returns the message as protobuf, because it declares a content type other
+   * than JSON.
+   */
   readonly isBinaryInside: boolean;
 }
 
 export interface ReadRequest {
   readonly payload: Uint8Array;
-  /** The key that a field holds; undefined if none does. */
+  /** The key from the message's key field, or undefined if there is none. */
   readonly key: string | undefined;
 }
 
@@ -79,24 +85,24 @@ interface MethodParts {
   readonly key: string | undefined;
 }
 
-/** One method, and how its messages become JSON and back. */
+/** One method of a contract. Converts its messages to JSON and back. */
 export class ContractMethod {
   readonly name: string;
   readonly isStreaming: boolean;
-  /** False for messages that can say nothing, such as `google.protobuf.Empty`. */
+  /** False if the input message has no fields, as with `google.protobuf.Empty`. */
   readonly hasInput: boolean;
   readonly inputType: string;
   readonly outputType: string;
-  /** The field that holds the key, as in the `.proto` file. */
+  /** Path of the field that holds the key, with the names of the `.proto` file. */
   readonly key: string | undefined;
   readonly messages: HandlerMessages;
   readonly #input: DescMessage;
   readonly #output: DescMessage;
-  /** Names in JSON on the way to the key. */
+  /** Path of the key field, with JSON names. */
   readonly #keyPath: readonly string[];
   readonly #json: MessageJson;
 
-  /** @param form the same method with the types that `json` knows */
+  /** @param form the same method, with its types from the registry that `json` uses */
   constructor({ name, input, output, methodKind }: DescMethod, { form, json, key }: MethodParts) {
     this.name = name;
     this.isStreaming = methodKind !== "unary";
@@ -115,12 +121,13 @@ export class ContractMethod {
     this.#keyPath = path.map(({ jsonName }) => jsonName);
   }
 
-  /** @throws Error if it is no such message */
+  /** @throws Error if the bytes are not a valid input message */
   readRequest(received: Uint8Array, { isJson, isBinaryInside }: MessageForms): ReadRequest {
     const message = isJson
       ? this.#json.read(this.#input, received)
       : this.#decode(this.#input, received);
-    // A field that is there with its default value is told: handlers need not know defaults.
+    // The JSON includes fields that have their default value, so handlers need not know the
+    // defaults.
     const isJsonNeeded = !isBinaryInside || this.#keyPath.length > 0;
     const json = isJsonNeeded ? this.#json.print(this.#input, message) : null;
     const key = this.#keyOf(json);

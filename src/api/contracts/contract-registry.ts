@@ -18,7 +18,10 @@ import { findHandlerName, plainName } from "./handler-name.ts";
 /** The code that reads protobuf. A node loads it with its first contract. */
 let library: typeof import("./contract-methods.ts") | undefined;
 
-/** Templates read a contract without waiting, so the library is there before any contract is. */
+/**
+ * Loads the protobuf module. Templates read contracts synchronously, so it must be loaded before
+ * any contract exists.
+ */
 export async function loadLibrary(): Promise<void> {
   library ??= await import("./contract-methods.ts");
 }
@@ -27,6 +30,7 @@ function whenReadable<Value>({ contracts }: StoredContracts, value: Value): Valu
   return library !== undefined || contracts.length === 0 ? value : loadLibrary().then(() => value);
 }
 
+/** A stored contract, whose descriptors are parsed on first use. */
 export class Contract implements ServiceContract {
   readonly stored: StoredContract;
   #methods: ContractMethods | undefined;
@@ -53,10 +57,10 @@ export class Contract implements ServiceContract {
 }
 
 export interface ContractRegistryOptions {
-  /** `Metadata` of `#cluster`. */
+  /** The cluster's `Metadata` store. */
   readonly documents: DocumentStore;
   readonly logger: Logger;
-  /** Gets the contracts by the names of their services, at the start and after each change. */
+  /** Receives the contracts by service name, at startup and after each change. */
   readonly onChange?: (contracts: ReadonlyMap<string, Contract>) => void;
 }
 
@@ -93,12 +97,12 @@ export class ContractRegistry {
     return registry;
   }
 
-  /** The contract that a protobuf service belongs to, by the full name of that. */
+  /** Returns the contract of a protobuf service, given that service's full name. */
   find(protobufService: string): Contract | undefined {
     return this.#contracts.get(protobufService);
   }
 
-  /** All contracts, in the order of their services. */
+  /** Returns all contracts, sorted by service name. */
   all(): readonly Contract[] {
     return [...this.#contracts.values()];
   }
@@ -125,7 +129,7 @@ export class ContractRegistry {
     this.#document.close();
   }
 
-  /** Contracts that are as they were keep what has been made of them. */
+  /** Unchanged contracts keep their `Contract` object, and with it their parsed descriptors. */
   #install(contracts: ContractsDocument): void {
     const before = this.#contracts;
     this.#contracts = new Map(

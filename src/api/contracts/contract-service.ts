@@ -1,6 +1,5 @@
 /**
- * What can be done with contracts, the same for all that ask: the admin API, a command, or a
- * folder.
+ * Sets, shows and removes contracts, on behalf of the admin API, the CLI and the contract folder.
  */
 
 import type { Clock } from "#base/clock";
@@ -12,7 +11,7 @@ import { Contract, type ContractRegistry, loadLibrary } from "./contract-registr
 import { findHandlerName } from "./handler-name.ts";
 import type { ContractRequest } from "./read-contract.ts";
 
-/** Packages of services that the server has itself. */
+/** Protobuf packages of the server's built-in services. */
 const RESERVED = /^(stet\.|grpc\.(health|reflection)\.|dev\.restate\.)/;
 
 export class ContractService {
@@ -31,7 +30,7 @@ export class ContractService {
   }
 
   /**
-   * Gives a service a contract, or another one. One that says the same as before changes nothing.
+   * Sets or replaces the contract of a service. Setting an identical contract changes nothing.
    *
    * @throws ServerError `CONTRACT_INVALID`, `CONTRACT_INCOMPATIBLE`, `REGISTRY_FULL`
    */
@@ -62,7 +61,11 @@ export class ContractService {
     return this.#contracts.all().map((contract) => this.#report(contract));
   }
 
-  /** Clients of its protobuf service find nothing from then on. @throws `CONTRACT_NOT_FOUND` */
+  /**
+   * Removes a contract, after which clients can no longer call its protobuf service.
+   *
+   * @throws ServerError `CONTRACT_NOT_FOUND`
+   */
   remove(service: string): Promise<void> {
     return this.#contracts.change((contracts) => {
       const rest = contracts.filter((contract) => contract.service !== service);
@@ -103,7 +106,7 @@ export class ContractService {
 
 interface ServiceFacts {
   readonly service: string;
-  /** It has an instance for each key. */
+  /** The service has one instance per key. */
   readonly isKeyed: boolean;
   readonly handlers: readonly string[];
 }

@@ -1,4 +1,4 @@
-/** Files of contracts, as reflection hands them out. */
+/** Serves the files of contracts for gRPC reflection. */
 import { type DescFile, type FileRegistry, toBinary } from "@bufbuild/protobuf";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
@@ -11,15 +11,16 @@ export class DescribedFiles {
     this.#registry = registry;
   }
 
-  /** A serialized `FileDescriptorProto`. */
+  /** Returns a file as a serialized `FileDescriptorProto`. */
   byName(name: string): Uint8Array | undefined {
     const file = this.#registry.getFile(name);
     return file === undefined ? undefined : encode(file);
   }
 
   /**
-   * The file of a service, message, method, field or value, with what it imports: another contract
-   * may have files of these names that say something else.
+   * Returns the file that declares a service, message, method, field or value, together with its
+   * imports. The imports are included because another contract may have different files with the
+   * same names.
    */
   bySymbol(symbol: string): readonly Uint8Array[] | undefined {
     const start = this.#fileOf(symbol);

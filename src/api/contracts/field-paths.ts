@@ -19,15 +19,18 @@ interface Position {
   readonly message?: DescMessage | undefined;
   readonly enum?: DescEnum | undefined;
   readonly scalar?: ScalarType | undefined;
-  /** The value is a list or a map of that type. */
+  /** Set if the value is a list or a map of the type above. */
   readonly container?: "list" | "map" | undefined;
   readonly hasPresence: boolean;
 }
 
-/** From a step that the message lacks, the path stays as written: JSON callers may send more. */
+/**
+ * Resolves a path in a message type. From the first step that the message lacks, the path stays as
+ * written, since JSON callers may send additional fields.
+ */
 export function findContractPath(root: DescMessage, path: AboutPath["path"]): ContractPath {
   const steps: ContractPath["steps"][number][] = [...path];
-  // A request that is only a wrapper has no field around it that could be absent.
+  // A request that is itself a wrapper type has no enclosing field, so it cannot be absent.
   let at: Position = { message: root, hasPresence: !isWrapperDesc(root) };
   for (const [depth, step] of path.entries()) {
     const { container, message } = at;
@@ -53,7 +56,9 @@ export function findContractPath(root: DescMessage, path: AboutPath["path"]): Co
   return allowsAnything(at) ? { steps } : { steps, field: describe(at) };
 }
 
-/** The first is the name that handlers get, so it wins where names collide. */
+/**
+ * The accepted spellings of a field name. Handlers receive the first, so it wins if names collide.
+ */
 const SPELLINGS: readonly ((field: DescField) => string)[] = [
   ({ jsonName }) => jsonName,
   ({ name }) => name,

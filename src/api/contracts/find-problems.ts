@@ -1,4 +1,7 @@
-/** What of a new contract would break clients and handlers that know the one before. */
+/**
+ * Finds the changes in a new contract that would break clients and handlers of the previous
+ * contract.
+ */
 
 import {
   type DescEnum,
@@ -12,15 +15,16 @@ import {
 /** `LEGACY_REQUIRED`, of proto2. */
 const REQUIRED: DescField["presence"] = 3;
 
-/** A service with the fields of its methods that hold the key. */
+/** A protobuf service, and the key field of each of its methods. */
 export interface KeyedService {
   readonly service: DescService;
   readonly keys: Readonly<Record<string, string>>;
 }
 
 /**
- * Compares two contracts by what is sent, and by what handlers see. New methods, fields and values
- * are no problem; new names of messages are none either, since no client sends them.
+ * Compares two contracts by their wire format and by the JSON that handlers see. New methods,
+ * fields and values are compatible. So are renamed messages, since clients do not send message
+ * names.
  */
 export function findProblems(before: KeyedService, after: KeyedService): readonly string[] {
   const problems: string[] = [];
@@ -52,7 +56,7 @@ function compareMethods(before: DescMethod, after: DescMethod, problems: string[
   problems.push(`the method ${before.name} was ${kinds[0]}, and is ${kinds[1]}`);
 }
 
-/** Compares messages with all that they hold, each pair once. */
+/** Compares messages recursively, each pair only once. */
 class MessageComparison {
   readonly #problems: string[];
   readonly #compared = new Set<string>();
@@ -65,7 +69,7 @@ class MessageComparison {
     const pair = `${before.typeName} ${after.typeName}`;
     if (this.#compared.has(pair)) return;
     this.#compared.add(pair);
-    // Types of protobuf itself have forms of their own in JSON.
+    // Protobuf's well-known types have special JSON forms, so their names matter.
     const isOwn = [before, after].some(({ typeName }) => typeName.startsWith("google.protobuf."));
     if (isOwn && before.typeName !== after.typeName) {
       this.#problems.push(`${before.typeName} is ${after.typeName}`);
@@ -128,7 +132,10 @@ function nameOf(field: DescField): string {
   return `the field ${field.parent.typeName}.${field.name}`;
 }
 
-/** What a value is on the wire and in JSON; names of messages and enums are neither. */
+/**
+ * Returns a field's type as it affects the wire format and JSON. Names of messages and enums affect
+ * neither.
+ */
 function typeOf(field: DescField): string {
   const { scalar, message, enum: enumeration } = field;
   const key = field.fieldKind === "map" ? `${ScalarType[field.mapKey].toLowerCase()} to ` : "";

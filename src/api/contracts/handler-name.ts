@@ -1,6 +1,6 @@
 /**
- * The handler that a method stands for: the one of its name, however the language of the handlers
- * writes it. `GetOrder` stands for `GetOrder`, `getOrder` and `get_order`.
+ * Returns the handler that a method maps to: the handler with the same name in any naming
+ * convention. `GetOrder` maps to `GetOrder`, `getOrder` or `get_order`.
  */
 export function findHandlerName(handlers: readonly string[], method: string): string | undefined {
   if (handlers.includes(method)) return method;
@@ -9,7 +9,7 @@ export function findHandlerName(handlers: readonly string[], method: string): st
   return found.length === 1 ? found[0] : undefined;
 }
 
-/** The same text for all spellings of a name. */
+/** Normalises a name, so that all its spellings compare equal. */
 export function plainName(name: string): string {
   return name.replaceAll(/[_-]/g, "").toLowerCase();
 }

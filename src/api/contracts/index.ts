@@ -1,6 +1,7 @@
 /**
- * Contracts: what messages the methods of a service have for clients of gRPC. They are kept in one
- * document of the metadata; what reads protobuf is loaded when there is one, or one is set.
+ * Contracts define the protobuf messages of a service's methods for gRPC clients. They are stored
+ * in one metadata document. The code that reads protobuf is loaded only once a contract exists or
+ * is being set.
  */
 
 export type { ContractMethod, ContractMethods, MessageForms } from "./contract-methods.ts";

@@ -1,4 +1,4 @@
-/** Which field of a request holds the key of the object or workflow that is called. */
+/** Finds the request field that holds the key of the called object or workflow. */
 import {
   type DescExtension,
   type DescField,
@@ -12,9 +12,12 @@ import {
 import type { FieldOptions } from "@bufbuild/protobuf/wkt";
 import { ServerError } from "#core/errors/index";
 
-/** Option of fields in `proto/stet/options.proto`; users may have to give it another number. */
+/**
+ * The field option of `proto/stet/options.proto`. It is found by name, since users may have to give
+ * it another number.
+ */
 const KEY_OPTION = "stet.key";
-/** Messages within messages that are searched for the option. */
+/** Maximum depth of nested messages that are searched for the option. */
 const DEPTH_MAX = 10;
 const WRAPPED_KEY = /^google\.protobuf\.(String|U?Int(32|64))Value$/;
 const NO_KEYS: ReadonlySet<ScalarType> = new Set([
@@ -24,7 +27,7 @@ const NO_KEYS: ReadonlySet<ScalarType> = new Set([
   ScalarType.BYTES,
 ]);
 
-/** The fields that a path such as `order.id` names; undefined if it leads nowhere. */
+/** Returns the fields along a path such as `order.id`, or undefined if the path does not exist. */
 export function findFieldPath(
   message: DescMessage,
   path: string,
@@ -42,17 +45,20 @@ export function findFieldPath(
   return found;
 }
 
-/** What says where keys are. */
+/** The settings and options that determine the key fields. */
 export interface KeySource {
-  /** As `order_id`, for all methods that have it, or as `GetOrder:order.id`. */
+  /**
+   * Each is a path such as `order_id`, for all methods that have that field, or
+   * `GetOrder:order.id`, for one method.
+   */
   readonly settings: readonly string[];
-  /** They were made for the contract before: one that fits no method is left out. */
+  /** The settings come from the previous contract, so a setting that fits no method is ignored. */
   readonly isKept: boolean;
   readonly registry: FileRegistry;
 }
 
 /**
- * Finds the field of each method that has one: as it is set, else as the option says.
+ * Finds the key field of each method, from the settings or else from the `stet.key` option.
  *
  * @throws ServerError `CONTRACT_INVALID` for a setting that fits no method
  */
@@ -89,7 +95,7 @@ function readSetting(setting: string): KeySetting {
     : { method: first, path: second, text: `the name '${first}'` };
 }
 
-/** @throws ServerError `CONTRACT_INVALID` if no key can be there */
+/** @throws ServerError `CONTRACT_INVALID` if the field does not exist or cannot hold a key */
 function requireKeyPath(method: DescMethod, path: string): string {
   const fields = findFieldPath(method.input, path);
   const last = fields?.at(-1);
@@ -113,7 +119,10 @@ function findMarked(method: DescMethod, registry: FileRegistry): string | undefi
   return findMarkedField(method.input, option, 0);
 }
 
-/** A marked message has the marked field within. */
+/**
+ * Returns the path of the field with the key option. If that field is a message, the search
+ * continues inside it.
+ */
 function findMarkedField(
   message: DescMessage,
   option: DescExtension,

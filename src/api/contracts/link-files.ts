@@ -1,6 +1,7 @@
 /**
- * Descriptor sets as some tools write them, among them the gRPC loader of Node: without imports,
- * and with names of types as they stand in the source. Both follow from what is there.
+ * Repairs descriptor sets that have no imports and use relative type names, as some tools write
+ * them, including Node's gRPC loader. Both imports and full names can be derived from the
+ * declarations.
  */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
@@ -10,7 +11,7 @@ import {
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
 
-/** Adds imports to a set of which no file has any, and makes names of types whole. */
+/** Adds imports to a set in which no file has any, and makes type names fully qualified. */
 export function linkFiles(descriptorSet: Uint8Array): Uint8Array {
   const set = fromBinary(FileDescriptorSetSchema, descriptorSet);
   const homes = new Map<string, string>();
@@ -26,7 +27,7 @@ type Declaring = Pick<DescriptorProto, "enumType"> & {
   readonly nestedType?: readonly DescriptorProto[];
 };
 
-/** Notes in which file each type is. */
+/** Records the file that declares each type. */
 function declare(
   { enumType, messageType = [], nestedType = [] }: Declaring,
   scope: string,
@@ -57,14 +58,15 @@ function linkFile(file: FileDescriptorProto, homes: ReadonlyMap<string, string>)
   };
   const linkMessage = (message: DescriptorProto, outer: string): void => {
     const scope = within(outer, message.name);
-    // Extensions are there once more as fields, by their whole names.
+    // Drop the duplicates of extensions, which these tools also list as fields under their full
+    // names.
     message.field = message.field.filter(({ name }) => !name.includes("."));
     linkFields([...message.field, ...message.extension], scope);
     for (const nested of message.nestedType) linkMessage(nested, scope);
   };
   for (const message of file.messageType) linkMessage(message, file.package);
   linkFields(file.extension, file.package);
-  // Options of users come without their values.
+  // Drop custom options, since these tools omit their values.
   file.extension = file.extension.filter(({ extendee }) => !OPTIONS.test(extendee));
   for (const method of file.service.flatMap((service) => service.method)) {
     method.inputType = link(method.inputType, file.package);
@@ -73,7 +75,7 @@ function linkFile(file: FileDescriptorProto, homes: ReadonlyMap<string, string>)
   file.dependency.push(...imports);
 }
 
-/** A type is looked for where its name is used, and then ever further out. */
+/** Resolves a type name, starting in the scope that uses it and moving outwards. */
 function findType(
   name: string,
   scope: string,

@@ -1,4 +1,7 @@
-/** Messages as JSON and back, where the library alone would lose something or refuse it. */
+/**
+ * Converts messages to JSON and back, including the cases in which the protobuf library alone would
+ * lose or refuse data.
+ */
 import {
   create,
   createRegistry,
@@ -26,7 +29,7 @@ import { shortestFloat } from "#base/shortest-float";
 import { MaskNames } from "./plain-masks.ts";
 import { isPlain, type JsonChange, walkJson } from "./walk-json.ts";
 
-/** A message that holds anything may hold these, whether or not a file imports them. */
+/** An `Any` may hold these well-known types, whether or not a file imports them. */
 const KNOWN_TO_ALL = [
   file_google_protobuf_any,
   file_google_protobuf_duration,
@@ -43,7 +46,7 @@ export class MessageJson {
   readonly #printed: JsonChange;
   readonly #read: JsonChange;
 
-  /** @param registry types, with masks as `withPlainMasks` makes them */
+  /** @param registry the types, with field masks rewritten by `withPlainMasks` */
   constructor(registry: FileRegistry) {
     this.#types = createRegistry(...KNOWN_TO_ALL, registry);
     const masks = new MaskNames(registry);
@@ -51,7 +54,7 @@ export class MessageJson {
     this.#read = { value: readNumber, mask: (json) => masks.fromText(json) };
   }
 
-  /** The JSON of a message, for `printJson`. */
+  /** Returns a message as a JSON value, to be printed with `printJson`. */
   print(type: DescMessage, message: Message): JsonValue {
     const json = toJson(type, message, { alwaysEmitImplicit: true, registry: this.#types });
     if (isPlain(type)) return json;
@@ -59,9 +62,10 @@ export class MessageJson {
   }
 
   /**
-   * Nothing, and null, stand for the message without any field: a handler may return nothing.
+   * Parses a message from JSON. Empty input and null give an empty message, since a handler may
+   * return nothing.
    *
-   * @throws Error if it does not fit the message
+   * @throws Error if the JSON does not fit the message type
    */
   read(type: DescMessage, bytes: Uint8Array): Message {
     const text = decodeText(bytes);
@@ -78,12 +82,15 @@ export class MessageJson {
 
 function printNumber(json: JsonValue, scalar: ScalarType | undefined): JsonValue {
   if (typeof json !== "number") return json;
-  // What prints it knows it; `JSON.stringify` makes 0 of it.
+  // `JSON.stringify` prints -0 as 0, so pass it as raw text, which `printJson` keeps.
   if (Object.is(json, -0)) return new JsonText("-0") as unknown as JsonValue;
   return scalar === ScalarType.FLOAT ? shortestFloat(json) : json;
 }
 
-/** Text fits every type of number, but would stay text in a value that can be anything. */
+/**
+ * Converts a number that was kept as text. Every numeric field accepts a string, but a
+ * `google.protobuf.Value` would store it as a string, so there it becomes a number.
+ */
 function readNumber(json: JsonValue, scalar: ScalarType | undefined): JsonValue {
   if (!((json as unknown) instanceof JsonText)) return json;
   const { text } = json as unknown as JsonText;

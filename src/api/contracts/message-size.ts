@@ -1,24 +1,29 @@
 /**
- * What a message becomes in memory. Two bytes can stand for a nested message, which then is an
- * object with all its fields, and names them all in JSON: a message that is small on the wire could
- * need more memory than there is.
+ * Estimates the size of a decoded message. Two bytes on the wire can encode a nested message, which
+ * becomes an object with all its fields and lists them all in JSON. So a small message could
+ * exhaust the memory.
  */
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 
-/** Fields of a message and of all that it holds, set or not. */
+/** Maximum number of fields in a message and its nested messages, whether they are set or not. */
 const FIELDS_MAX = 4_000_000;
-/** Messages below are too small to matter, whatever their type is like. */
+/** Smaller messages are not checked, since they are harmless whatever their type. */
 const COUNTED_BYTES_MIN = 32 * 1024;
-/** Deeper ones are refused when they are decoded. */
+/** The decoder refuses messages that are nested deeper than this. */
 const DEPTH_MAX = 100;
 
-/** What counts of a type. */
+/** The properties of a message type that are needed to count fields. */
 interface Shape {
   readonly fieldCount: number;
-  /** By number of the field; made when the first message has it, since types hold themselves. */
+  /**
+   * Shapes of nested messages, by field number. They are built lazily, since types can be
+   * recursive.
+   */
   readonly nested: ReadonlyMap<number, () => Shape>;
-  /** Lists that may stand in one piece, with the fewest bytes of an item. */
+  /**
+   * Repeated fields that may be packed, by field number, each with the minimum bytes of an item.
+   */
   readonly packed: ReadonlyMap<number, number>;
 }
 
@@ -32,7 +37,7 @@ const ITEM_BYTES: Readonly<Partial<Record<ScalarType, number>>> = {
   [ScalarType.SFIXED32]: 4,
 };
 
-/** @throws Error if the message is made of more than can be handled at once */
+/** @throws Error if the message has more than `FIELDS_MAX` fields */
 export function requireModestSize(type: DescMessage, bytes: Uint8Array): void {
   if (bytes.length < COUNTED_BYTES_MIN) return;
   const reader = new BinaryReader(bytes);
@@ -81,7 +86,7 @@ function nestedOf({ number, fieldKind, message }: DescField): [number, () => Sha
   if (message === undefined) return [];
   const inner = (): Shape => shapeOf(message);
   if (fieldKind !== "map") return [[number, inner]];
-  // Each entry is a message of its own, with the key and the value.
+  // Each map entry is a separate message, with a key and a value.
   const entry = { fieldCount: 2, nested: new Map([[2, inner]]), packed: new Map() };
   return [[number, () => entry]];
 }

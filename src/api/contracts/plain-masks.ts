@@ -1,7 +1,7 @@
 /**
- * Field masks that can name every field. In JSON a mask is one text with names as JSON has them,
- * from which `address_line_1` cannot be found again, so that the library refuses it. For the
- * library, masks are therefore messages as any other, with a list of paths.
+ * Lets field masks name every field. In JSON, a mask is one string of camel-case names. A name such
+ * as `address_line_1` cannot be recovered from that form, so the protobuf library refuses it. This
+ * module therefore presents masks to the library as ordinary messages with a list of paths.
  */
 import { clone, type FileRegistry, type JsonValue } from "@bufbuild/protobuf";
 import { nestedTypes, protoCamelCase, protoSnakeCase } from "@bufbuild/protobuf/reflect";
@@ -16,13 +16,16 @@ const PACKAGE = "google.protobuf";
 const MASK_NAME = "FieldMask";
 const MASK_TYPE = `${PACKAGE}.${MASK_NAME}`;
 const PATHS_NAME = "FieldMaskPaths";
-/** What masks are called then. */
+/** The type name that replaces `google.protobuf.FieldMask`. */
 export const PATHS_TYPE = `${PACKAGE}.${PATHS_NAME}`;
 
-/** The same files, with masks as other messages are; undefined if there are none. */
+/**
+ * Returns a copy of the set in which field masks are ordinary messages, or undefined if it has no
+ * masks.
+ */
 export function withPlainMasks(set: FileDescriptorSet): FileDescriptorSet | undefined {
   const changed = clone(FileDescriptorSetSchema, set);
-  // Not every tool keeps the names of files.
+  // Search by package, since not every tool preserves file names.
   const types = changed.file.flatMap((each) => (each.package === PACKAGE ? each.messageType : []));
   const mask = types.find(({ name }) => name === MASK_NAME);
   if (mask === undefined) return undefined;
@@ -46,16 +49,16 @@ export function withPlainMasks(set: FileDescriptorSet): FileDescriptorSet | unde
   return changed;
 }
 
-/** Masks in JSON, and as lists of paths. */
+/** Converts field masks between their JSON string and a list of paths. */
 export class MaskNames {
-  /** Names of fields that do not follow from those in JSON, by the latter. */
+  /** Field names that cannot be derived from their JSON names, keyed by JSON name. */
   readonly #odd = new Map<string, string>();
 
   constructor({ files }: FileRegistry) {
     const types = [...files].flatMap((file) => [...nestedTypes(file)]);
     const fields = types.flatMap((type) => (type.kind === "message" ? type.fields : []));
     for (const { name } of fields) this.#odd.set(protoCamelCase(name), name);
-    // Where both fields exist, the JSON name stands for the one that follows from it.
+    // If two fields share a JSON name, the name refers to the field that can be derived from it.
     for (const { name } of fields) {
       if (protoSnakeCase(protoCamelCase(name)) === name) this.#odd.delete(protoCamelCase(name));
     }
@@ -67,7 +70,7 @@ export class MaskNames {
     return paths.map((path) => mapNames(path, (name) => this.#toJson(name))).join(",");
   }
 
-  /** @throws Error if it is no text */
+  /** @throws Error if `json` is not a string */
   fromText(json: JsonValue): JsonValue {
     if (json === null) return null;
     if (typeof json !== "string") throw new Error(`${MASK_TYPE} is text such as "name,owner.id"`);
@@ -75,7 +78,7 @@ export class MaskNames {
     return { paths: paths.map((path) => mapNames(path, (name) => this.#fromJson(name))) };
   }
 
-  /** A name that could not be found again stays as it is. */
+  /** Converts a name to camel case, unless the conversion could not be reversed. */
   #toJson(name: string): string {
     const json = protoCamelCase(name);
     return this.#fromJson(json) === name ? json : name;

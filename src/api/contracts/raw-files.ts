@@ -1,6 +1,6 @@
 /**
- * Descriptor sets as bytes. A set of a whole repository has many megabytes, of which one service
- * needs little: that is found before anything is decoded.
+ * Scans descriptor sets without decoding them. The set of a whole repository has many megabytes,
+ * and one service needs only a few of its files, so those are selected first.
  */
 import { ByteReader } from "#base/byte-reader";
 
@@ -19,11 +19,15 @@ export interface RawFile {
   readonly dependencies: readonly string[];
   /** Full names of its services. */
   readonly services: readonly string[];
-  /** The file without what only says where things stand in its source. */
+  /** The encoded file, without its source code info. */
   readonly bytes: Uint8Array;
 }
 
-/** The files of a `FileDescriptorSet`. @throws WireFormatError if it is none */
+/**
+ * Splits a `FileDescriptorSet` into its files.
+ *
+ * @throws WireFormatError if the bytes are malformed
+ */
 export function readRawFiles(set: Uint8Array): readonly RawFile[] {
   const reader = new ByteReader(set);
   const files: RawFile[] = [];
@@ -63,7 +67,7 @@ function readRawFile(file: Uint8Array): RawFile {
   };
 }
 
-/** The first field of a declaration. */
+/** Reads the name of a declaration, which is its field 1. */
 function readName(declaration: Uint8Array): string {
   const reader = new ByteReader(declaration);
   while (reader.position < declaration.length) {
@@ -74,7 +78,10 @@ function readName(declaration: Uint8Array): string {
   return "";
 }
 
-/** Files with all that they import, the latter first, and the names of what is not there. */
+/**
+ * Returns files with all their imports, imports first, and the names of the imports that are
+ * missing.
+ */
 export function withImports(
   all: readonly RawFile[],
   starts: readonly RawFile[],

@@ -1,4 +1,4 @@
-/** Makes a contract of a descriptor set; loaded with the first registration. */
+/** Builds a contract from a descriptor set. This module is loaded with the first registration. */
 import type { DescService } from "@bufbuild/protobuf";
 import { WireFormatError } from "#base/byte-reader";
 import { ServerError } from "#core/errors/index";
@@ -10,18 +10,23 @@ import { findKeys } from "./key-field.ts";
 import { linkFiles } from "./link-files.ts";
 import { type RawFile, readRawFiles } from "./raw-files.ts";
 
-/** Bytes of what a service needs of its set. Types of so many take half a second to read. */
+/**
+ * Maximum size of the descriptors that a service needs. Parsing this many bytes takes half a
+ * second.
+ */
 const NEEDED_BYTES_MAX = 1024 * 1024;
-/** Problems that a refusal names. */
+/** Maximum problems that an error lists. */
 const NAMED_PROBLEMS_MAX = 50;
 
-/** A contract as a request describes it. */
+/** A request to set the contract of a service. */
 export interface ContractRequest {
   /** Name under which the service is registered. */
   readonly service: string;
-  /** Full name of the protobuf service; found by its name if it is not given. */
+  /**
+   * Full name of the protobuf service. If undefined, it is inferred from the name of the service.
+   */
   readonly protobufService: string | undefined;
-  /** Fields that hold keys; undefined leaves them as they are. */
+  /** The fields that hold keys. If undefined, the previous settings stay. */
   readonly keys: readonly string[] | undefined;
   /** A `FileDescriptorSet`. */
   readonly descriptorSet: Uint8Array;
@@ -29,7 +34,7 @@ export interface ContractRequest {
 }
 
 /**
- * Makes the contract that takes the place of the one before.
+ * Builds the contract that replaces `before`.
  *
  * @throws ServerError `CONTRACT_INVALID`, `CONTRACT_INCOMPATIBLE`
  */
@@ -64,7 +69,7 @@ export function readContract(
     keySettings,
     descriptorSet: Buffer.from(needed).toString("base64"),
   };
-  // Whatever is wrong with it shows here, and not in calls.
+  // Parse the result once, so that any error surfaces here and not during calls.
   new ContractMethods(contract);
   return contract;
 }
@@ -86,7 +91,7 @@ function readSet(bytes: Uint8Array): readonly RawFile[] {
   throw invalid("the descriptor set has no service");
 }
 
-/** @throws ServerError if it is not clear which one is meant */
+/** @throws ServerError if the request does not identify exactly one protobuf service */
 function chooseService(
   files: readonly RawFile[],
   { service, protobufService }: ContractRequest,

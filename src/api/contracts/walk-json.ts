@@ -9,14 +9,17 @@ import {
 import { hasCustomJsonRepresentation } from "@bufbuild/protobuf/wkt";
 import { PATHS_TYPE } from "./plain-masks.ts";
 
-/** What becomes of the values of a message in JSON. */
+/** Transformations that `walkJson` applies to the values in a message's JSON. */
 export interface JsonChange {
-  /** @param scalar its type; undefined within values that can be anything */
+  /** @param scalar the value's type, or undefined inside a `Struct`, `Value` or `ListValue` */
   value(json: JsonValue, scalar: ScalarType | undefined): JsonValue;
   mask(json: JsonValue): JsonValue;
 }
 
-/** Changes the JSON of a message in its place, along its type; the rest is for others to refuse. */
+/**
+ * Transforms a message's JSON in place, guided by its type. JSON that does not fit the type is left
+ * for the protobuf library to refuse.
+ */
 export function walkJson(
   type: DescMessage,
   json: JsonValue,
@@ -71,7 +74,10 @@ export function walkJson(
 
 const plainTypes = new WeakMap<DescMessage, boolean>();
 
-/** Whether a message holds nothing that JSON writes in another way than the library does. */
+/**
+ * Returns whether the library's JSON form is correct for a message type as it is, so that
+ * `walkJson` can be skipped.
+ */
 export function isPlain(type: DescMessage): boolean {
   const known = plainTypes.get(type);
   if (known !== undefined) return known;
@@ -88,7 +94,9 @@ export function isPlain(type: DescMessage): boolean {
 }
 
 const FRACTIONS: ReadonlySet<ScalarType> = new Set([ScalarType.FLOAT, ScalarType.DOUBLE]);
-/** A `Struct` and a list have values. */
+/**
+ * Types whose JSON needs changes. `Struct` and `ListValue` are covered, since they contain `Value`.
+ */
 const CHANGED_TYPES: ReadonlySet<string> = new Set([
   "google.protobuf.Any",
   "google.protobuf.Value",
@@ -111,7 +119,7 @@ function changeMembers(
 
 const knownFields = new WeakMap<DescMessage, ReadonlyMap<string, DescField>>();
 
-/** By both of their names. */
+/** Returns the fields of a message by both their proto name and their JSON name. */
 function fieldsOf(message: DescMessage): ReadonlyMap<string, DescField> {
   let fields = knownFields.get(message);
   if (fields === undefined) {

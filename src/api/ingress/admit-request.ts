@@ -1,4 +1,4 @@
-/** Asks who calls, for an ingress that takes no calls of strangers. */
+/** Authenticates and authorises requests, for an ingress that requires tokens. */
 
 import type { Operation } from "#base/operation";
 import { ServerError } from "#core/errors/index";
@@ -13,17 +13,18 @@ import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteAnswer, RouteEnvironment, RouteResponse } from "./http/environment.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 
-/** What is asked for, and the way to the answer. */
+/** The operation that a request needs permission for, and the function that handles the request. */
 interface Asked {
   readonly operation: Operation;
-  /** Is given what the limits of a token leave of the environment. */
+  /** Handles the request, in an environment that is restricted to the token's limits. */
   answer(environment: RouteEnvironment): RouteAnswer;
 }
 
 /**
- * Answers a request if the client may do what it asks for, at once if a token says who it is.
+ * Handles a request if the client may perform its operation. The check is synchronous if a token
+ * identifies the client.
  *
- * @throws IngressError also as a rejection
+ * @throws IngressError synchronously or as a rejection
  */
 export function admitRequest(
   request: IngressRequest,
@@ -45,7 +46,7 @@ export function admitRequest(
       authorizer.tellRefusal({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
     });
     const { audit } = environment;
-    // The change feed records its readers by itself.
+    // The change feed writes its own audit entries.
     if (audit === undefined || operation === INGRESS_OPERATIONS.follow_changes) {
       return answer(allowed);
     }
@@ -57,13 +58,16 @@ export function admitRequest(
   return admitted instanceof Promise ? admitted.then(goOn, refuse) : goOn(admitted);
 }
 
-/** Handlers that dial in may have a secret of their own. */
+/** Handlers that dial in may authenticate with a separate secret. */
 function hasDialInSecret(exchange: ServerExchange, { dialIns }: RouteEnvironment): boolean {
   const secret = findHeader(exchange.headers, "stet-secret");
   return dialIns !== undefined && dialIns.findProblem(secret, exchange.connection) === undefined;
 }
 
-/** Cookies do not count: browsers send them for pages of other sites, which may call handlers. */
+/**
+ * Returns a request's credentials. Cookies are ignored, since browsers also send them from pages of
+ * other sites, which may call handlers.
+ */
 export function credentialsOf(
   { headers, connection }: ServerExchange,
   operation: Operation,
@@ -96,7 +100,7 @@ async function* watch(answers: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
   }
 }
 
-/** @throws always */
+/** Rethrows an error, and converts a `ServerError` to an `IngressError`. */
 function refuse(error: unknown): never {
   if (!(error instanceof ServerError)) throw error;
   const { code, message, details } = error;
@@ -117,7 +121,7 @@ function within(
   return { ...environment, limits, onOutside, partitions };
 }
 
-/** What the audit log says of an answer. */
+/** Returns the outcome of a request as the audit log records it. */
 export function describeEnd(
   outcome: { readonly value: RouteResponse } | { readonly error: unknown },
 ): AuditEnd {

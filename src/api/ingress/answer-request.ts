@@ -15,10 +15,10 @@ import { findAgain } from "./latest-registry.ts";
 import { answerLink, isLinkRequest } from "./links/answer-link.ts";
 
 /**
- * Answers a request in the protocol that its content type names. What it asks for is known before
- * anything is done for it.
+ * Handles a request in the protocol that its content type names. The request's operation is
+ * determined before any work is done for it.
  *
- * @throws IngressError also as a rejection
+ * @throws IngressError synchronously or as a rejection
  */
 export function answerRequest(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
   if (isLinkRequest(request)) return answerLink(request, environment);
@@ -47,7 +47,10 @@ export function answerRequest(request: IngressRequest, environment: RouteEnviron
   return admitRequest(request, authorizer, environment, { operation, answer });
 }
 
-/** Routes look for their handler at once, before they read a body. */
+/**
+ * Routes look up their handler synchronously before they read the body, so a failed lookup can be
+ * retried.
+ */
 function answerHttp(
   route: HttpRoute,
   request: IngressRequest,
@@ -60,7 +63,7 @@ function answerHttp(
   }
 }
 
-/** What a client is told that is refused before its route, or by it, in its own protocol. */
+/** Builds the error response for a refused request, in the client's protocol. */
 export function refuseRequest(
   { headers, httpVersion }: Pick<ServerExchange, "headers" | "httpVersion">,
   error: IngressError,

@@ -1,4 +1,4 @@
-/** Calls of handlers by others than the ports of the ingress, such as the console. */
+/** Sends calls that do not arrive through the ingress ports, such as calls from the console. */
 
 import { encodeSegment } from "#base/url-path";
 import { ServerError } from "#core/errors/index";
@@ -19,27 +19,26 @@ import type { Identity } from "#security/auth/identity";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import { inputTypeOf } from "./grpc/payload-form.ts";
 
-/** A call that is durable. */
+/** A call that has been stored durably. */
 export interface SentCall {
   readonly invocationId: InvocationId;
-  /** False: the idempotency key, or workflow, has this invocation already. */
+  /** False if an invocation already exists for the idempotency key or workflow. */
   readonly isNew: boolean;
 }
 
 /**
- * Sends a call, and does not wait for its end; rejects with `ServerError` if it is refused.
+ * Sends a call without waiting for its result. Rejects with `ServerError` if the call is refused.
  *
- * @param sender the secret by which the sender was let in, and the limits of its token
+ * @param sender the secret with which the sender authenticated, and the limits of its token
  */
 export type SendCall = (
   call: NamedCall,
   sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<SentCall>;
 
-/** What sending takes. */
 export interface CallerOptions extends Entrance {
   readonly requestBytesMax: number;
-  /** Undefined on nodes that know no identity provider. */
+  /** Undefined on nodes without an identity provider. */
   readonly findProviderToken?: FindProviderToken | undefined;
   schema(): SchemaView;
 }
@@ -121,12 +120,12 @@ async function send(
     },
     entrance,
   );
-  // Programs know the refusals of this route under the code that it has always had.
+  // Keep `TOO_MANY_REQUESTS` as the error code of this route, since existing clients depend on it.
   const reply = requireSubmitted(await send(), "TOO_MANY_REQUESTS");
   return { invocationId: reply.invocationId, isNew: reply.status === "accepted" };
 }
 
-/** The path under which the same call comes over HTTP. */
+/** Returns the HTTP path of the equivalent call at the ingress. */
 function pathOf({ service, key, handler }: NamedCall): string {
   const parts = key === undefined ? [service, handler] : [service, key, handler];
   return `/${parts.map(encodeSegment).join("/")}/send`;

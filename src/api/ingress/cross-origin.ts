@@ -1,4 +1,4 @@
-/** Cross-origin access is wide open. */
+/** CORS headers. The ingress allows every origin. */
 
 import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
 import { findHeader } from "#runtime/submit/header-fields";
@@ -6,7 +6,7 @@ import { findHeader } from "#runtime/submit/header-fields";
 const VARY = "origin, access-control-request-method, access-control-request-headers";
 const ALWAYS = ["vary", VARY, "access-control-allow-credentials", "true"];
 
-/** Adds to a response what browsers need; `headers` are those of the request. */
+/** Adds the CORS headers to a response. `headers` are the request's headers. */
 export function allowCrossOrigin(
   response: IngressResponse,
   headers: readonly string[],
@@ -18,19 +18,25 @@ export function allowCrossOrigin(
     : { status, headers: extended, body, trailers };
 }
 
-/** Headers of a response with what browsers need; `headers` are those of the request. */
+/**
+ * Returns the response headers `own` plus the CORS headers. `headers` are the request's headers.
+ */
 export function withCrossOrigin(own: readonly string[], headers: readonly string[]): string[] {
   const origin = findHeader(headers, "origin");
   const extended = own.concat(ALWAYS);
   if (origin === undefined) return extended;
   extended.push("access-control-allow-origin", origin);
-  // Of others a page sees nothing, `x-restate-id` among them. A `*` does not do with credentials.
+  // A page can read only the exposed headers, such as `x-restate-id`. List them, since `*` does not
+  // work with credentials.
   const names = own.filter((name, i) => i % 2 === 0 && !name.startsWith("access-control-"));
   if (names.length > 0) extended.push("access-control-expose-headers", names.join(", "));
   return extended;
 }
 
-/** Answer to `OPTIONS` on any path: methods and headers are mirrored. */
+/**
+ * Builds the response to `OPTIONS` on any path. It allows whatever method and headers were
+ * requested.
+ */
 export function preflightResponse(headers: readonly string[]): IngressResponse {
   const mirrored: string[] = [];
   const method = findHeader(headers, "access-control-request-method");

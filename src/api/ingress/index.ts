@@ -1,10 +1,11 @@
 /**
- * How client requests enter: HTTP/1 and HTTP/2 on one port, the routes of the ingress reference,
- * and the OpenAPI description of what a service offers here.
+ * The entry point for client requests: HTTP/1 and HTTP/2 on one port, the routes of the ingress
+ * reference, and the OpenAPI description of each service.
  *
- * It resolves targets against the registry, derives ids, and asks the partition of the id; it keeps
- * no state of its own, and a client that goes away cancels nothing. The caller gives it a
- * `PartitionClient` that retries while a leader is elected, and closes it before that client.
+ * The ingress resolves targets against the registry, derives invocation ids, and sends each request
+ * to the partition of its id. It keeps no state, and a client that disconnects cancels nothing. Its
+ * owner passes it a `PartitionClient` that retries during leader elections, and must close the
+ * ingress before that client.
  */
 
 export type { BoundAddress, ListenAddress } from "#platform/listener/listener";

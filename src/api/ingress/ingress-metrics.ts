@@ -1,26 +1,26 @@
-/** How a finished call or send is counted. */
+/** The outcome under which a finished call or send is counted. */
 export type RequestOutcome =
-  /** Answered with a result or an accept. */
+  /** The response was a result, or the acknowledgement of a send. */
   | "completed"
-  /** The request was refused: its own fault. */
+  /** The request was refused because of a client error. */
   | "request-error"
   /** The invocation ended in a failure. */
   | "invocation-error"
   /** The ingress or the cluster could not carry it out. */
   | "ingress-error";
 
-/** Facts of a finished call or send. */
+/** The data that metrics record for a finished call or send. */
 export interface FinishedRequest {
   readonly service: string;
   readonly mode: "call" | "send";
   readonly outcome: RequestOutcome;
-  /** From the head of the request to the response, in milliseconds. */
+  /** Time from the request's headers to the response. */
   readonly durationMs: number;
 }
 
 /** Receives what happens at the ingress; called synchronously, so it must be cheap. */
 export interface IngressMetrics {
-  /** A request passed the overload check; one of the two below follows in the end. */
+  /** A request passed the overload check. `onRequestFinished` follows when it is answered. */
   onRequestAdmitted(): void;
   /** A request was refused because too many were in flight. */
   onRequestRateLimited(): void;

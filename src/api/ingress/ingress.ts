@@ -44,29 +44,35 @@ import { NodeHttp2Server } from "./transport/node-http2-server.ts";
 
 export interface IngressLimits {
   readonly requestBytesMax: number;
-  /** Bytes of all bodies that are arriving; what does not fit is refused with 429. */
+  /**
+   * Maximum total bytes of request bodies that are still arriving. Requests that do not fit get
+   * 429.
+   */
   readonly bodiesBytesMax?: number;
-  /** Bytes of all answers that clients have not read; beyond it requests are refused with 429. */
+  /** Maximum total bytes of responses that clients have not read. Beyond it, requests get 429. */
   readonly answersBytesMax?: number;
-  /** Requests in flight, long polls included; more are refused with 429. Undefined: unlimited. */
+  /**
+   * Maximum requests in flight, including long polls. Further requests get 429. Unlimited if
+   * undefined.
+   */
   readonly concurrentRequestsMax: number | undefined;
-  /** Streams of one HTTP/2 connection. */
+  /** Maximum concurrent streams of one HTTP/2 connection. */
   readonly http2ConcurrentStreamsMax: number;
-  /** Connections of one listener; more are closed as they arrive. */
+  /** Maximum connections of one listener. Further connections are closed as they arrive. */
   readonly connectionsMax?: number;
   readonly connectionsPerClientMax?: number | undefined;
   readonly requestsPerSecondPerClientMax?: number | undefined;
-  /** Time that `close` leaves to what is in flight; then it is refused. */
+  /** Time that `close` gives requests in flight before it refuses them. */
   readonly drainMs?: number;
 }
 
 export interface IngressOptions {
-  /** The registry as it is now; called for every request. */
+  /** Returns the current registry. Called for every request. */
   readonly schema: () => SchemaView;
   readonly catchUp?: RouteEnvironment["catchUp"];
   readonly partitions: PartitionClient;
   readonly leaders: RouteEnvironment["leaders"];
-  /** Paces new calls; without it, all start at once. */
+  /** Paces new calls. Without it, every call starts immediately. */
   readonly admission?: Admission | undefined;
   readonly random: Random;
   readonly clock: Clock;
@@ -74,38 +80,38 @@ export interface IngressOptions {
   readonly limits: IngressLimits;
   readonly metrics: IngressMetrics;
   readonly conditions?: Conditions | undefined;
-  /** Handlers may dial in here. */
+  /** Accepts handlers that dial in. Without it, they are refused. */
   readonly dialIns?: DialInService | undefined;
   readonly changeFeed?: RouteEnvironment["changeFeed"];
-  /** Messages that users have given their services. */
+  /** The protobuf contracts of the services. */
   readonly contracts?: ContractSource;
   readonly links?: RouteEnvironment["links"];
   readonly objects?: RouteEnvironment["objects"];
-  /** Both on unless switched off. */
+  /** Flow-control features. Each is enabled by default. */
   readonly features?: Partial<FlowFeatures>;
-  /** Integrations of Restate may push records; they may unless that is switched off. */
+  /** Whether Restate's integrations may push records. The default is true. */
   readonly takesIngestion?: boolean;
-  /** Asks for tokens; everyone may call without it. */
+  /** Checks tokens. Without it, anyone may call. */
   readonly authorizer?: Authorizer | undefined;
-  /** Undefined on nodes that know no identity provider. */
+  /** Undefined on nodes without an identity provider. */
   readonly findProviderToken?: FindProviderToken | undefined;
   /** Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
-  /** Why a scope takes no calls any more; undefined if it does. */
+  /** Returns the reason why a scope no longer accepts calls, or undefined if it accepts them. */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
   /** Records every request that the authorizer lets in. */
   readonly audit?: Audit | undefined;
   /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: Audit | undefined;
-  /** Called with the first request for a stream. Without it, there are none. */
+  /** Called on the first request for a stream. Without it, the ingress serves no streams. */
   readonly openStreams?: (() => StreamOptions) | undefined;
-  /** Which HTTP/2 server to use: the own one, or that of Node. */
+  /** Selects the HTTP/2 server: Stet's own, or Node's. */
   readonly http2?: "own" | "node";
-  /** Lets an address speak TLS, too. */
+  /** Enables TLS on an address, in addition to plain connections. */
   openTls?(): PortTls | undefined;
 }
 
-/** What load balancers ask. */
+/** Paths that load balancers probe. */
 const PROBES: ReadonlySet<string> = new Set([HEALTH_PATH, `/${HEALTH_SERVICE}/Check`, "/"]);
 /**
  * Bounds the request bodies that are still arriving at one port. Without it, every client that
@@ -114,20 +120,23 @@ const PROBES: ReadonlySet<string> = new Set([HEALTH_PATH, `/${HEALTH_SERVICE}/Ch
  */
 const BODIES_BYTES_MAX = 512 * 1024 * 1024;
 /**
- * Bounds the answers that clients have not read yet, at one port. A client that stops
- * reading keeps its answer in memory. Above half of this limit the ingress drops stalled answers,
- * and above the limit it refuses new requests.
+ * Bounds the responses that clients have not read yet, at one port. A client that stops reading
+ * keeps its response in memory. Above half of this limit the ingress drops stalled responses, and
+ * above the limit it refuses new requests.
  */
 const ANSWERS_BYTES_MAX = 1024 * 1024 * 1024;
 const DRAIN_MS = 5_000;
-/** Time in which connections may still begin to speak. */
+/** During shutdown, the time that a new connection has to send its first bytes. */
 const SILENT_MS = 200;
-/** Time in which the refusals of what was not finished may leave. */
+/** During shutdown, the time allowed for sending the refusals of unfinished requests. */
 const ABANDON_MS = 200;
 
 type IngressPort = "ingress" | "streams";
 
-/** Each port has servers and budgets of its own, so the public one takes no room from calls. */
+/**
+ * The servers and byte budgets of one port. Ports share none, so the public port for streams takes
+ * no capacity from calls.
+ */
 interface Serving {
   readonly handle: ExchangeHandler;
   readonly http1: ConnectionServer;
@@ -140,7 +149,8 @@ interface Serving {
 /** The HTTP ingress: serves client requests on any number of addresses. */
 export class Ingress {
   /**
-   * Answers a request, also one that came another way; connections of `listen` end here as well.
+   * Handles one request. Connections from `listen` use it, and so can requests that arrive by other
+   * means.
    */
   readonly handle: ExchangeHandler;
   readonly #options: IngressOptions;
@@ -149,7 +159,7 @@ export class Ingress {
   readonly #listeners: Listener[] = [];
   readonly #stopping = new AbortController();
   readonly #probes = new ProbeWatch();
-  /** Undefined until a client has asked for a stream. */
+  /** Undefined until the first request for a stream. */
   #streams: StreamRequests | undefined;
   #closing: Promise<void> | undefined;
 
@@ -194,7 +204,7 @@ export class Ingress {
     return serving;
   }
 
-  /** How much of everything is held for clients now; all 0 when there are none. */
+  /** Returns counts of the resources held for clients. All are 0 when no client is connected. */
   held(): Readonly<Record<string, number>> {
     const counts = this.#listeners.map((listener) => listener.counts);
     const ports = [...this.#ports.values()];
@@ -210,9 +220,10 @@ export class Ingress {
   }
 
   /**
-   * Starts to listen; port 0 picks one. Rejects if the address cannot be bound.
+   * Starts to listen. Port 0 picks a free port. Rejects if the address cannot be bound.
    *
-   * @param port `streams` serves only streams and links there, and always asks for a token
+   * @param port with `streams`, the address serves only streams and links, and always requires a
+   *   token
    */
   listen(address: ListenAddress, port: IngressPort = "ingress"): Promise<BoundAddress> {
     const { metrics } = this.#options;
@@ -237,7 +248,10 @@ export class Ingress {
     this.#options.dialIns?.advertise(url);
   }
 
-  /** Whether a load balancer asks regularly how this node is, and so learns late that it stops. */
+  /**
+   * Returns whether a load balancer probes this node regularly. Such a balancer notices a shutdown
+   * only after a delay.
+   */
   isWatched(): boolean {
     return this.#probes.isWatched(this.#options.clock.monotonicMs());
   }
@@ -247,8 +261,9 @@ export class Ingress {
   }
 
   /**
-   * Serves on, new connections included, but lets probes know that the node will stop, and ends
-   * connections with their answers: clients go elsewhere without an error.
+   * Prepares for shutdown. The ingress keeps serving, even new connections, but fails health checks
+   * and closes each connection after its response. Clients thus move to other nodes without an
+   * error.
    */
   retire(): void {
     this.#stopping.abort();
@@ -257,7 +272,10 @@ export class Ingress {
     this.#streams?.readers.dismiss({ isFinal: false });
   }
 
-  /** Stops accepting, finishes what is in flight for up to 5 s, then refuses it. Idempotent. */
+  /**
+   * Stops accepting connections, lets requests in flight finish for up to `drainMs` (5 s by
+   * default), and then refuses them. Idempotent.
+   */
   close(drainMs = this.#options.limits.drainMs ?? DRAIN_MS): Promise<void> {
     this.#closing ??= this.#drain(drainMs);
     return this.#closing;

@@ -1,16 +1,22 @@
-/** A service may be unknown only because this node has not heard of its registration yet. */
+/**
+ * Retries the lookup of an unknown service with the latest registry, since this node may not have
+ * received its registration yet.
+ */
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "./http/environment.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 
-/** Load balancers expect the refusal of these paths, also while the metadata has no leader. */
+/**
+ * Load balancers expect the usual refusal for these paths even while the metadata has no leader, so
+ * they are not retried.
+ */
 const PROBES: ReadonlySet<string> = new Set(["/", "/AWS.ALB/healthcheck"]);
 
 /**
- * Handles the failure of `find`. If a service or handler was unknown, it calls `find` once more,
- * with the latest registry.
+ * Handles a failure of `find`. If a service or handler was unknown, calls `find` again with the
+ * latest registry.
  *
- * @throws the error, if it is another one
+ * @throws the given error, if it has any other cause
  */
 export function findAgain<T>(
   error: unknown,

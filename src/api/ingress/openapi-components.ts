@@ -151,7 +151,10 @@ function targetSchema(target: string, required: readonly string[], optional: rea
   };
 }
 
-/** Schemas that operations refer to; the names are those of the original, for generated clients. */
+/**
+ * Schemas that operations refer to. They have Restate's names, so that generated clients stay
+ * compatible.
+ */
 export const SCHEMAS: JsonObject = {
   RestateError: ERROR_SCHEMA,
   RestateInvocationStatus: STATUS_SCHEMA,
@@ -170,7 +173,7 @@ export const SCHEMAS: JsonObject = {
   },
 };
 
-/** Groups of operations. */
+/** Tags that group the operations. */
 export const TAGS: readonly JsonObject[] = [
   { name: "Send to handler", description: "Send to handler" },
   {

@@ -14,7 +14,7 @@ const STATUS: JsonObject = {
 };
 const NOT_READY: JsonObject = { "470": componentRef("responses", "InvocationNotReadyError") };
 
-/** What can be asked of an invocation, by the name in the path. */
+/** The operations on an existing invocation, by their name in the path. */
 const QUESTIONS: Readonly<Record<string, { readonly [field: string]: unknown }>> = {
   attach: {
     operationId: "attachInvocation",
@@ -39,7 +39,10 @@ const QUESTIONS: Readonly<Record<string, { readonly [field: string]: unknown }>>
   },
 };
 
-/** Each question by invocation id, and by what else identifies an invocation. */
+/**
+ * Two paths for each operation: one takes the invocation id, the other a workflow key or
+ * idempotency key.
+ */
 export const INVOCATION_PATHS: JsonObject = Object.assign(
   {},
   ...Object.entries(QUESTIONS).map(([name, question]) => {

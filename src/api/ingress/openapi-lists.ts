@@ -1,4 +1,4 @@
-/** The paths that list the objects of a service with an index, as OpenAPI 3.1. */
+/** OpenAPI 3.1 paths that list the objects of a service that has an index. */
 import { OBJECTS_SERVICE } from "#core/model/index";
 import { PAGE_SIZES } from "#runtime/objects/read-query";
 import { componentRef } from "./openapi-components.ts";
@@ -52,7 +52,7 @@ function operationsOf(fields: readonly string[], isScoped: boolean): JsonObject 
     description: "One object whose state for a condition is not JSON",
   };
   const content = jsonOf({ ...objectOf({ ...page, unreadable }), required: Object.keys(page) });
-  // The names of handlers have no dots, so these ids are free.
+  // Handler names contain no dots, so these operation ids cannot collide with those of handlers.
   const operation = (name: string, parameters: readonly JsonObject[]) => ({
     operationId: `objects.${name}${isScoped ? "Scoped" : ""}`,
     summary: isScoped ? "List the objects of a scope" : "List the objects without a scope",

@@ -24,7 +24,7 @@ export interface OpenApiHandler {
   readonly options: { readonly public?: boolean | undefined };
 }
 
-/** A revision of a service; what the registry stores fits. */
+/** A revision of a service. The registry's stored services satisfy this type. */
 export interface OpenApiService {
   readonly name: string;
   readonly type: ServiceType;
@@ -38,7 +38,7 @@ export interface OpenApiService {
 export interface OpenApiOptions {
   /** Advertised address of the ingress. */
   readonly ingressUrl: string;
-  /** The names of the fields in its index. */
+  /** Names of the fields in the service's index. */
   readonly indexFields?: readonly string[];
 }
 
@@ -84,7 +84,7 @@ function pathsOf(service: OpenApiService, handler: OpenApiHandler): JsonObject {
   };
 }
 
-/** How the operations of a call differ with and without a scope. */
+/** The differences between the scoped and the unscoped form of an operation. */
 interface Form {
   readonly idSuffix: string;
   readonly summarySuffix: string;
@@ -173,7 +173,10 @@ function schemaOf(payload: OpenApiPayload | undefined, name: string): JsonObject
   return { [name]: rebaseReferences(jsonSchema, `#/components/schemas/${name}`) };
 }
 
-/** References inside a schema start at its root, which is no longer the root of the document. */
+/**
+ * Rewrites the `$ref`s in a JSON schema. They are relative to the schema's root, which is not the
+ * root of the OpenAPI document.
+ */
 function rebaseReferences(schema: unknown, root: string): unknown {
   if (Array.isArray(schema)) return schema.map((item) => rebaseReferences(item, root));
   if (schema === null || typeof schema !== "object") return schema;

@@ -1,15 +1,18 @@
-/** Pauses between the questions of a load balancer; scripts that wait for a node ask faster. */
+/** Minimum interval between a load balancer's probes. Scripts that wait for a node poll faster. */
 const PAUSE_MS_MIN = 900;
-/** The longest usual pause is half a minute. */
+/** Maximum interval between probes. The longest common setting is half a minute. */
 const PAUSE_MS_MAX = 35_000;
 const PAUSES_MIN = 2;
 
-/** Tells whether a load balancer watches this node, by how regularly it is asked for its health. */
+/** Detects whether a load balancer monitors this node, from the intervals between health checks. */
 export class ProbeWatch {
   #lastMs: number | undefined;
   #pauses = 0;
 
-  /** Must be called for each question, and for each connection that came and said nothing. */
+  /**
+   * Must be called for each health check, and for each connection that closed without sending
+   * anything.
+   */
   note(nowMs: number): void {
     const pauseMs = this.#lastMs === undefined ? 0 : nowMs - this.#lastMs;
     if (pauseMs > PAUSE_MS_MAX) this.#pauses = 0;

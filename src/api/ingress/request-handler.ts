@@ -1,4 +1,4 @@
-/** What every request passes through before and after its route, whatever the transport. */
+/** The checks and accounting around every route, for all transports. */
 
 import type { ByteBudget } from "#async/byte-budget";
 import type { Logger } from "#base/logger";
@@ -22,38 +22,47 @@ import type { StreamRequests } from "./streams/stream-requests.ts";
 import { STREAMS_PATH } from "./streams/stream-target.ts";
 
 export interface RequestHandlerOptions {
-  /** Answers what is admitted. */
+  /** Handles the requests that are admitted. */
   readonly route: Route;
   readonly environment: RouteEnvironment;
   /**
-   * Requests in flight, long polls included; undefined is unlimited. Handlers that dial in are no
-   * callers: callers wait for them, so that the limit must not keep them out.
+   * Maximum requests in flight, including long polls. Unlimited if undefined. Handlers that dial in
+   * do not count, because callers wait for them and the limit must not lock them out.
    */
   readonly concurrentRequestsMax: number | undefined;
-  /** Counts a request of a client address, as `RequestRates` does; undefined: no limit. */
+  /**
+   * Counts a request against the rate of a client address, and returns how long the client must
+   * wait. Without it, rates are unlimited.
+   */
   readonly waitMsOf?: ((client: string) => number) | undefined;
   readonly answers: ByteBudget;
   readonly readerShares: PortShares;
-  /** Called with each request for a stream. Without it, there are none. */
+  /** Called with each request for a stream. Without it, the port serves no streams. */
   readonly streams?: ((environment: RouteEnvironment) => StreamRequests) | undefined;
-  /** The node is about to stop: probes hear it while requests are still served. */
+  /**
+   * Returns true once the node is about to stop. Health checks then fail while other requests are
+   * still served.
+   */
   readonly isStopping: () => boolean;
   readonly metrics: IngressMetrics;
   readonly logger: Logger;
 }
 
-/** The one answer that is not JSON: an announced body above the limit. */
+/** The response to a `content-length` above the limit. It is the only error that is not JSON. */
 const LENGTH_LIMIT_EXCEEDED: IngressResponse = {
   status: 413,
   headers: ["content-type", "text/plain; charset=utf-8"],
   body: Buffer.from("length limit exceeded", "latin1"),
 };
 
-/** What probes ask; it has to be answered when nothing else is. */
+/** Path of the health check, which must be answered even under overload. */
 export const HEALTH_PATH = "/restate/health";
 const ONLY_STREAMS = "this port serves only streams and signed links; call handlers at the ingress";
 
-/** Answers exchanges, in this order: body limit, preflight, probe, overload, route. */
+/**
+ * Handles the exchanges of a port. It checks, in this order, the body limit, CORS preflight, health
+ * probes and overload, and then runs the route.
+ */
 export class RequestHandler {
   readonly #options: RequestHandlerOptions;
   #inFlight = 0;
@@ -62,7 +71,7 @@ export class RequestHandler {
     this.#options = options;
   }
 
-  /** Requests of callers that were admitted and not yet answered. */
+  /** Number of callers' requests that were admitted and have no response yet. */
   get inFlight(): number {
     return this.#inFlight;
   }
@@ -91,7 +100,10 @@ export class RequestHandler {
     }
   }
 
-  /** The port of streams is public. It answers probes, without the names of services. */
+  /**
+   * Handles other paths on the public port for streams. Health checks succeed there, but do not
+   * list the services.
+   */
   #handleStranger(exchange: ServerExchange): void {
     const { method, target, headers } = exchange;
     const isProbe = target === HEALTH_PATH;
@@ -127,7 +139,7 @@ export class RequestHandler {
     }
   }
 
-  /** False if the client sends too much, and has been told so. */
+  /** Checks the client's request rate. If it is exceeded, sends the refusal and returns false. */
   #isInRate(exchange: ServerExchange): boolean {
     const { waitMsOf } = this.#options;
     const { remoteAddress } = exchange.connection;
@@ -185,7 +197,7 @@ export class RequestHandler {
       return;
     }
     const { exchange } = admission;
-    // The next request of the connection may begin before `respond` returns.
+    // Decrement first, since the connection's next request may begin before `respond` returns.
     if (admission.isOfCaller) this.#inFlight -= 1;
     try {
       exchange.respond(allowCrossOrigin(response, exchange.headers));
@@ -195,7 +207,7 @@ export class RequestHandler {
     this.#count(admission, response);
   }
 
-  /** A request whose answer is still being made is in flight. */
+  /** Sends a streamed response. The request counts as in flight until the stream ends. */
   async #stream(admission: Admission, response: StreamedResponse): Promise<void> {
     const { exchange } = admission;
     const { status, trailers } = response;
@@ -237,21 +249,21 @@ export class RequestHandler {
   }
 }
 
-/** Answer to a request that says itself that it is too large. */
+/** Builds the response to a request whose `content-length` exceeds the limit. */
 function tooLong(exchange: ServerExchange, bytesMax: number): IngressResponse {
   const text = `the request has ${exchange.contentLength} bytes, and ${bytesMax} are allowed`;
   const refusal = refuseRequest(exchange, new IngressError("PAYLOAD_TOO_LARGE", text));
-  // gRPC says what is wrong behind the answer, whose status is 200.
+  // A gRPC refusal has HTTP status 200, and reports the error in its trailers.
   const isHttp = refusal.status !== 200;
   return allowCrossOrigin(isHttp ? LENGTH_LIMIT_EXCEEDED : refusal, exchange.headers);
 }
 
 interface Admission {
   readonly exchange: ServerExchange;
-  /** Whether it counts as in flight. */
+  /** Whether the request counts as in flight. False for handlers that dial in. */
   readonly isOfCaller: boolean;
   readonly startedAtMs: number;
-  /** Undefined until its path is known to be well-formed. */
+  /** Undefined until the request's path has been parsed. */
   request: IngressRequest | undefined;
 }
 

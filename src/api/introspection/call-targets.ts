@@ -1,7 +1,10 @@
 import type { HandlerType, ServiceType } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 
-/** What the registry adds to the callees that journal entries name; plain data, by service. */
+/**
+ * The registry's metadata about the services that journal entries call, as plain data by service
+ * name.
+ */
 export type CallTargets = Readonly<Record<string, CallTarget>>;
 
 /** A service that may be called. */
@@ -18,7 +21,7 @@ export interface CallHandler {
   readonly workflowMs: number;
 }
 
-/** Collects the latest revisions of all services. */
+/** Collects the metadata from the latest revision of every service. */
 export function callTargetsOf(snapshot: SchemaSnapshot): CallTargets {
   const targets: Record<string, CallTarget> = {};
   for (const service of snapshot.callableServices()) {

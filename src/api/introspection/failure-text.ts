@@ -5,12 +5,12 @@ import {
   hideSignedTokens,
 } from "#core/model/index";
 
-/** `[409] killed`, as results print a failure. */
+/** Formats a failure as invocation results show it: `[409] killed`. */
 export function formatFailure(failure: Failure): string {
   return `[${failure.code}] ${hideSignedTokens(failure.message)}`;
 }
 
-/** `[500 Internal] message`, as attempts and promises print a failure. */
+/** Formats a failure as attempts and promises show it: `[500 Internal] message`. */
 export function formatNamedFailure(failure: Failure): string {
   return `[${formatFailureCode(failure.code)}] ${hideSignedTokens(failure.message)}`;
 }

@@ -1,8 +1,8 @@
 /**
- * SQL over the live state of the cluster: virtual tables, read when they are asked for.
+ * SQL over the live state of the cluster, through virtual tables that are read on demand.
  *
- * Runs statements in a process of its own, which is started by the first query. It changes nothing,
- * and it does not know how partitions store what it reads.
+ * Statements run in a separate process, which the first query starts. This module only reads, and
+ * does not depend on how partitions store their data.
  */
 
 export type {

@@ -30,36 +30,52 @@ import { SqlIndexLink } from "./sql-index/index-link.ts";
 import { sqlIndexPaths } from "./sql-index/index-paths.ts";
 import type { TableSources } from "./table.ts";
 
-/** Queries of one client that run at a time, unless configured. */
+/** The default number of concurrent queries per client. */
 const QUERIES_MAX = 4;
-/** Further places, which that leaves to other clients. */
+/** Extra query slots, which stay available to other clients when one client uses all of its own. */
 const SPARE_PLACES = 2;
-/** Queries of one client that wait for others to finish; beyond, a query is refused with 429. */
+/** Maximum number of queued queries per client. Further queries are refused with 429. */
 const QUEUE_MAX = 64;
-/** Questions of one client that wait; beyond, one is refused with 429. */
+/** Maximum number of pending list queries per client. Further list queries are refused with 429. */
 const QUESTIONS_MAX = 64;
-/** All clients together may have so many times as many that wait. */
+/** The queue limits for all clients together are this multiple of the limits per client. */
 const CLIENTS_FACTOR = 4;
-/** The other places are for those who cannot do without an answer. */
+/**
+ * `glance` gives up when this many list queries are pending, to leave capacity for queries that
+ * need a result.
+ */
 const GLANCES_MAX = 32;
-/** Statements that the event loop answers by itself at a time. */
+/**
+ * Maximum number of concurrent statements that the event loop answers without the query process.
+ */
 const LOOK_UPS_MAX = 64;
 const ROWS_MAX = 1_000_000;
 const QUERY_TIMEOUT_MS = 60_000;
 const IDLE_TIMEOUT_MS = 60_000;
-/** A reader that takes nothing for that long loses its place when others wait for one. */
+/**
+ * A query whose client reads nothing for this long is cancelled if other queries are waiting for a
+ * slot.
+ */
 const STALL_TIMEOUT_MS = 5_000;
-/** A query for lost waits that takes longer than this gets the progress of the search instead. */
+/**
+ * A query for `waits:lost` waits this long for the search, and then returns the search's progress
+ * instead.
+ */
 const SEARCH_PATIENCE_MS = 1_000;
-/** Between the start of a node that was asked before, and the building of its index. */
+/**
+ * The delay between a node's start and building its SQL index, if the node was queried before the
+ * restart.
+ */
 const BEGIN_DELAY_MS = 10_000;
-/** Between two looks whether so many invocations are there that the index has to be built. */
+/**
+ * The interval for checking whether the node has enough invocations to build the index in advance.
+ */
 const LOOK_MS = 30_000;
-/** A node that is busier than this has no time for the index yet. */
+/** The index is not built in advance while the event loop's utilization is above this. */
 const BUSY_SHARE = 0.5;
-/** Between two looks at readers while others wait. */
+/** The number of checks for stalled clients per stall timeout, while queries are waiting. */
 const STALL_CHECKS = 5;
-/** The client of what the node asks by itself. */
+/** The client name for the node's own queries. */
 const NODE = "";
 
 /** The SQL index is built from this source. */
@@ -68,19 +84,24 @@ export interface SqlIndexSource {
   readonly folder: string;
   /** Says whether to build the SQL index in advance. Without it, the first query builds it. */
   readonly isLarge?: () => Promise<boolean>;
-  /** Between two looks at that. */
+  /** Milliseconds between two calls of `isLarge`. */
   readonly lookMs?: number;
   /** Memory that the engine keeps while no statement runs. */
   readonly bytesMax?: number | undefined;
-  /** Where contents are encrypted, it stays in memory up to this many rows, instead of bytes. */
+  /**
+   * With encryption, the index stays in memory, and this number of rows limits it instead of
+   * `bytesMax`.
+   */
   readonly memoryRowsMax?: number;
-  /** How much of the time the event loop is at work; building gives way to a busy one. */
+  /**
+   * Returns the share of time that the event loop is busy. Building the index slows down when it is
+   * high.
+   */
   readonly busyShare?: (() => number) | undefined;
   /** False keeps inputs and results out of the SQL index, as encryption does. */
   readonly searchesPayloads?: boolean;
 }
 
-/** What introspection is built from. */
 export interface IntrospectionOptions {
   readonly scanner: PartitionScanner;
   readonly schema: () => SchemaSnapshot;
@@ -88,82 +109,103 @@ export interface IntrospectionOptions {
   /** Version of the server, as tables print it. */
   readonly serverVersion: string;
   readonly logger: Logger;
-  /** Contents of users are encrypted on the disk. */
+  /** True if user data is encrypted on disk. */
   readonly isSecret?: boolean;
-  /** What their keys follow from; undefined as long as there are none. */
+  /**
+   * Returns the secrets from which the encryption keys are derived, or undefined while there are
+   * none.
+   */
   readonly keys?: () => KeySecrets | undefined;
   /**
    * Gives the invocations of this node, and a folder for the SQL index. Without it, every query
    * reads all invocations.
    */
   readonly sqlIndex?: SqlIndexSource | undefined;
-  /** Invocations that wait in vain; without it there are none. */
+  /**
+   * Finds invocations that wait for something that a restore has lost. Without it, queries find no
+   * such invocations.
+   */
   readonly lostWaits?: LostWaits;
   /** The query process's module; a bundle puts it elsewhere. */
   readonly workerUrl?: URL;
-  /** Of the node; the query process gets the few variables that it needs. */
+  /** The node's environment. The query process gets only the few variables that it needs. */
   readonly environment?: Environment | undefined;
   /** Memory of the engine, in bytes; all queries share it. */
   readonly memoryBytesMax?: number;
-  /** Rows that one query may read of one table; beyond, it fails. */
+  /**
+   * Maximum number of rows that one query may read from one table. A query that reads more fails.
+   */
   readonly rowsMax?: number;
-  /** Queries of one client that run at a time. */
+  /** Maximum number of concurrent queries per client. */
   readonly queriesMax?: number;
-  /** A query or question that runs longer is cancelled. */
+  /** A statement or list query that runs longer is cancelled. */
   readonly queryTimeoutMs?: number;
-  /** The query process, with the engine, is released after that long without a query. */
+  /** The query process, with the engine, is stopped after this long without a query. */
   readonly idleTimeoutMs?: number;
-  /** If a client stops reading for that long, its query is ended when others wait. */
+  /**
+   * If a client stops reading for this long, its query is cancelled when other queries are waiting.
+   */
   readonly stallTimeoutMs?: number;
 }
 
-/** Who asks. */
+/** The caller of a query. */
 export interface Asker {
-  /** Clients share the places for requests evenly; the node itself when left out. */
+  /**
+   * Identifies the client, since clients share the query slots evenly. The default is the node
+   * itself.
+   */
   readonly client?: string;
-  /** What the answer may show; everything when left out. */
+  /** The data that the result may show. The default is everything. */
   readonly view?: View;
   /** Ends the request when the client has gone. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Answers SQL over the state of the cluster. */
+/**
+ * Answers SQL statements and list queries over the state of the cluster, for the admin API.
+ *
+ * Short lookups by id or key run on the node's event loop. Everything else goes to the query
+ * process, which holds the engine and the SQL index.
+ */
 export interface Introspection {
   /**
-   * Runs one statement. Rows are read, and the answer is made, while it is consumed.
+   * Runs one statement. Rows are read and encoded as the caller consumes the result.
    *
    * @throws QueryError when the statement is refused, or fails before its first row
    */
   query(sql: string, format: QueryFormat, asker?: Asker): Promise<QueryAnswer>;
   /**
-   * Answers what pages and commands ask of all invocations, in JSON.
+   * Answers a list query of the console or the CLI about all invocations, in JSON.
    *
    * @throws QueryError
    */
   ask(question: Question, asker?: Asker): Promise<Uint8Array>;
-  /** As `ask`, if the answer is there in a moment; else undefined. Begins no index. */
+  /**
+   * Answers a list query on a best-effort basis: resolves to undefined if it fails or times out.
+   * Never starts building the index.
+   */
   glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;
-  /** Loads the engine, since a client is about to ask. Begins no index. */
+  /** Loads the engine ahead of an expected query. Does not start building the index. */
   prepare(): void;
   /**
-   * Ends the query process with its keys and all that it has read, which may have what nobody may
-   * read any more. Queries that run fail; the next one starts another process.
+   * Stops the query process, to discard its keys and all data that it has read, which may since
+   * have been erased. Running queries fail, and the next query starts a new process.
    */
   forget(): void;
-  /** How many queries and questions have a place, or wait for one; all 0 at rest. */
+  /** Returns the counts of running and waiting queries. All are 0 when the node is idle. */
   held(): Readonly<Record<string, number>>;
   /** Memory of the query process; 0 while there is none. */
   residentBytes(): number;
-  /** Cancels what runs and releases the query process; idempotent. */
+  /** Cancels running queries and stops the query process. It is idempotent. */
   close(): Promise<void>;
 }
 
-/** Builds introspection; the engine is loaded with the first query, in a process of its own. */
+/** Creates the introspection service. The first query loads the engine, in a separate process. */
 export function createIntrospection(options: IntrospectionOptions): Introspection {
   return new WorkerIntrospection(options);
 }
 
-/** What a statement may show, and where it finds that. */
+/** The data that a statement may show, and the sources from which it reads that data. */
 interface Shown {
   readonly view: View;
   readonly sources: TableSources;
@@ -192,7 +234,7 @@ class WorkerIntrospection implements Introspection {
     const { keys } = options;
     this.#sqlIndex = sqlIndex && new SqlIndexLink({ ...sqlIndex, logger, keys, post });
     this.#supervisor = this.#supervise();
-    // Clients have sent queries to the process before this one, and will send more.
+    // An index on disk means that clients sent queries before the restart, so they will send more.
     if (sqlIndex !== undefined && sqlIndexPaths(sqlIndex.folder).some((path) => existsSync(path))) {
       this.#beginTimer = setTimeout(() => this.#beginSqlIndex(), BEGIN_DELAY_MS).unref();
     } else this.#sqlIndex?.forget();
@@ -276,7 +318,8 @@ class WorkerIntrospection implements Introspection {
       return await lookUp(sql, format, { facts, ...shown });
     } catch (error) {
       if (error instanceof QueryError) throw error;
-      // The query process meets the same failure, and has words for it.
+      // Leave the statement to the query process, which hits the same failure and reports it
+      // properly.
       return { statement: sql };
     } finally {
       this.#lookUpCount--;
@@ -301,7 +344,7 @@ class WorkerIntrospection implements Introspection {
     return handle.answer();
   }
 
-  /** Gives a request to the query process, for as long as its client is there. */
+  /** Passes a request to the query process. The request is cancelled if its client disconnects. */
   #hand(request: Request, signal: AbortSignal | undefined): void {
     if (this.#isClosed || signal?.aborted) {
       request.fail(this.#isClosed ? UNAVAILABLE : CANCELLED);
@@ -374,7 +417,7 @@ class WorkerIntrospection implements Introspection {
     this.#isClosed = true;
     clearTimeout(this.#beginTimer);
     clearInterval(this.#lookTimer);
-    // Waiting queries get a place now, and fail because there are no answers any more.
+    // Waiting queries now get a slot, and then fail because introspection is closed.
     await this.#supervisor.stop();
   }
 
@@ -392,7 +435,10 @@ class WorkerIntrospection implements Introspection {
     };
   }
 
-  /** Waits for the place of a query that ends; refuses when too many wait already. */
+  /**
+   * Waits for a query slot, and returns the function that frees it. Refuses the query if the queue
+   * is full.
+   */
   async #takePlace(client: string, signal: AbortSignal | undefined): Promise<() => void> {
     const places = this.#places;
     if (!places.isFullFor(client)) return places.take(client);
@@ -405,7 +451,7 @@ class WorkerIntrospection implements Introspection {
       const stalled = handles.find((handle) => handle.isStalled(stallMs));
       if (stalled !== undefined) this.#supervisor.cancel(stalled, CANCELLED);
     }, stallMs / STALL_CHECKS);
-    // Those that run have ended by then, unless they wait for the index.
+    // Running queries end within twice the timeout, unless they are waiting for the index.
     const late = new AbortController();
     const lateTimer = setTimeout(() => late.abort(), 2 * this.#timeoutMs);
     try {

@@ -20,7 +20,7 @@ import {
 } from "./queue-facts.ts";
 import type { Cell, Column, ColumnType, TableFacts } from "./table.ts";
 
-/** What tables call them. */
+/** The names of service types in the tables. */
 export const SERVICE_TYPES = {
   service: "service",
   "virtual-object": "virtual_object",
@@ -43,25 +43,31 @@ const STORED_STATUSES = {
   completed: "completed",
 } as const;
 
-/** A column: its type, what users should know of it, and how it follows from what is known. */
+/** A column: its type, its description for users, and the function that computes its value. */
 export type InvocationColumn = readonly [
   type: ColumnType,
   description: string,
   value: (row: InvocationRow, facts: TableFacts) => Cell,
-  /** All values that there are, if they are few: a hundred times faster to count and to filter. */
+  /**
+   * All possible values, if they are few. Such a column is a hundred times faster to count and to
+   * filter.
+   */
   words?: readonly string[] | undefined,
-  /** How the engine makes it of other columns, instead of storing it. */
+  /**
+   * An SQL expression that computes the column from other columns, so that the index need not store
+   * it.
+   */
   sql?: string,
 ];
 
-/** For columns that are always null. */
+/** The value function for columns that are always null. */
 export const nothing = (): undefined => undefined;
-/** For columns with the version of the server. */
+/** The value function for columns that show the server's version. */
 export const serverVersion = (_row: unknown, facts: TableFacts): string => facts.serverVersion;
 
 /**
- * Columns of what is known of an invocation, by name. Tables pick from them, the index has them
- * all: a new one is a line here.
+ * All columns of an invocation, by name. Each table picks some of them, and the SQL index has all.
+ * To add a column, add an entry here.
  */
 export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   partition_key: [
@@ -179,7 +185,8 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     (row) => row.completionRetentionMs,
   ],
   journal_retention: ["duration", "How long its journal is kept", (row) => row.journalRetentionMs],
-  // Of the outermost future only, as in the original; the column below has the whole tree.
+  // These two columns cover only the outermost future, as in Restate. The JSON column below has the
+  // whole tree.
   suspended_waiting_for_completions: [
     "uint32-list",
     "Steps that it waits for, if suspended",
@@ -223,7 +230,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     "Code of that error, such as RT0010: see errors.md",
     (row) => row.attempt?.lastFailure?.documentedCode,
   ],
-  // Filled by protocol versions that are not spoken any more.
+  // Only protocol versions that are no longer supported filled these columns.
   last_failure_related_entry_index: ["uint64", "Always null", nothing],
   last_failure_related_entry_name: ["text", "Always null", nothing],
   last_failure_related_entry_type: ["text", "Always null", nothing],
@@ -271,7 +278,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     ({ completionFailure }) =>
       completionFailure === undefined ? undefined : formatFailure(completionFailure),
   ],
-  // For lists; no table shows them.
+  // Only list queries use the following columns. No table shows them.
   state: ["text", "A word of STATES", (row) => row.state, STATES],
   answered_by: ["text", "Run of its group whose result it has taken", (row) => row.answeredBy],
   failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],

@@ -10,7 +10,10 @@ import { isCall } from "./journal-entry-json.ts";
 import { sqlError } from "./query-error.ts";
 import { JsonWriter } from "./results/json-writer.ts";
 
-/** What the entries of a journal have in common; each is calculated when a column needs it. */
+/**
+ * Data that all entries of a journal share. The id and the partition key are computed when a column
+ * needs them.
+ */
 class Journal {
   readonly idBytes: Uint8Array;
   readonly scope: string | undefined;
@@ -42,7 +45,7 @@ export interface JournalRow {
   readonly journal: Journal;
   readonly index: number;
   readonly entry: JournalEntry;
-  /** The entry behind it, which names the callee of a call. */
+  /** The following entry. After a call, it holds the callee's invocation id. */
   next: JournalEntry | undefined;
 }
 
@@ -50,22 +53,27 @@ export interface JournalRow {
 export interface WantedEntries {
   readonly indexMin: number;
   readonly indexMax: number;
-  /** As `entry_type` has them; undefined: all. */
+  /** The wanted values of `entry_type`, or undefined for all types. */
   readonly types: readonly string[] | undefined;
-  /** Of one journal: so many at its end, the last one first. */
+  /**
+   * If set, only this many entries at the end of a single journal are wanted, the last entry first.
+   */
   readonly lastCount?: number | undefined;
 }
 
-/** Rows, and bytes of their entries, that are handed on together. */
+/** Limits for one batch of decoded rows: their number, and the bytes of their entries. */
 const ROWS_MAX = 2_048;
 const BYTES_MAX = 512 * 1024;
 const FIRST_JSON_BYTES = 4 * 1024;
-/** Bytes of the last entries, which wait until the end of the journal is known. */
+/** Maximum bytes of trailing entries that are buffered until the end of the journal is known. */
 const TAIL_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Makes rows of stored journals. It runs in the query process, to spare the event loop. */
+/**
+ * Decodes stored journals into rows. It runs in the query process, to keep this work off the node's
+ * event loop.
+ */
 export class JournalDecoder {
-  /** Has the memory of the JSON of rows. */
+  /** Owns the buffer into which the JSON of rows is written. */
   readonly writer = new JsonWriter(FIRST_JSON_BYTES);
   #wanted: WantedEntries;
   #callTargets: CallTargets = {};
@@ -78,7 +86,10 @@ export class JournalDecoder {
     this.#wanted = wanted;
   }
 
-  /** Takes a page; the first comes with the targets. A call at its end waits for the next one. */
+  /**
+   * Decodes a page. The first page comes with `callTargets`. A call at the end of a page is held
+   * back until the next page, which names its callee.
+   */
   *decode(runs: readonly StoredRun[], callTargets?: CallTargets): Iterable<readonly JournalRow[]> {
     this.#callTargets = callTargets ?? this.#callTargets;
     const { lastCount } = this.#wanted;
@@ -86,7 +97,7 @@ export class JournalDecoder {
     else this.#keepTail(runs, lastCount);
   }
 
-  /** The rows that are left. */
+  /** Returns the remaining rows, after the last page. */
   finish(): Iterable<readonly JournalRow[]> {
     const pages = [...this.#rowsOf(this.#tail), this.#rows];
     return pages.toReversed().map((rows) => rows.toReversed());
@@ -106,7 +117,7 @@ export class JournalDecoder {
   *#rowsOf(runs: readonly StoredRun[]): Iterable<readonly JournalRow[]> {
     const { indexMin, indexMax } = this.#wanted;
     for (const run of runs) {
-      // The entry behind the last wanted one may name its callee.
+      // Include the entry after the last wanted entry, since it may name that entry's callee.
       if (run.first + run.count <= indexMin || run.first > indexMax + 1) continue;
       if (this.#rows.length + run.count > ROWS_MAX || this.#bytes > BYTES_MAX) yield* this.#take();
       this.#add(run);

@@ -15,14 +15,14 @@ import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { CallTargets } from "./call-targets.ts";
 import { type JsonWriter, type Literal, literalOf } from "./results/json-writer.ts";
 
-/** What an entry's JSON says that is not in its own bytes. */
+/** The information that an entry's JSON needs, apart from the entry's own bytes. */
 export interface EntryContext {
-  /** The entry behind it: the one behind a call names the callee. */
+  /** The following entry. After a call, it holds the callee's invocation id. */
   readonly next: Pick<JournalEntry, "type" | "body"> | undefined;
   readonly callTargets: CallTargets;
-  /** With payloads. */
+  /** True to include payloads. */
   readonly isWhole: boolean;
-  /** Has the memory of the result. */
+  /** Owns the buffer into which the result is written. */
   readonly writer: JsonWriter;
 }
 
@@ -53,7 +53,7 @@ export function isCall(type: number): boolean {
 
 const heads = new Map<number, { readonly whole: Literal; readonly lite: Literal }>();
 
-/** How the JSON of all commands or completions of a type begins. */
+/** Returns the cached JSON prefixes for a type of command or completion. */
 function headsOf(type: number) {
   return heads.get(type) ?? makeHeads(type);
 }
@@ -115,7 +115,10 @@ function printerOf({ next, callTargets, isWhole }: EntryContext): EntryPrinter {
   };
 }
 
-/** The invocation that an entry names as the result of a completion; empty if it does not. */
+/**
+ * Returns the callee's invocation id from the entry that completes `completionId`, or "" for any
+ * other entry.
+ */
 function calleeIn(entry: EntryContext["next"], completionId: number): string {
   if (entry?.type !== NOTIFICATION_TYPES.callInvocationId) return "";
   const { id, result } = decodeNotification(entry.body);

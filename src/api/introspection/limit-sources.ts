@@ -1,4 +1,7 @@
-/** What a token with limits sees of the tables: rows that are outside never reach a statement. */
+/**
+ * Filters the tables for a restricted token, so that rows outside its restrictions never reach a
+ * statement.
+ */
 
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
@@ -15,7 +18,7 @@ import { type IsShared, seesLimit, seesRule } from "#security/permissions/rule-l
 import { seesStream } from "#security/permissions/stream-limits";
 import type { TableSources } from "./table.ts";
 
-/** Invocations of which a scan remembers whether they are within the limits. */
+/** Maximum number of invocations whose visibility a scan caches. */
 const KNOWN_MAX = 10_000;
 
 export function limitSources(
@@ -36,7 +39,7 @@ function limitRules(book: RuleBook, limits: TokenRestrictions, isShared: IsShare
   return { ...book, rules: rules.map((rule) => ({ ...rule, written: undefined })) };
 }
 
-/** Reads the ranges of these scopes alone. */
+/** Returns a scanner that reads only the key ranges of these scopes. */
 function inScopes(scanner: PartitionScanner, scopes?: readonly string[]): PartitionScanner {
   if (scopes === undefined) return scanner;
   const narrowed = <Page>(scan: (filter: ScanFilter) => AsyncIterable<Page>) =>
@@ -72,7 +75,7 @@ function limitScanner(
   const within = (belongings: Belongings): boolean => isWithin(limits, belongings);
   const ownsState = ({ service, scope, serviceKey: key }: StateOwner) =>
     within({ service, scope, key });
-  // Their rows do not say all that limits are about.
+  // These rows lack the service, key or scope that restrictions need, so their invocation decides.
   const byInvocation = <Row>(
     pages: AsyncIterable<readonly Row[]>,
     idOf: (row: Row) => InvocationId,
@@ -86,19 +89,19 @@ function limitScanner(
     inbox: (filter) => byInvocation(scanner.inbox(filter), (row) => row.invocationId),
     locks: (filter) => byInvocation(scanner.locks(filter), (row) => row.invocationId),
     async *limitLevels() {
-      // Without a page, the queue tables count the invocations that the token sees.
+      // If this yields no page, the queue tables count the invocations that the token sees instead.
       if ((limits.services ?? limits.keys ?? limits.anyOf) !== undefined) return;
       const isShared = shared();
       yield* filtered(scanner.limitLevels(), ({ path }) => seesLimit(limits, path, isShared));
     },
     async *limitWaits() {
       for await (const page of byInvocation(scanner.limitWaits(), (row) => row.invocationId)) {
-        // A place counts the calls of others.
+        // Hide the queue position, because it counts the calls of other tenants.
         yield page.map((row) => ({ ...row, position: null, expected_at: null }));
       }
     },
     limitHolders: () => filtered(scanner.limitHolders(), ({ call }) => within(call)),
-    // It tells of everybody.
+    // The audit log covers all tenants, so a restricted token sees none of it.
     async *audit() {},
     state: (filter) => filtered(scanner.state(filter), ownsState),
     promises: (filter) => filtered(scanner.promises(filter), ownsState),
@@ -141,7 +144,7 @@ async function* ofInvocations<Row>(
   }
 }
 
-/** Finds out which invocations are within the limits. */
+/** Looks up and caches which invocations a restricted token may see. */
 class Known {
   readonly #scanner: PartitionScanner;
   readonly #isWithin: (belongings: Belongings) => boolean;

@@ -2,14 +2,17 @@ import type { Patterns } from "#core/model/role-names";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { fitsSql } from "./pattern-sql.ts";
 
-/** Columns of the index that limits are about. */
+/** The columns of the index to which a token's restrictions apply. */
 const COLUMNS = {
   services: "target_service_name",
   scopes: "scope",
   keys: "target_service_key",
 } as const satisfies Readonly<Record<keyof Patterns, string>>;
 
-/** Rows of the index within the limits of a token, as a condition; undefined: all. */
+/**
+ * Returns an SQL condition for the index rows that a token may see, or undefined if it may see all
+ * rows.
+ */
 export function withinSql(limits: TokenRestrictions | undefined): string | undefined {
   const kinds = Object.entries(COLUMNS) as [keyof Patterns, string][];
   const conditions = kinds.flatMap(([kind, column]) => {

@@ -1,13 +1,14 @@
 /**
- * Patterns with `*` as conditions that take linear time. The engine's LIKE tries every way to place
- * the parts once a pattern has an underscore or an escape character.
+ * Translates patterns with `*` into SQL conditions that run in linear time. The engine's LIKE
+ * backtracks over every placement of the parts once a pattern has an underscore or an escape
+ * character.
  */
 import { quote } from "./engine/query-engine.ts";
 
 /**
- * The condition that a text consists of some parts, with anything between them.
+ * Returns the SQL condition that `text` consists of `parts` in order, with anything between them.
  *
- * @param constant makes SQL of a text of the pattern
+ * @param constant turns a string from the pattern into SQL
  */
 export function fitsSql(text: string, parts: readonly string[], constant = quote): string {
   const [first = "", ...others] = parts;
@@ -15,7 +16,7 @@ export function fitsSql(text: string, parts: readonly string[], constant = quote
   if (last === undefined) return `${text} = ${constant(first)}`;
   const inner = others.filter((part) => part !== "");
   const [longest] = inner.toSorted((left, right) => right.length - left.length);
-  // These are several times faster, and rule out most texts.
+  // These checks are several times faster than the regular expression, and rule out most strings.
   const checks = [
     ...(first === "" ? [] : [`prefix(${text}, ${constant(first)})`]),
     ...(last === "" ? [] : [`suffix(${text}, ${constant(last)})`]),
@@ -26,7 +27,10 @@ export function fitsSql(text: string, parts: readonly string[], constant = quote
   return `(${checks.join(" AND ")} AND regexp_full_match(${text}, ${constant(whole)}))`;
 }
 
-/** A regular expression that matches just this text, also after both are put in lower case. */
+/**
+ * Escapes a string for a regular expression. The result still matches after both are converted to
+ * lower case.
+ */
 function escapeRegular(text: string): string {
   return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 }

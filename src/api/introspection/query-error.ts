@@ -12,17 +12,17 @@ export class QueryError extends ServerError<
 export type QueryFailure = Pick<QueryError, "code" | "message">;
 
 /**
- * A failure in the form that clients of the original know: they print the text after the first
- * words, whichever engine ran the query.
+ * Returns an error in the form that Restate's clients expect. They print the text after the prefix,
+ * whichever engine ran the query.
  */
 export function sqlError(code: "QUERY_INVALID" | "QUERY_FAILED", detail: string): QueryError {
   return new QueryError(code, `Datafusion error: ${detail}`);
 }
 
 /**
- * What a client is told of any error.
+ * Converts any error into the failure that the client gets.
  *
- * @param describe puts the words of others into those that clients know
+ * @param describe rewrites the message of any other error in the wording that clients expect
  */
 export function toQueryFailure(
   error: unknown,
@@ -33,22 +33,22 @@ export function toQueryFailure(
   return { code: known.code, message: known.message };
 }
 
-/** A statement that was understood and asks for something that is not there. */
+/** Returns the error for a statement that parses, but refers to something that does not exist. */
 export function planningError(detail: string): QueryError {
   return sqlError("QUERY_FAILED", `Error during planning: ${detail}`);
 }
 
-/** A statement that is wrong whatever there is. */
+/** Returns the error for a statement that is invalid regardless of the tables. */
 export function invalidStatement(detail: string): QueryError {
   return sqlError("QUERY_INVALID", `Error during planning: ${detail}`);
 }
 
-/** Something that the original can do. */
+/** Returns the error for a feature that Restate has and Stet lacks. */
 export function notImplemented(detail: string): QueryError {
   return sqlError("QUERY_FAILED", `This feature is not implemented: ${detail}`);
 }
 
-/** A value that a function does not take. */
+/** Returns the error for a value that a function does not accept. */
 export function executionError(detail: string): QueryError {
   return sqlError("QUERY_FAILED", `Execution error: ${detail}`);
 }

@@ -1,11 +1,14 @@
-/** What the queue tables say of an invocation. */
+/** Computes the values that the queue tables show for an invocation. */
 import { lockNameOf, QUEUE_ID_PARTS } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
 
-/** Failures of what an operator or a caller has ended. */
+/** The failure code of invocations that an operator or a caller cancelled or killed. */
 const ABORTED = 409;
 
-/** How the engine writes the id, from columns with the id of an invocation and with the number. */
+/**
+ * Returns the SQL that computes a queue's id from the columns with the invocation id and the queue
+ * number.
+ */
 export function queueIdSql(id: string, number: string): string {
   const { keyStart, keyEnd, numberDigits } = QUEUE_ID_PARTS;
   const digits = `lpad(CAST(${number} AS VARCHAR), ${numberDigits}, '0')`;
@@ -46,10 +49,14 @@ export function entryStatusOf(row: InvocationRow): string {
 
 export const CAUSES = ["lock", "limit", "slot", "group"] as const;
 
-/** What it waits for; of what has started, what holds up others of its kind. */
+/**
+ * Returns the reason why an invocation waits. For a started invocation, returns the reason why
+ * similar invocations would wait.
+ */
 export function causeOf(row: InvocationRow): (typeof CAUSES)[number] | undefined {
   if (row.status === "scheduled") return undefined;
-  // Without a scope or a ticket there is no limit: its queue is paused.
+  // Without a scope or a ticket no limit applies, so the invocation must be waiting because its
+  // queue is paused.
   const isPaused = row.waitsFor === "limit" && row.target.scope === undefined && !row.hasTicket;
   if (row.waitsFor !== undefined && !isPaused) return row.waitsFor;
   if (lockNameOf(row) !== undefined) return "lock";

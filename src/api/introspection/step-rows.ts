@@ -1,4 +1,4 @@
-/** Reads the steps of journals within a bounded memory, however long and large they are. */
+/** Reads the steps of journals in bounded memory, however long and large the journals are. */
 import { type Step, StepReader } from "#core/journal/index";
 import { type Failure, type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
@@ -13,18 +13,27 @@ export interface StepRow {
   readonly failedAttempts: number;
 }
 
-/** Entries that are read, and rows that are handed on, before the event loop does other work. */
+/**
+ * The number of entries that are read, or rows that are yielded, before the event loop does other
+ * work.
+ */
 const PAGE_ROWS = 1_000;
-/** About what a step takes, without its name. */
+/** The approximate memory of a step, without its name. */
 const STEP_BYTES = 200;
-/** Steps wait for the end of their journal, so that they stay in order, until they take so much. */
+/**
+ * Steps are buffered until the end of their journal, to keep them in order, unless they exceed this
+ * size.
+ */
 const HELD_BYTES = 4 * 1024 * 1024;
-/** Those without a result have to wait. */
+/** Maximum memory for steps without a result, which must stay buffered. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024;
 const FAILURES_MAX = 500_000;
 const FAILED: Failure = { code: 0, message: "", metadata: undefined, stacktrace: undefined };
 
-/** Pages may be empty: a step is known only when its result has been read. */
+/**
+ * Yields pages of `sys_step` rows. A page may be empty, since a step is complete only once its
+ * result has been read.
+ */
 export async function* scanSteps(
   scanner: PartitionScanner,
   filter: ScanFilter,
@@ -57,7 +66,7 @@ function* pagesOf(rows: readonly StepRow[]): Iterable<readonly StepRow[]> {
   for (let at = PAGE_ROWS; at < rows.length; at += PAGE_ROWS) yield rows.slice(at, at + PAGE_ROWS);
 }
 
-/** The steps of one journal that are not rows yet. */
+/** Buffers the steps of one journal until they become rows. */
 class JournalSteps {
   readonly id: InvocationId;
   readonly #scope: string | undefined;
@@ -75,12 +84,15 @@ class JournalSteps {
     this.#failedCommands = failedCommands;
   }
 
-  /** Reads entries; if too many steps wait then, those that have ended become rows. */
+  /**
+   * Reads a run of entries. If too many steps are then buffered, moves the finished steps to
+   * `rows`.
+   */
   add(run: StoredRun, rows: StepRow[]): void {
     for (const entry of entriesOfRun(run)) {
       const step = this.#reader.add(entry);
       if (step === undefined) continue;
-      // Payloads are views, which would keep all that was read.
+      // Drop the payloads: they are views that would keep the whole read buffer alive.
       Object.assign(step, { input: undefined, result: undefined, failure: step.failure && FAILED });
       if (step.index !== this.#reader.length - 1) continue;
       this.#steps.push(step);
@@ -111,7 +123,10 @@ function bytesOf({ name, called }: Step): number {
   return STEP_BYTES + name.length + (called?.target?.key?.length ?? 0);
 }
 
-/** Notes for each invocation the commands at which its attempts failed. Its pages are empty. */
+/**
+ * Collects into `failures` the commands at which each invocation's attempts failed. It yields only
+ * empty pages.
+ */
 async function* readFailures(
   scanner: PartitionScanner,
   filter: ScanFilter,

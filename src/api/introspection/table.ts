@@ -2,7 +2,7 @@ import type { Failure } from "#core/model/index";
 import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
 import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
 
-/** Types of columns; names of the original in `SQL_TYPES`. */
+/** The types of columns. `SQL_TYPES` has Restate's names for them. */
 export type ColumnType =
   | "text"
   | "uint32"
@@ -29,27 +29,30 @@ export type Cell =
   | readonly string[]
   | undefined;
 
-/** A column, and how its value follows from a row of the source. */
+/** A column, and the function that computes its value from a row of the source. */
 export interface Column<Row> {
   readonly name: string;
   readonly type: ColumnType;
-  /** What users should know of it: words without a final period. */
+  /** The description for users, without a final period. */
   readonly description: string;
   readonly isNullable?: false;
   readonly value: (row: Row, facts: TableFacts) => Cell;
-  /** Name in `INVOCATION_COLUMNS`, if it is one of those. */
+  /** The column's name in `INVOCATION_COLUMNS`, if it is defined there. */
   readonly source?: string;
 }
 
-/** What values depend on besides their row. */
+/** The inputs of a column's value, apart from the row. */
 export interface TableFacts {
   /** Version of the server, as `created_using_restate_version` prints it. */
   readonly serverVersion: string;
-  /** Set where errors are not shown as they are stored. */
+  /**
+   * Converts a stored failure for display. It is set only if failures are not shown as they are
+   * stored.
+   */
   readonly showError?: (failure: Failure, isStored: boolean) => Failure;
 }
 
-/** Where rows come from. */
+/** The sources from which tables read their rows. */
 export interface TableSources {
   readonly scanner: PartitionScanner;
   readonly schema: () => SchemaSnapshot;
@@ -58,14 +61,14 @@ export interface TableSources {
   readonly revealsSecrets?: boolean;
 }
 
-/** Columns whose equality with a constant can be handed down to the scan. */
+/** Columns whose equality with a constant can be pushed down to the scan. */
 export interface PushedColumns {
   readonly invocationId?: string;
   readonly canonicalId?: string;
   readonly queueId?: string;
   readonly service?: string;
   readonly serviceKey?: string;
-  /** Both, as service/key. */
+  /** The column that holds both service and key, as service/key. */
   readonly lockName?: string;
   readonly scope?: string;
   readonly stream?: string;
@@ -76,52 +79,67 @@ export function isWholeKey({ service, serviceKey }: ScanFilter): boolean {
   return service !== undefined && serviceKey !== undefined;
 }
 
-/** How a table follows from another one. */
+/** Defines a table as a query over another table. */
 export interface Derivation {
   readonly source: AnyTable;
-  /** It reads `sys_rules` and `stet_paused_queues` as well. */
+  /** True if the query also reads `sys_rules` and `stet_paused_queues`. */
   readonly needsRules: boolean;
-  /** It reads `stet_limit_slots` too. */
+  /** True if the query also reads `stet_limit_slots`. */
   readonly needsSlots: boolean;
-  /** The rows, as a statement on a table that has the columns of the source. */
+  /** Returns the statement that selects the rows from a table with the source's columns. */
   readonly select: (source: string) => string;
 }
 
-/** A virtual table. */
+/**
+ * A virtual table: its columns, how its rows are scanned, and which shortcuts a query on it may
+ * take.
+ */
 export interface Table<Row, Scanned = Row> {
   readonly name: string;
-  /** What its rows are: words for users, without a final period. */
+  /** Describes the table's rows to users, without a final period. */
   readonly description: string;
   readonly columns: readonly Column<Row>[];
   readonly pushed: PushedColumns;
-  /** Columns with what handlers take, keep and return: null for those who may not see that. */
+  /**
+   * Columns that hold handlers' inputs, state or results. They are null for clients that may not
+   * see payloads.
+   */
   readonly payloads?: readonly string[];
-  /** It tells who has done what, which only admins may see. */
+  /** True if the table shows who did what, so that only admins may read it. */
   readonly isAudit?: true;
   readonly isView?: true;
   /**
-   * Answered by the index, but for reads by id; all columns have a source. With a condition on
-   * columns of the index, in SQL, only the rows that meet it are rows of the table.
+   * Set if the SQL index answers queries on the table, except reads by id. Every column must then
+   * have a `source`. `where` is an SQL condition on the index that selects the table's rows.
    */
   readonly indexed?: { readonly where?: string };
   /** With a service and a key, `scan` reads a few rows, which is faster than the index. */
   readonly isReadByKey?: true;
   /** The rows with one `id` follow from the journal of that invocation alone. */
   readonly isOfJournals?: true;
-  /** Where another table of a join has `scope` too, the bare name means that of the other. */
+  /**
+   * In a join with another table that also has `scope`, the unqualified name refers to the other
+   * table's column.
+   */
   readonly yieldsScope?: true;
-  /** Its rows do not hold their scope, so `scan` needs `withScopes` to fill that column. */
+  /**
+   * True if the stored rows lack their scope, so that `scan` needs `withScopes` to fill that
+   * column.
+   */
   readonly looksUpScope?: true;
-  /** The engine makes its rows of those of another table; its own columns have no values. */
+  /**
+   * Set if the engine derives the rows from another table. The table's own columns then have no
+   * values.
+   */
   readonly derived?: Derivation;
-  /** Pages of rows, read while they are consumed. */
+  /** Returns pages of rows, which are read as they are consumed. */
   readonly scan: (
     sources: TableSources,
     filter: ScanFilter,
   ) => AsyncIterable<readonly Scanned[]> | Iterable<readonly Scanned[]>;
 }
 
-/** A table with its row type forgotten; only its own functions look at its rows. */
+/** A table with its row type erased. Only the table's own functions access its rows. */
 export type AnyTable = Table<never>;
 
 /** Defines a table. */
@@ -136,8 +154,8 @@ type ShownField<Row> = {
 }[keyof Row];
 
 /**
- * A column in one line: `type name`, what users should know of it, and where its value comes from;
- * without that it is always null.
+ * A short column definition: `type name`, the description for users, and the field or function that
+ * gives the value. Without a value, the column is always null.
  */
 export type ColumnLine<Row> = readonly [
   head: `${ColumnType} ${string}`,
@@ -160,7 +178,7 @@ function fieldReader<Row>(name: ShownField<Row> | undefined): (row: Row) => Cell
   return name === undefined ? NO_VALUE : (row) => row[name] as Cell;
 }
 
-/** Of all tables whose rows belong to a partition. */
+/** The `partition_key` column, for all tables whose rows belong to a partition. */
 export const PARTITION_KEY = [
   "uint64 partition_key",
   "Number that determines the partition",

@@ -1,19 +1,28 @@
-/** What the audit log says of a statement, in place of its text, which may hold secrets. */
+/**
+ * Summarizes a statement for the audit log, which does not record its text because that may hold
+ * secrets.
+ */
 
 import { FREE_BYTES, takeTurn } from "#platform/listener/body-turns";
 import { TABLES } from "./catalogue.ts";
 
-/** Only words of the catalogue, and names that Stet stores unencrypted anyway. */
+/**
+ * The summary of a statement. It has only names from the catalogue, and identifiers that Stet
+ * stores unencrypted anyway.
+ */
 export interface WhatIsRead {
   readonly tables: readonly string[];
-  /** Of these tables; `*` and those with payloads first. */
+  /** The mentioned columns of these tables, with `*` and payload columns first. */
   readonly columns: readonly string[];
-  /** What it compares ids, services, keys and scopes with, such as `service_key=ada`. */
+  /**
+   * The literals with which the statement compares ids, services, keys and scopes, such as
+   * `service_key=ada`.
+   */
   readonly names: readonly string[];
 }
 
 const PIECE_LENGTH = 32 * 1024;
-/** A word or a comparison that begins in a piece may end this far behind it. */
+/** A word or a comparison that begins in a piece may end this many characters after that piece. */
 const OVERLAP = 2 * 1024;
 const NAMES_MAX = 100;
 
@@ -22,7 +31,7 @@ const KNOWN: ReadonlySet<string> = new Set([
   ...[...TABLES.values()].flatMap((table) => [table, ...table.columns].map(({ name }) => name)),
 ]);
 const NAMING = /^(?:id|scope|stream|(?:target_)?(?:service_name|service_key|handler_name))$/;
-/** With these flags, `\w` has all letters whose lower case is one of ASCII. */
+/** With these flags, `\w` matches every letter whose lower case is an ASCII letter. */
 const WORD = /\w+|\*(?!\))/giu;
 const LITERAL = /'((?:[^']|''){0,256})'(?!')/g;
 const COMPARED = new RegExp(
@@ -31,15 +40,16 @@ const COMPARED = new RegExp(
 );
 
 /**
- * Looks at every word, also in comments and literals. So it may name too many tables, but no way of
- * writing a statement hides one, and it needs no statement that is valid.
+ * Scans every word of a statement, including comments and literals. The result may name too many
+ * tables, but no way of writing the statement can hide a table, and the statement need not be
+ * valid.
  */
 export async function whatIsRead(sql: string): Promise<WhatIsRead> {
   const words = new Set<string>();
   const names: string[] = [];
   for (let start = 0; start < sql.length; start += PIECE_LENGTH) {
     if (sql.length > FREE_BYTES) await takeTurn();
-    // With the character before, the end of a word is not taken for a word.
+    // Include the preceding character, so that the tail of a word is not mistaken for a whole word.
     const before = Math.min(start, 1);
     const piece = sql.slice(start - before, start + PIECE_LENGTH + OVERLAP);
     for (const { 0: written, index } of piece.matchAll(WORD)) {
@@ -63,7 +73,7 @@ export async function whatIsRead(sql: string): Promise<WhatIsRead> {
   };
 }
 
-/** The literals of `= 'a'` or `IN ('a', 'b')` at a place. */
+/** Returns the literals of `= 'a'` or `IN ('a', 'b')` at a position. */
 function comparedAt(piece: string, at: number): readonly string[] {
   COMPARED.lastIndex = at;
   const literals = (COMPARED.exec(piece)?.[0] ?? "").matchAll(LITERAL);

@@ -6,7 +6,7 @@ import { SharedList, type SharedListOptions } from "./shared-list.ts";
 export const VIEWS_MAX = 500;
 export const KNOWN_CAUSES_MAX = 500;
 
-/** What operators keep for everyone: saved views, and causes that they have marked as known. */
+/** Stores the saved views and the known failure causes that all operators of a cluster share. */
 export class Board {
   readonly #clock: Clock;
   readonly #views: SharedList<SavedView>;
@@ -18,12 +18,15 @@ export class Board {
     this.#known = new SharedList("schema/known-causes", options);
   }
 
-  /** In the order of their names. */
+  /** Returns the saved views, sorted by name. */
   views(): Promise<readonly SavedView[]> {
     return this.#views.read();
   }
 
-  /** @throws ServerError `VIEW_EXISTS` if the name has another link, unless that is replaced */
+  /**
+   * @throws ServerError `VIEW_EXISTS` if a view of this name has a different link, and `replaces`
+   *   is false
+   */
   saveView(view: SavedView, { replaces }: { readonly replaces: boolean }): Promise<void> {
     return this.#views.change((views) => {
       const old = views.find(({ name }) => name === view.name);
@@ -45,12 +48,14 @@ export class Board {
     });
   }
 
-  /** Those whose mark has not expired. */
+  /** Returns the known causes whose mark has not expired. */
   async knownCauses(): Promise<readonly KnownCause[]> {
     return this.#unexpired(await this.#known.read());
   }
 
-  /** Replaces an earlier note, and drops the marks that have expired. */
+  /**
+   * Marks a cause as known, replacing any earlier mark. It also drops the marks that have expired.
+   */
   markKnown(cause: KnownCause): Promise<void> {
     return this.#known.change((causes) => {
       const others = this.#unexpired(causes).filter((it) => it.fingerprint !== cause.fingerprint);
@@ -59,7 +64,7 @@ export class Board {
     });
   }
 
-  /** A cause without a mark is no mistake: its mark may just have expired. */
+  /** Removes a cause's mark. A missing mark is not an error, because it may just have expired. */
   unmarkKnown(fingerprint: string): Promise<void> {
     return this.#known.change((causes) => {
       const others = causes.filter((each) => each.fingerprint !== fingerprint);

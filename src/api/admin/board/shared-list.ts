@@ -12,18 +12,21 @@ const LIST_BYTES_MAX = 1024 * 1024;
 export interface SharedListOptions {
   readonly documents: DocumentStore;
   readonly logger: Logger;
-  /** Format that the cluster has released. */
+  /** Returns the storage format that the cluster has enabled. */
   format(): number;
   onChange(): void;
 }
 
-/** What only a newer build knows is kept. */
+/** The stored document. Fields that only a newer version knows are preserved. */
 interface Stored<Entry> {
   readonly formatVersion: number;
   readonly entries: readonly Entry[];
 }
 
-/** A short list in one document of the metadata. A node follows it from the first use on. */
+/**
+ * A short list that is stored in one metadata document. A node starts watching the document when
+ * the list is first read.
+ */
 export class SharedList<Entry> {
   readonly #options: SharedListOptions;
   readonly #document: VersionedDocument<Stored<Entry>>;
@@ -54,7 +57,7 @@ export class SharedList<Entry> {
     });
   }
 
-  /** From memory, so also while the metadata has no leader. */
+  /** Returns the entries from memory, so it also works while the metadata group has no leader. */
   async read(): Promise<readonly Entry[]> {
     this.#opening ??= this.#document.open();
     await this.#opening;
@@ -62,9 +65,10 @@ export class SharedList<Entry> {
   }
 
   /**
-   * Edits the latest entries, again if another node was faster; resolves when they are durable.
+   * Applies `edit` to the latest entries, and retries if another node wrote first. Resolves when
+   * the result is durable.
    *
-   * @throws ServerError `UPGRADE_UNFINISHED`, `REGISTRY_FULL`, or whatever the edit throws
+   * @throws ServerError `UPGRADE_UNFINISHED` or `REGISTRY_FULL`, or any error that `edit` throws
    */
   async change(edit: (entries: readonly Entry[]) => readonly Entry[]): Promise<void> {
     if (!allows(this.#options.format(), "shared-lists")) {
@@ -79,7 +83,7 @@ export class SharedList<Entry> {
   }
 
   close(): void {
-    // A list that is being opened begins to watch only then.
+    // Close only after opening has finished, because the watch starts only then.
     const close = () => this.#document.close();
     this.#opening?.then(close, close);
   }

@@ -1,4 +1,7 @@
-/** A restart of a group's run repeats the work of its calls, so those must not restart as well. */
+/**
+ * Keeps a bulk restart from restarting both a group's run and the calls that it answered, since
+ * restarting the run already repeats their work.
+ */
 import { forEachLimited } from "#async/for-each-limited";
 import { decodeJson } from "#base/json-bytes";
 import type { InvocationView } from "#core/api-types/views";
@@ -8,7 +11,7 @@ import { ask } from "../views/inspectors.ts";
 
 const CONCURRENCY_MAX = 32;
 
-/** The run that has answered a call, if that is one of the given invocations. */
+/** Returns the id of the group run that answered a call, if that run is among `ids`. */
 export async function findRunAmong(
   inspection: PartitionInspection,
   id: InvocationId,

@@ -11,23 +11,24 @@ import { formatTime, type InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import type { QueryRunner } from "../admin-services.ts";
 
-/** Some invocations, the oldest first. */
+/** A page of invocation ids, oldest first. */
 export interface Page {
   readonly ids: readonly InvocationId[];
-  /** Where the next page begins; undefined after the last one. */
+  /** The cursor of the next page, or `undefined` on the last page. */
   readonly next: string | undefined;
 }
 
 const PERCENT = 100;
 
-/** Asks the index of invocations which ones match; lists ask the same. */
+/** Finds the invocations that match a filter, through the same index that lists use. */
 export class InvocationFinder {
   readonly #index: QueryRunner;
   readonly #client: AbortSignal | undefined;
   readonly #onlyRuns: boolean;
 
   /**
-   * @param client ends a count when it has left; an operation that has begun goes on without it
+   * @param client cancels a count when the client disconnects. An operation that has begun
+   *   continues without the client.
    * @throws AdminError on nodes without an index
    */
   constructor(index: QueryRunner | undefined, client?: AbortSignal, { onlyRuns = false } = {}) {
@@ -39,7 +40,10 @@ export class InvocationFinder {
     this.#index = index;
   }
 
-  /** Counts them by what an operation depends on. */
+  /**
+   * Counts the matching invocations, grouped by the properties that determine an operation's
+   * outcome.
+   */
   async groups(terms: readonly Term[]): Promise<readonly InvocationGroup[]> {
     const question = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
     const answer = await this.#index.ask(question, { signal: this.#client });
@@ -48,7 +52,7 @@ export class InvocationFinder {
     return groups;
   }
 
-  /** Those that match and were accepted before a moment. */
+  /** Returns a page of the matching invocations that were accepted before `beforeMs`. */
   async page(terms: readonly Term[], { beforeMs, after, limit }: PageRequest): Promise<Page> {
     const moment = { time: formatTime(beforeMs) };
     const old: Term = { field: "until", moment, isNot: false };
@@ -67,12 +71,15 @@ export class InvocationFinder {
 
 export interface PageRequest {
   readonly beforeMs: number;
-  /** `next` of the page before. */
+  /** The `next` cursor of the previous page. */
   readonly after: string | undefined;
   readonly limit: number;
 }
 
-/** A part must not be taken for all. */
+/**
+ * Throws while the index is being built, because a partial result would be mistaken for all
+ * matches.
+ */
 function requireWhole(indexing: Indexing | null): void {
   if (indexing === null) return;
   throw unavailable(`is being built, ${Math.floor(indexing.part * PERCENT)} % so far`);

@@ -5,17 +5,17 @@ import { AdminError } from "../admin-error.ts";
 import type { OperationRun } from "./operation-run.ts";
 import { OperationService } from "./operation-service.ts";
 
-/** The nodes of the cluster, as operations need them. */
+/** The cluster's nodes, as `OperationDirectory` needs them to find bulk operations. */
 export interface Peers {
-  /** Of this node. */
+  /** The id of this node. */
   readonly nodeId: number;
-  /** Of all nodes, this one included. */
+  /** Returns the ids of all nodes, including this node. */
   nodeIds(): readonly number[];
-  /** Has another node answer a question, with `OperationDirectory.answer`. */
+  /** Sends a request to another node, which handles it in `OperationDirectory.answer`. */
   ask(nodeId: number, question: Uint8Array): Promise<Uint8Array>;
 }
 
-/** What one node asks another. */
+/** A request from one node to another about its bulk operations. */
 type Question =
   | { readonly about: "all" }
   | { readonly about: "view" | "stop" | "failed"; readonly id: string };
@@ -24,14 +24,16 @@ interface Answers {
   readonly all: readonly Operation[];
   readonly view: Operation | undefined;
   readonly stop: Operation | undefined;
-  /** Those that the operation was refused. */
+  /** The invocations for which the operation failed. */
   readonly failed: readonly InvocationId[] | undefined;
 }
 
-/** The number is that of the node which has the operation. */
+/** Matches an operation id. The number in it is the id of the node that runs the operation. */
 const ID = /^op_(\d{1,9})_[0-9a-f]+$/;
 
-/** Finds operations wherever they run: clients may reach another node with each request. */
+/**
+ * Finds bulk operations on any node, because each request of a client may reach a different node.
+ */
 export class OperationDirectory {
   readonly #operations = new OperationService();
   readonly #peers: Peers;
@@ -40,7 +42,11 @@ export class OperationDirectory {
     this.#peers = peers;
   }
 
-  /** Runs an operation on this node, when its turn comes. @throws AdminError if too many wait */
+  /**
+   * Queues an operation on this node.
+   *
+   * @throws AdminError if too many operations are waiting
+   */
   add(run: OperationRun): void {
     this.#operations.add(run);
   }
@@ -53,7 +59,11 @@ export class OperationDirectory {
     return `op_${this.#peers.nodeId}_${Buffer.from(random).toString("hex")}`;
   }
 
-  /** Asks the node that has an operation. @throws AdminError if none has it */
+  /**
+   * Sends a request about an operation to the node that runs it.
+   *
+   * @throws AdminError if no node has the operation
+   */
   async find<About extends "view" | "stop" | "failed">(
     about: About,
     id: string,
@@ -68,7 +78,7 @@ export class OperationDirectory {
     );
   }
 
-  /** Those of all nodes that answer, the latest first. */
+  /** Returns the operations of all nodes that respond, newest first. */
   async list(): Promise<readonly Operation[]> {
     const asked = this.#peers.nodeIds().map((nodeId) => this.#ask<"all">(nodeId, ALL));
     const answered = await Promise.allSettled(asked);

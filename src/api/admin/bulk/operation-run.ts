@@ -9,18 +9,21 @@ import type { InvocationFinder, Page } from "./invocation-finder.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
 import type { Selection } from "./selection.ts";
 
-/** Invocations that are found at a time. */
+/** The number of invocations that are fetched per page. */
 const PAGE = 10_000;
 const CONCURRENCY_MAX = 64;
-/** What is behind its time by more is not caught up with. */
+/** The rate limiter makes up for at most this much lost time, which bounds bursts. */
 const BEHIND_MS_MAX = 100;
-/** Shorter waits are left out; the next one is longer then. */
+/** Shorter waits are skipped, and add to the next wait. */
 const WAIT_MS_MIN = 5;
-/** Ids that are kept of those that were refused. */
+/** The maximum number of failed invocation ids that an operation keeps. */
 export const FAILED_MAX = 10_000;
-/** Ids that one filter word may name. */
+/** The maximum number of ids in the filter term that selects an operation's failed invocations. */
 const SHOWN_MAX = 100;
-/** Attempts to find the next page, while the index is built anew or others ask much. */
+/**
+ * The number of attempts to fetch a page, which can fail while the index is rebuilt or busy with
+ * other queries.
+ */
 const PAGE_ATTEMPTS = 60;
 const PAGE_PAUSE_MS = 1_000;
 
@@ -30,7 +33,7 @@ export interface OperationPlan {
   readonly selection: Selection;
   readonly finder: Pick<InvocationFinder, "page">;
   readonly perSecond: number;
-  /** Those that matched a moment ago. */
+  /** The number of invocations that matched when the operation was requested. */
   readonly matching: number;
   /** Changes one invocation; never throws. */
   readonly change: (id: InvocationId) => Promise<OperationOutcome>;
@@ -39,7 +42,10 @@ export interface OperationPlan {
   readonly logger: Logger;
 }
 
-/** One operation on many invocations, from its request to its end and after. */
+/**
+ * One bulk operation, which applies a verb to the selected invocations at a limited rate. It keeps
+ * its counts and failures after it has ended.
+ */
 export class OperationRun {
   readonly #plan: OperationPlan;
   readonly #createdAtMs: number;
@@ -68,18 +74,18 @@ export class OperationRun {
     return this.#state !== "waiting" && this.#state !== "running";
   }
 
-  /** The first of those that were refused. */
+  /** The invocations for which the operation failed, up to the first `FAILED_MAX`. */
   get failed(): readonly InvocationId[] {
     return this.#failed;
   }
 
-  /** Nothing more is changed; what is under way is finished. */
+  /** Stops starting further changes. Changes in progress still finish. */
   stop(): void {
     this.#isStopped = true;
     if (this.#state === "waiting") this.#end("stopped");
   }
 
-  /** Changes them all; never throws. */
+  /** Applies the operation to all selected invocations. Never throws. */
   async run(): Promise<void> {
     if (this.#isStopped) return;
     const { clock, logger, verb, id } = this.#plan;
@@ -123,6 +129,7 @@ export class OperationRun {
     this.#endedAtMs = this.#plan.clock.nowMs();
   }
 
+  /** Starts at most `perSecond` changes per second, with at most `CONCURRENCY_MAX` in flight. */
   async #changeAll(): Promise<void> {
     const { clock, pause, perSecond } = this.#plan;
     const underWay = new Set<Promise<void>>();
@@ -150,7 +157,10 @@ export class OperationRun {
     if (this.#failed.length < FAILED_MAX) this.#failed.push(id);
   }
 
-  /** Those that match now, and were there when it began: what it creates is none of them. */
+  /**
+   * Yields the invocations that currently match and existed when the operation started. This
+   * excludes invocations that the operation itself creates.
+   */
   async *#selected(): AsyncGenerator<InvocationId> {
     const { selection } = this.#plan;
     if (selection.kind === "ids") {
@@ -161,7 +171,8 @@ export class OperationRun {
     let found = this.#page(terms, undefined);
     for (;;) {
       const { ids, next } = await found;
-      // While these are changed: a page takes as long as thousands of changes.
+      // Prefetch the next page while this page is processed, because fetching takes as long as
+      // thousands of changes.
       if (next !== undefined) found = this.#page(terms, next);
       found.catch(() => undefined);
       yield* ids;
@@ -183,7 +194,10 @@ export class OperationRun {
   }
 }
 
-/** "The last hour" is the one before the request, however long the operation takes. */
+/**
+ * Converts a relative time in a term to an absolute time, so that "the last hour" does not move
+ * while the operation runs.
+ */
 function fixMoment(term: Term, nowMs: number): Term {
   if (term.field !== "since" && term.field !== "until") return term;
   const { moment } = term;

@@ -2,15 +2,19 @@ import { AdminError } from "../admin-error.ts";
 import type { OperationRun } from "./operation-run.ts";
 
 const WAITING_MAX = 20;
-/** Operations that can be looked at after their end. */
+/** The number of ended operations that are kept for inspection. */
 const ENDED_MAX = 100;
 
-/** The operations of this node on many invocations: one runs at a time, in the order asked for. */
+/** Runs this node's bulk operations one at a time, in the order in which they were requested. */
 export class OperationService {
   readonly #runs: OperationRun[] = [];
   #last: Promise<void> = Promise.resolve();
 
-  /** Runs it when its turn comes. @throws AdminError if too many wait */
+  /**
+   * Queues an operation.
+   *
+   * @throws AdminError if too many operations are waiting
+   */
   add(run: OperationRun): void {
     const openCount = this.#runs.filter(({ isOver }) => !isOver).length;
     if (openCount > WAITING_MAX) {
@@ -23,7 +27,7 @@ export class OperationService {
     this.#last = this.#last.then(() => run.run()).then(() => this.#forget());
   }
 
-  /** The oldest first. */
+  /** The waiting, running and recently ended operations, oldest first. */
   get runs(): readonly OperationRun[] {
     return this.#runs;
   }

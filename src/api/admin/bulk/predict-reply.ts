@@ -2,7 +2,10 @@ import type { InvocationGroup } from "#core/api-types/lists";
 import type { OperationRefusal, PartitionReply } from "#runtime/partition/index";
 import type { OperationRequest } from "../invocation-operation.ts";
 
-/** What the partition would answer, as far as it can be known without asking it. */
+/**
+ * Predicts a partition's reply to an operation from the invocation's indexed status, without
+ * contacting the partition.
+ */
 export function predictReply(
   request: OperationRequest,
   facts: Omit<InvocationGroup, "count" | "examples">,

@@ -13,7 +13,7 @@ export interface PreviewOptions {
   readonly requestFor: (id: InvocationId) => OperationRequest;
 }
 
-/** Stands for any invocation: what is refused does not depend on the id. */
+/** A stand-in for any invocation id, since refusals do not depend on the id. */
 const ANY_ID = "inv_" as InvocationId;
 
 export async function countSelected(
@@ -25,7 +25,10 @@ export async function countSelected(
   return groups.reduce((sum, { count }) => sum + count, 0);
 }
 
-/** What would become of the invocations, if they stay as they are. */
+/**
+ * Predicts the outcome of a bulk operation, assuming that the invocations do not change in the
+ * meantime.
+ */
 export async function preview(options: PreviewOptions): Promise<OperationPreview> {
   const { verb, selection, finder } = options;
   const request = options.requestFor(ANY_ID);

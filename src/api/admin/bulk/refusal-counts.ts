@@ -2,9 +2,9 @@ import type { OperationRefusals } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
 import type { OperationOutcome } from "../invocation-operation.ts";
 
-/** Ids that are kept of each reason. */
+/** The number of example ids that are kept per reason. */
 export const EXAMPLES_MAX = 10;
-/** Reasons that are told apart; what partitions answer has far fewer. */
+/** The maximum number of distinct reasons. Partitions produce far fewer. */
 const REASONS_MAX = 100;
 
 type Failed = Extract<OperationOutcome, { readonly kind: "failed" }>;
@@ -16,10 +16,15 @@ interface Counted {
   readonly ids: string[];
 }
 
+/** Counts the refusals of a bulk operation by reason, with a few example ids for each. */
 export class RefusalCounts {
   readonly #byReason = new Map<string, Counted>();
 
-  /** @param ids some of those that were refused; the first are kept as examples */
+  /**
+   * Counts `count` refusals with the same reason.
+   *
+   * @param ids some of the refused invocations, of which the first are kept as examples
+   */
   add({ code, reason }: Failed, count: number, ids: readonly InvocationId[]): void {
     const sentence = withoutId(reason.batch);
     const isKnown = this.#byReason.has(sentence) || this.#byReason.size < REASONS_MAX;
@@ -30,7 +35,7 @@ export class RefusalCounts {
     counted.ids.push(...ids.slice(0, EXAMPLES_MAX - counted.ids.length));
   }
 
-  /** The most frequent first. */
+  /** Returns the refusals by reason, most frequent first. */
   list(): readonly OperationRefusals[] {
     return [...this.#byReason.values()]
       .sort((left, right) => right.count - left.count)
@@ -38,7 +43,7 @@ export class RefusalCounts {
   }
 }
 
-/** The same sentence for all: `The invocation 'inv_…' was already completed` names none. */
+/** Removes invocation ids from a message, so that equal reasons are counted together. */
 function withoutId(sentence: string): string {
   return sentence.replaceAll(/ 'inv_\w*'/g, "");
 }

@@ -7,7 +7,7 @@ export type Selection =
 
 const IDS_AT_ONCE = 500;
 
-/** Filters that together, and none twice, find what is selected. */
+/** Returns disjoint filters that together match exactly the selected invocations. */
 export function filtersOf(selection: Selection): readonly (readonly Term[])[] {
   if (selection.kind === "show") return [selection.terms];
   const { ids } = selection;

@@ -10,13 +10,17 @@ import {
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { findRunAmong } from "./answered-calls.ts";
 
-/** Makes the request for one invocation. @throws AdminError for a malformed deployment */
+/**
+ * Builds the partition request for one invocation.
+ *
+ * @throws AdminError if the deployment is malformed
+ */
 export type MakeRequest = (
   invocationId: InvocationId,
   deployment: string | undefined,
 ) => OperationRequest;
 
-/** What can be done to many invocations, by the word that the API has for it. */
+/** The bulk operations, by their verb in the API. */
 export const VERBS = {
   cancel: (invocationId) => ({ kind: "cancel-invocation", invocationId }),
   kill: (invocationId) => ({ kind: "kill-invocation", invocationId }),
@@ -37,9 +41,11 @@ export const VERBS = {
 } as const satisfies Readonly<Record<string, MakeRequest>>;
 
 /**
- * Never throws: what fails must not hide what became of the others.
+ * Runs an operation on one invocation. It never throws, so that one failure does not hide the
+ * outcomes of the rest of a batch.
  *
- * @param batch the ids of all requests, if they may include a run and the calls that it answered
+ * @param batch the ids of all requests, if they may include both a group's run and the calls that
+ *   it answered
  */
 export async function runOne(
   request: OperationRequest,
@@ -59,7 +65,7 @@ export async function runOne(
   }
 }
 
-/** An outcome that no partition has answered. */
+/** Creates a failed outcome for an error that did not come from a partition's reply. */
 export function failedWith(code: ErrorCode, message: string): OperationOutcome {
   return { kind: "failed", code, reason: { single: message, batch: message } };
 }

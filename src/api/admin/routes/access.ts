@@ -24,7 +24,9 @@ export interface AccessServices extends Pick<AdminServices, "clock" | "copies" |
   readonly tokens: TokenRegistry;
   /** Undefined on nodes without an identity provider. */
   readonly oidc?: Oidc | undefined;
-  /** Ways to authenticate besides tokens. With any of them, anonymous clients are refused. */
+  /**
+   * Authentication methods other than tokens. If there are any, the API refuses anonymous clients.
+   */
   readonly authenticators: readonly Authenticator[];
 }
 
@@ -72,7 +74,8 @@ const createToken = route({
       .regex(NAME, "has 1 to 100 letters, digits, or . _ @ + -")
       .refine(isSegment, "no URL could name it to revoke it"),
     roles: z.array(z.enum(ROLE_NAMES)).min(1).max(ROLE_NAMES.length),
-    // Nodes of earlier releases refuse a limit that they do not know, and ignore other fields.
+    // The rate goes inside `limits` because nodes of earlier versions refuse an unknown limit, but
+    // would ignore an unknown field elsewhere.
     limits: z
       .strictObject({ services: patterns, scopes: patterns, keys: patterns, rate: rateText })
       .optional(),
@@ -141,7 +144,8 @@ const revokeToken = route({
       requireFollowed(await copies.follow("access/tokens"), done);
     };
     await tokens.remove(name, query.open).catch(async (error: unknown) => {
-      // An operator who repeats the request wants to know whether the backups have followed.
+      // An operator who repeats the request wants to know whether the backups contain the
+      // revocation.
       if (hasCode(error, "NOT_FOUND")) await whenFollowed(`"${name}" is revoked or unknown`);
       throw error;
     });
@@ -160,7 +164,7 @@ const signIn = route({
   summary: "Let a browser keep a token; the console asks with it from then on",
   body: z.object({
     token: z.string(),
-    /** Of the admin API, as the browser sees it: a proxy may end TLS. */
+    /** Address of the admin API as the browser sees it. A proxy in between may terminate TLS. */
     address: z.string().default(""),
   }),
   replies: { 200: "What the token is called, and its roles" },
@@ -188,7 +192,7 @@ function print(token: Omit<StoredToken, "hash"> & Rights): TokenReply {
   return { name, roles, grants, limits, ...dates };
 }
 
-/** Limits that limit nothing are none. */
+/** Returns undefined if no restriction is set. */
 function withoutEmpty(limits: TokenRestrictions = {}): TokenRestrictions | undefined {
   return Object.values(limits).some((each) => each !== undefined) ? limits : undefined;
 }
@@ -198,7 +202,8 @@ function printTime(atMs: number | undefined): string | undefined {
 }
 
 /**
- * Lets only this machine give access to the cluster, as long as others prove nothing.
+ * While the cluster has no tokens or other authentication, allows only requests from this machine
+ * to grant access to it.
  *
  * @throws AdminError `ROLE_INSUFFICIENT`
  */

@@ -60,7 +60,7 @@ export const ALL_ROUTES: readonly Route[] = [
   getDeploymentRights,
   listNeeds,
   registerDeployment,
-  // Before the routes that take its name for an id.
+  // Must precede the routes that would take "bulk-delete" for a deployment id.
   bulkDeleteDeployments,
   getDeployment,
   updateDeployment,

@@ -3,9 +3,9 @@ import type { AuditStore } from "#runtime/partition/index";
 
 export interface WantedEntries {
   readonly limit: number;
-  /** Number of the entry behind the newest one that is wanted. */
+  /** Only entries with a lower number are returned. */
   readonly before?: number | undefined;
-  /** Number of the entry before the oldest one that is wanted. */
+  /** Only entries with a higher number are returned. */
   readonly after?: number;
   readonly sinceMs: number;
   readonly access?: AuditRow["access"] | undefined;
@@ -13,12 +13,12 @@ export interface WantedEntries {
   readonly text?: string | undefined;
 }
 
-/** Entries that are read at a time: the log can only be read forwards. */
+/** Entries per read. The log can only be read forwards, so a backward search reads it in blocks. */
 const BLOCK = 500;
-/** Entries that one request looks at; the next one goes on from there. */
+/** Maximum entries that one request scans. The next request continues from there. */
 const LOOKED_AT_MAX = 20_000;
 
-/** Looks for entries from the newest to the oldest. */
+/** Searches the audit log from the newest entry to the oldest, and returns one page. */
 export async function findEntries(
   store: Pick<AuditStore, "segments" | "lines">,
   wanted: WantedEntries,

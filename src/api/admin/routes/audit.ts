@@ -12,7 +12,7 @@ const route = routeWith<Pick<AdminServices, "auditStore">>();
 const about = { method: "GET", access: "read", subject: "audit", tag: "audit" } as const;
 const PAGE_MAX = 1_000;
 const PAGE_DEFAULT = 100;
-/** Lines that are sent together. */
+/** Lines are buffered until they reach this many characters, and then sent as one chunk. */
 const CHUNK_CHARS = 64 * 1024;
 
 const listAudit = route({
@@ -87,7 +87,7 @@ const auditHead = route({
 
 export const auditRoutes = [listAudit, readAudit, auditHead];
 
-/** @throws AdminError if it is no time */
+/** @throws AdminError if `since` is not a valid time */
 function timeOf(since: string | undefined): number {
   if (since === undefined) return 0;
   const timeMs = parseDateMs(since);

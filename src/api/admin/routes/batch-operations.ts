@@ -8,7 +8,7 @@ import type { OperationOutcome, OperationRequest } from "../invocation-operation
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { type Route, route } from "../route.ts";
 
-/** Time after the start of a batch in which its operations are started. */
+/** A batch starts no more operations once this much time has passed since it began. */
 const STARTED_WITHIN_MS = 10_000;
 const CONCURRENCY_MAX = 32;
 
@@ -49,8 +49,8 @@ export const batchOperations: readonly Route[] = Object.entries<MakeRequest>(VER
 );
 
 /**
- * Runs the operations, a bounded number at a time, and returns outcomes in order. When the time is
- * over it starts no more of them: the client would give up and learn of no outcome.
+ * Runs the operations with bounded concurrency, and returns their outcomes in order. It starts none
+ * after `STARTED_WITHIN_MS`, because the client would time out and receive no outcome at all.
  */
 async function runAll(
   requests: readonly OperationRequest[],

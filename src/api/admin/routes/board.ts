@@ -1,4 +1,7 @@
-/** What operators keep for everyone: saved views, and causes that are known. */
+/**
+ * Routes for the console data that all operators share: saved views, and failure causes that are
+ * marked as known.
+ */
 import { z } from "zod";
 import type { Signature } from "#core/api-types/saved-views";
 import type { Identity } from "#security/auth/identity";
@@ -14,14 +17,17 @@ const NOTE_LENGTH_MAX = 500;
 const DAY_MS = 86_400_000;
 const KNOWN_DAYS = 30;
 const KNOWN_DAYS_MAX = 365;
-/** Begins with the name of a page, so it cannot leave the console. */
+/**
+ * Matches a link that begins with the name of a page, so a saved view cannot lead out of the
+ * console.
+ */
 const LINK = /^(?:[a-z][a-z-]*(?:\/(?!(?:\.|%2e){1,2}(?:[/?]|$))[^\s/\\?#]+)*)?(?:\?[^\s#]*)?$/i;
 const about = { subject: "board", tag: "console", refusesBodyIn: "json" } as const;
 
-/** @throws AdminError */
+/** @throws AdminError if the name is not valid */
 function checkedName(field: string, name = ""): string {
   const isFine = name.length <= NAME_LENGTH_MAX && /^(?!\s)[^\p{Cc}]+(?<!\s)$/u.test(name);
-  // Clients take these out of a path.
+  // HTTP clients remove "." and ".." from URL paths.
   if (isFine && name !== "." && name !== "..") return name;
   throw invalidField(
     field,

@@ -53,7 +53,7 @@ export const callHandler = route({
 
 const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/;
 
-/** @throws AdminError for a name that no request can have */
+/** @throws AdminError for an invalid header name */
 function headersOf(headers: Readonly<Record<string, string>> = {}) {
   return Object.entries(headers).map(([written, value]) => {
     const name = written.toLowerCase();
@@ -67,7 +67,7 @@ interface GivenInput {
   readonly input_base64?: string | undefined;
 }
 
-/** @throws AdminError if it has both */
+/** @throws AdminError if both `input` and `input_base64` are given */
 export function payloadOf({ input, input_base64: encoded }: GivenInput): Uint8Array {
   if (input !== undefined && encoded !== undefined) {
     throw new AdminError("INVALID_ARGUMENT", "Give 'input' or 'input_base64', and not both");

@@ -23,7 +23,7 @@ const route = routeWith<CertificateServices>();
 
 const DEFAULT_LIFETIME_MS = 3_600_000;
 const about = { subject: "everything", tag: "access", access: "change" } as const;
-/** Common names have at most 64 characters. */
+/** The common name of a certificate has at most 64 characters. */
 const name = z.string().regex(/^[\w.@+-]{1,64}$/, "has 1 to 64 letters, digits, or . _ @ + -");
 
 const roles = z

@@ -30,7 +30,7 @@ const BYTES_MIN = 1024 * 1024;
 /** A quiet stream sends its cursor this often. */
 const QUIET_MS = 10_000;
 const WAIT_MS_MAX = 60_000;
-/** A page ends with the changes that make it this large. */
+/** A page ends once its changes reach this many characters. */
 const PAGE_CHARS = 4 * 1024 * 1024;
 /** A page that has not reached the newest change ends after this time. */
 const PAGE_MS = 5_000;
@@ -169,7 +169,8 @@ const streamChanges = route({
       return eventStream(events(await openReader(request, services)));
     } catch (error) {
       if (toAdminError(error)?.status !== 503) throw error;
-      // EventSource gives up after any status but 200, and comes back after a stream that ends.
+      // `EventSource` gives up after any status but 200, and reconnects after a stream that ends.
+      // So send an empty stream.
       return eventStream(events(undefined));
     }
   },
@@ -259,7 +260,10 @@ async function openReader(
   return await (await changeFeed()).follow({ cursor, services, limits: identity.limits, signal });
 }
 
-/** Begins with the cursor, so that a client that is cut off before the first change has one. */
+/**
+ * Encodes the feed as server-sent events. The first event is the cursor, so a client that is
+ * disconnected before the first change can resume.
+ */
 async function* events(reader: FeedReader | undefined): AsyncGenerator<Uint8Array> {
   let text = "";
   try {

@@ -17,7 +17,7 @@ const about = {
   tag: "invocation",
 } as const;
 
-/** Has the partition change one invocation; throws what it refuses. */
+/** Sends the operation to the invocation's partition, and throws if the partition refuses it. */
 async function change(request: OperationRequest, { partitions }: AdminServices) {
   const reply = await partitions.request(request.invocationId, request);
   return outcomeOrThrow(operationOutcome(request, reply));
@@ -30,7 +30,7 @@ interface PlainChange {
   readonly replies: Readonly<Record<number, string>>;
 }
 
-/** A route that takes nothing but the id. */
+/** Builds a route whose only parameter is the invocation id. */
 function plainChange({ verb, kind, ...texts }: PlainChange): Route {
   return route({
     ...about,
@@ -106,7 +106,7 @@ const DELETIONS = {
   purge: "purge-invocation",
 } as const;
 
-/** Deprecated; answers 202 whatever became of it. */
+/** Deprecated. Responds with 202 whatever the outcome of the operation. */
 const deleteInvocation = route({
   ...about,
   method: "DELETE",

@@ -61,9 +61,11 @@ const answeringNode = z.object({
   node: z.coerce.number().int().min(1).optional().describe("Id of the node that answers"),
 });
 
-/** What commands for operators ask, answered as on the node port. */
+/**
+ * Exposes the node port's services for operator commands as admin routes, with the same responses.
+ */
 const operatorServices: readonly Route[] = [...SERVICES.values()]
-  // Nodes that belong to no cluster yet have no admin API either.
+  // Provisioning is left out, since a node that belongs to no cluster yet has no admin API.
   .filter(({ callers, name }) => callers === "tools" && name !== "cluster.provision")
   .map((service) =>
     route({
@@ -89,7 +91,10 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
     }),
   );
 
-/** What a service has declared for the node port holds here as well. */
+/**
+ * Returns the route options that mirror the service's declaration for the node port: body size and
+ * dry run.
+ */
 function takenBy(service: string) {
   const { hasDryRun, isLarge } = TOOL_REQUESTS.get(service) ?? {};
   const shape = hasDryRun ? { isDryRun: z.boolean().nullish() } : {};
@@ -100,7 +105,7 @@ function takenBy(service: string) {
   } as const;
 }
 
-/** Says the same as the node port. */
+/** Rethrows a service's error with the same code and message as on the node port. */
 function refuse(error: Error & { readonly code?: string }): never {
   const { code = "", message } = error;
   const isKnown = findErrorDefinition(code) !== undefined;

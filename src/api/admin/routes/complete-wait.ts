@@ -13,7 +13,10 @@ import { readInvocation } from "./view-invocation.ts";
 
 const LOOKS_MAX = 20;
 const LOOK_MS = 50;
-/** Of what it waits for, so many are named. */
+/**
+ * An error message lists at most this many of the awakeables and promises that an invocation
+ * awaits.
+ */
 const NAMED_MAX = 3;
 
 export const completeWait = route({
@@ -67,7 +70,8 @@ async function findView(
 ): Promise<InvocationView> {
   for (let looks = 1; ; looks++) {
     const view = await readInvocation(id, inspection);
-    // Between the end of an attempt and the record of what it awaits, that is not known.
+    // After an attempt ends, it takes a moment until the log records what the invocation awaits.
+    // Poll until then.
     const isBetween = view.waiting_for.some(({ kind }) => kind === "slot");
     if (!isBetween || looks === LOOKS_MAX) return view;
     await pause(LOOK_MS);
@@ -76,7 +80,12 @@ async function findView(
 
 type Outside = Exclude<Completed["completed"], { readonly step: number }>;
 
-/** What is to be completed. @throws AdminError if that is not clear */
+/**
+ * Returns the awakeable or promise to complete: the one named in the request, or the only one that
+ * the invocation awaits.
+ *
+ * @throws AdminError if the choice is not clear
+ */
 function chosen(
   body: { readonly awakeable?: string | undefined; readonly promise?: string | undefined },
   { waiting_for }: InvocationView,
@@ -120,15 +129,15 @@ async function completeAwakeable(
   if (!parsed.ok) throw invalidField("awakeable", parsed.error);
   const { invocationId, index: signal } = parsed.value;
   if (invocationId !== id) throw invalidField("awakeable", "it belongs to another invocation");
-  // During an upgrade, a leader of the build before cannot be asked for steps.
+  // During an upgrade, a leader that runs the previous version cannot answer queries for steps.
   const mayAsk = allows(services.format(), "given-results");
   const steps = mayAsk ? await findSteps(services, { id, step: awakeable }) : [];
   const first = steps.find(({ kind }) => kind === "signal");
   if (first !== undefined) {
-    // A client that has not heard the answer sends the same again.
+    // A client that missed the response retries with the same result, which succeeds.
     const given = result.kind === "success" ? { result: result.value } : result;
     if (first.digest === digestOf(given)) return;
-    // Another result would be recorded, and never reach the handler.
+    // A different result would be recorded, but would never reach the handler.
     const message = `The awakeable '${awakeable}' has a result, which stays`;
     throw new AdminError("INVOCATION_CONFLICT", message);
   }
@@ -153,7 +162,10 @@ async function completePromise(
   throw new AdminError("PROMISE_ALREADY_COMPLETED", message);
 }
 
-/** The step is not tried again: the invocation goes on as if it had brought this. */
+/**
+ * Supplies the result of a `run` step. The step is not retried: the invocation continues as if the
+ * step had returned this result.
+ */
 async function completeStep(
   id: InvocationId,
   step: number | string,

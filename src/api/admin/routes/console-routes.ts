@@ -11,7 +11,7 @@ import { viewStateHistory } from "./view-state-history.ts";
 import { timingRoutes } from "./view-timing.ts";
 import { watchChanges } from "./watch-changes.ts";
 
-/** What pages and commands read and do with one invocation, object or service. */
+/** Routes with which the console and the CLI read or change one invocation, object or service. */
 export const consoleRoutes: readonly Route[] = [
   viewInvocation,
   viewResult,

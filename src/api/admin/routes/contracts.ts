@@ -13,7 +13,7 @@ const route = routeWith<ContractServices>();
 const PATH = "/stet/contracts/{service}";
 const about = { subject: "services", tag: "contract" } as const;
 
-/** Fields with keys, separated by commas; of an empty one nothing is left. */
+/** Parses a comma-separated list of the request fields that hold the key. */
 const keysSchema = z
   .string()
   .optional()

@@ -1,4 +1,7 @@
-/** Single events of a destination: a test event, and those that were not delivered. */
+/**
+ * Routes for single events of a destination: test events, and dead letters (events that could not
+ * be delivered).
+ */
 
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
@@ -28,13 +31,13 @@ type Services = EventServices &
 const route = routeWith<Services>();
 
 const PAGE_MAX = 1_000;
-/** Keys whose dead letters are sent again at the same time. */
+/** Number of keys whose dead letters are resent concurrently. */
 const KEYS_AT_ONCE = 32;
 const about = { tag: "event", refusesBodyIn: "json" } as const;
 
 type DeadLetterRow = DeadLetter & { readonly id: InvocationId };
 
-/** An Output, as `sys_journal` prints it. */
+/** An Output command, in the JSON form of the `sys_journal` table. */
 interface OutputJson {
   readonly Command?: { readonly Output: { readonly result: { readonly Failure?: FailureJson } } };
 }
@@ -50,13 +53,17 @@ interface Selection {
   readonly before?: string | undefined;
 }
 
-/** Oldest first, which for each key is the order in which they were sent. */
+/**
+ * Returns a destination's dead letters, oldest first. For each key, that is the order in which they
+ * were sent.
+ */
 async function findDeadLetters(
   { name = "", limit, ids, before }: Selection,
   services: Services,
   signal: AbortSignal,
 ): Promise<readonly DeadLetterRow[]> {
-  // Names of destinations, ids and times are checked, and contain no quotes.
+  // The destination name, the ids and the time are validated and contain no quotes, so they are
+  // safe to put into SQL.
   await (await services.events()).destination(name);
   const listed = ids?.map((id) => `'${id}'`).join(", ");
   const sql = `SELECT id, coalesce(restarted_from, id) AS event_id, target_service_key AS key,
@@ -69,7 +76,10 @@ async function findDeadLetters(
   return queryRows<DeadLetterRow>(sql, services, signal);
 }
 
-/** Adds what the receiver has answered to each error. Only the journal has it. */
+/**
+ * Appends the receiver's response to the error of each dead letter. Only the journal stores that
+ * response.
+ */
 async function withAnswers(
   letters: readonly DeadLetter[],
   services: Services,
@@ -141,7 +151,7 @@ const resendDeadLetters = route({
   records: ({ body }) => ({ target: [body.ids] }),
 
   async handle({ params, body, signal }, services) {
-    // Those that fail again meanwhile are not sent a second time.
+    // The cutoff time prevents a second resend of events that fail again in the meantime.
     const { ids, before = new Date(services.clock.nowMs()).toISOString() } = body;
     const selection = { name: params["name"], limit: PAGE_MAX, ids, before };
     const found = await findDeadLetters(selection, services, signal);
@@ -152,7 +162,7 @@ const resendDeadLetters = route({
         const outcome = await runOne(VERBS["restart-as-new"](id, undefined), services);
         const isLost = outcome.kind === "failed" && outcome.code === "KEY_DESTROYED";
         if (outcome.kind === "failed" && !isLost) {
-          // Later events of the key must not overtake it.
+          // Stop here, so that later events of the key do not overtake this event.
           result.refused.push({ id, message: outcome.reason.single });
           break;
         }

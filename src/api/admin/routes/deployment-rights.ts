@@ -1,4 +1,7 @@
-/** Tells the console which buttons to offer. The routes behind them check for themselves. */
+/**
+ * Reports the client's rights, from which the console decides which buttons to show. The routes
+ * behind the buttons do their own checks.
+ */
 import type { Subject } from "#base/operation";
 import type { DeploymentRights } from "#core/api-types/overview";
 import { mayUse } from "#security/permissions/roles";

@@ -149,7 +149,10 @@ export const bulkDeleteDeployments = route({
   },
 });
 
-/** Only who can send them elsewhere, with a change of the address, sees the values of headers. */
+/**
+ * Header values are visible only to clients that may change the deployment's address, since those
+ * could send the headers to themselves anyway.
+ */
 function hidesHeadersFrom({ roles, limits }: Identity): boolean {
   return limits !== undefined || !mayUse(roles, deleteDeployment.operation);
 }

@@ -1,4 +1,4 @@
-/** Destinations of outgoing events, and the rules that send events. */
+/** Routes for the destinations of outgoing events, and for the rules that send events. */
 
 import { z } from "zod";
 import { formatDuration } from "#base/duration";
@@ -41,7 +41,7 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 const about = { subject: "events", tag: "event", refusesBodyIn: "json" } as const;
 
-/** A text that may be a secret, so the refusal does not quote it. */
+/** Builds a schema for a text that may be a secret. Its error messages do not quote the text. */
 function checkedText(findProblem: (text: string) => string | undefined) {
   return z
     .string()
@@ -85,7 +85,7 @@ const destinationSchema = z.strictObject({
   retention: duration(MINUTE_MS, 365 * DAY_MS),
 });
 
-/** @throws AdminError */
+/** @throws AdminError if the name is not valid */
 function newName({ name = "" }: Readonly<Record<string, string>>): string {
   if (NAME.test(name)) return name;
   throw invalidField("name", "expected up to 64 letters, digits, - and _");
@@ -237,7 +237,8 @@ const rotateSecret = route({
     const { events, clock, copies } = services;
     const eventService = await events();
     const changed = await eventService.rotateSecret(params["name"] ?? "", { secret, overlapMs });
-    // Unlike a revocation, this cannot end with `BACKUP_PENDING`: the secret is shown only here.
+    // Unlike a revocation, a rotation must not fail with `BACKUP_PENDING`, because only this
+    // response shows the new secret.
     const { pending } = await copies.follow("schema/events");
     const behind = pending.length > 0 && { backups_pending: pending };
     return {

@@ -6,7 +6,7 @@ import { forecastExpiry } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
 import { route } from "../route.ts";
 
-/** Not for tokens with limits: it counts the objects of all scopes. */
+/** Not available to tokens with limits, because it counts the objects of all scopes. */
 export const viewExpiry = route({
   method: "GET",
   path: "/stet/services/{service}/expiry",

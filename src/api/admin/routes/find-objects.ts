@@ -16,7 +16,8 @@ export const findObjects = routeWith<AdminServices & ObjectListServices>()({
   method: "POST",
   path: "/stet/object-lists/{service}",
   operationId: "find_objects",
-  // Filters and the order give the values away, so roles without payloads get no list at all.
+  // Filters and sort order reveal the values, so roles that may not read payloads get no list at
+  // all.
   access: "read-payloads",
   subject: "state",
   keepsLimits: true,

@@ -1,4 +1,7 @@
-/** Results that operators enter: of awakeables, promises and steps. */
+/**
+ * Parses the results that operators enter for awakeables, promises and steps, and finds the steps
+ * that they name.
+ */
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
 import { printJson } from "#base/json-text";
@@ -8,7 +11,7 @@ import type { AdminServices } from "../admin-services.ts";
 import { ask } from "../views/inspectors.ts";
 import type { FoundStep, StepsQuestion } from "../views/journal-view.ts";
 
-/** Code of the failure that handlers see; the same as at the ingress. */
+/** Failure code that the handler sees. The ingress uses the same code for a rejection. */
 const REJECTED_CODE = 500;
 
 export const resultFields = {
@@ -23,7 +26,10 @@ interface WrittenResult {
   readonly failure?: string | undefined;
 }
 
-/** @throws AdminError unless it says exactly one of both, ServerError if that is too large */
+/**
+ * @throws AdminError unless exactly one of `value` and `failure` is given
+ * @throws ServerError if the value or failure is too large
+ */
 export function resultOf(
   { value, failure }: WrittenResult,
   { payloadRules }: Pick<AdminServices, "payloadRules">,
@@ -38,7 +44,7 @@ export function resultOf(
   return { kind: "success", value: payload };
 }
 
-/** Steps with a name, or the one at a place of the journal. */
+/** Returns the steps with the given name, or the step at the given journal index. */
 export async function findSteps(
   { inspection }: Pick<AdminServices, "inspection">,
   question: StepsQuestion,
@@ -49,10 +55,10 @@ export async function findSteps(
 }
 
 /**
- * The step at a place of the journal, or the one with a name.
+ * Returns the single step with the given journal index or name.
  *
- * @param prefersOpen of several with that name, those without a result
- * @throws AdminError if there is none, or several
+ * @param prefersOpen if several steps have the name, consider only those without a result, if any
+ * @throws AdminError if no step matches, or several do
  */
 export async function findStep(
   services: Pick<AdminServices, "inspection">,

@@ -60,7 +60,7 @@ const advance = route({
   records: ({ body }) => ({ stage: body.stage }),
   async handle({ params, body }, { imports, awaitLimits }) {
     await imports.advance({ id: importIdOf(params), ...body });
-    // Queued calls come next, and must meet the limits and pauses that were imported before.
+    // Queued calls are imported next, so the limits and pauses imported so far must be in force.
     if (body.stage === "copying") await requireFollowed(awaitLimits);
     return { status: 204 };
   },

@@ -19,7 +19,10 @@ import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 500;
-/** Calls leave "the last minute" also when no others come. */
+/**
+ * Maximum age of a cached traffic response. Its counts for "the last minute" change even when no
+ * new calls arrive.
+ */
 const TRAFFIC_AGE_MS_MAX = 10_000;
 const ROLE_NOTICE = {
   search_notice:
@@ -149,13 +152,17 @@ const listInvocations = route({
       if (!mayRead) return { ...described, searches_payloads: false, ...notice };
       return hasAbout ? addAbout(described, filter.terms, services) : described;
     };
-    // Clients that see no payloads never share an answer with those that do.
+    // The cache key includes `mayRead`, so clients that may not read payloads never share a
+    // response with those that may.
     const name = JSON.stringify({ ...question, mayRead, hasAbout });
     return replyLive({ name, answer }, request, services);
   },
 });
 
-/** Notes are for the whole cluster, so clients with limits do not get them. */
+/**
+ * Adds operators' notes to the causes that are marked as known. Notes apply to the whole cluster,
+ * so clients with limits do not get them.
+ */
 async function withNotes<T extends { readonly fingerprint: string }>(
   causes: readonly T[],
   { limits }: Identity,
@@ -167,7 +174,10 @@ async function withNotes<T extends { readonly fingerprint: string }>(
   return causes.map((cause) => ({ ...cause, known: notes.get(cause.fingerprint) }));
 }
 
-/** A client that sets a waiting time asks repeatedly; one that renews already has an answer. */
+/**
+ * Returns the freshness options of an index query. A client that sets `wait` is polling. A refresh
+ * does not wait for the index, since the client already has a response.
+ */
 function haste(waitMs: number | undefined, isRenewal: boolean) {
   return { isRenewal: waitMs !== undefined, patienceMs: isRenewal ? 0 : waitMs };
 }

@@ -40,13 +40,16 @@ function clusterBody({ name, properties, createdAtMs, isConfigured }: GuardedClu
   };
 }
 
-/** The subscriptions that read from a cluster, as the API shows them. */
+/** Returns the subscriptions that read from a Kafka cluster, in the form of the API. */
 async function readersOf(cluster: string, { subscriptions }: KafkaServices) {
   const all = await subscriptions.list();
   return all.filter(({ source }) => source.startsWith(`kafka://${cluster}/`)).map(subscriptionBody);
 }
 
-/** Names something that sends to a cluster. */
+/**
+ * Returns the name of an event destination or the change feed that sends to the Kafka cluster, if
+ * any does.
+ */
 async function findWriter(cluster: string, services: KafkaServices): Promise<string | undefined> {
   const { destinations } = await (await services.events()).read();
   const destination = destinations.find(

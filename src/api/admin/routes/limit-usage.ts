@@ -22,14 +22,17 @@ export interface LimitUsageServices {
     levels(): AsyncIterable<readonly LevelUse[]>;
     history(): Promise<readonly RuleHistory[]>;
     stalls(): Promise<readonly Stall[]>;
-    /** Not limited to what the client may see. */
+    /**
+     * Queries the coordinator partitions of limits. The results are not filtered by what the client
+     * may see.
+     */
     readonly homes: PartitionInspection;
   };
 }
 
 const LEVELS_MAX = 1_000;
 const HOLDERS_MAX = 20;
-/** Levels of one answer whose holders are looked for. */
+/** A response lists the slot holders of at most this many levels. */
 const HELD_LEVELS_MAX = 20;
 
 export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
@@ -81,7 +84,7 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
         ? await unlessSilent(askHolders(limitUsage.homes, asking, (call) => isWithin(limits, call)))
         : undefined;
     const history = await limitUsage.history();
-    // The texts name users, who may belong to another tenant than a token with limits does.
+    // A pattern as written may name users of another tenant, so tokens with limits do not get it.
     const named = limits === undefined ? rules.view().rules : [];
     const texts = new Map(named.map(({ pattern, written }) => [pattern, written]));
     const usage: LimitUsage = {

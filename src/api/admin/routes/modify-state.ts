@@ -11,11 +11,14 @@ import { route } from "../route.ts";
 import { describeValue } from "../shape-problem.ts";
 
 const WAIT_MS_MAX = 60_000;
-/** The official command line says "accepted" to 202, and gives up after 13 s. */
+/**
+ * Matches the user agent of Restate's CLI, which reports a 202 as "accepted" and times out after 13
+ * s.
+ */
 const COMMAND_LINE = /^restate-cli\//;
 const COMMAND_LINE_WAIT_MS = 10_000;
 
-/** A value: a list of bytes, or a string that stands for its UTF-8 bytes. */
+/** Schema of a state value: a list of bytes, or a string that is taken as UTF-8. */
 const valueSchema = z
   .unknown()
   .transform((value, context): Uint8Array => {
@@ -38,7 +41,9 @@ const valueSchema = z
   })
   .describe("Bytes as numbers, or a string taken as UTF-8");
 
-/** A record drops the name `__proto__`, so such names pass it with one more underscore. */
+/**
+ * `z.record` drops the key `__proto__`, so such names get an extra underscore while it parses them.
+ */
 const PROTO_NAME = /^_{2,}proto__$/;
 
 const stateSchema = z
@@ -101,7 +106,7 @@ export const modifyState = route({
     const service = params["service"] ?? "";
     const state = body.new_state;
     const type = registry.view().serviceType(service);
-    // Clearing what a removed service left behind stays possible.
+    // Clearing the leftover state of a removed service is allowed.
     if (type === undefined && state.length > 0) throw serviceNotFound(service);
     if (type === "service") {
       throw new AdminError("INVALID_ARGUMENT", "Cannot modify state for service type Service");
@@ -111,7 +116,7 @@ export const modifyState = route({
     }
     const key = body.object_key;
     const scope = scopeOf(body.scope ?? undefined);
-    // An object from before the rule can still be cleared.
+    // An object from before the service required a scope can still be cleared.
     if (state.length > 0 && lacksScope(registry.view(), { service, scope })) {
       const text = `Nothing was written: ${describeMissingScope(service)}, so name one`;
       throw new AdminError("SCOPE_REQUIRED", text);

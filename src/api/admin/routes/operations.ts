@@ -49,7 +49,7 @@ const startOperation = route({
   errors: [400, 404, 409, 429, 503],
   bodySize: "lists",
   dryRun: { in: "body", as: "dry_run" },
-  // The id of the operation becomes the target.
+  // The audit entry's target is the id of the operation, taken from the `location` header.
   records: ({ body }) => ({
     verb: body.verb,
     show: printFilter(body.show),
@@ -62,7 +62,7 @@ const startOperation = route({
     const { verb, deployment, at_most: most = Number.POSITIVE_INFINITY } = body;
     const { introspection, clock, pause, logger, random, operations } = services;
     const makeRequest: MakeRequest = VERBS[verb];
-    // A malformed one is refused here, and not for each invocation.
+    // Refuse a malformed `deployment` once here, not for each invocation.
     deploymentChoiceOf(deployment, "keep", "request field");
     const requestFor = (id: InvocationId) => makeRequest(id, deployment);
     const onlyRuns = verb === "restart-as-new";
@@ -146,7 +146,7 @@ const stopOperation = route({
   },
 });
 
-/** @throws AdminError unless the body says in one way which invocations */
+/** @throws AdminError unless the body selects the invocations in exactly one way */
 async function selectionOf(
   { show, ids, failed_in: failedIn }: OperationBody,
   { operations }: Pick<AdminServices, "operations">,

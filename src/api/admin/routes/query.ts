@@ -37,7 +37,7 @@ export const query = route({
   },
 });
 
-/** Refusals of introspection have a form of their own here. */
+/** Converts an introspection error to an admin error whose body has only a message. */
 function refusal(error: unknown): AdminError | undefined {
   if (!(error instanceof ServerError)) return undefined;
   const { code, message } = error;

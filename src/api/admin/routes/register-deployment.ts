@@ -76,7 +76,7 @@ export const registerDeployment = route({
     }
     const { registry } = services;
     const connection = connectionOf(body);
-    // Up to version 2 a registration replaced what was there unless told otherwise.
+    // Up to version 2 of the API, a registration replaces an existing deployment by default.
     const isForced = body.force ?? apiVersion === 2;
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
@@ -103,7 +103,8 @@ export const registerDeployment = route({
     const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
     const { stored, ...outcome } = await changeWithForecast(services, plan, async (isDryRun) => {
       const done = await registry.registerDeployment(registration, isDryRun);
-      // Stet may promote it without asking again, so the forecast is that of the promotion.
+      // Stet may promote a held deployment without confirmation, so forecast the state after
+      // promotion.
       const { id, isHeld } = done.deployment;
       const snapshot = isHeld ? registry.ifPromoted(done.snapshot, id) : done.snapshot;
       return { ...done, snapshot, stored: done.snapshot };

@@ -1,4 +1,7 @@
-/** Gradual releases. One begins with `POST /deployments`, and has the id of its deployment. */
+/**
+ * Routes for gradual releases. A release begins with `POST /deployments`, and has the id of its
+ * deployment.
+ */
 import { z } from "zod";
 import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
 import { describeRelease } from "#runtime/releases/describe-release";
@@ -22,7 +25,10 @@ const route = routeWith<ReleaseServices>();
 export const RELEASES = "/stet/releases";
 const about = { subject: "deployments", tag: "deployment", refusesBodyIn: "json" } as const;
 
-/** Asks all nodes, so those that it does not name as silent follow the release as it is shown. */
+/**
+ * Describes a release with its current figures. This queries all nodes, so every node that is not
+ * listed in `silent_nodes` has applied the release as shown.
+ */
 async function inspected({ releases }: ReleaseServices, release: Release): Promise<ReleaseReply> {
   const { figures, decision, waitsFor, silentNodes } = await releases.inspect(release);
   return {

@@ -1,4 +1,7 @@
-/** Routes whose answers change: clients that have one may wait for the next. */
+/**
+ * Long polling for routes whose responses change: a client that has a response can wait for the
+ * next one.
+ */
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import type { RouteReply, RouteRequest } from "../route.ts";
@@ -6,17 +9,20 @@ import { isKnown, type LiveQuestion } from "../views/live-answers.ts";
 
 const WAIT_MS_MAX = 60_000;
 
-/** For the query of such a route. */
+/** Schema of the query parameter `wait` of a long-polling route. */
 export const wait = durationSchema().describe(
   "With if-none-match: how long to wait for another answer, such as 30s; a minute at most. " +
     "Without: how long to wait for the index, a second at most",
 );
-/** What 304 means there. */
+/** OpenAPI description of status 304 on a long-polling route. */
 export const NOT_MODIFIED = "The client has this answer: it has sent its etag as if-none-match";
 
 type LiveRequest = RouteRequest<{ readonly wait?: number | undefined }, unknown>;
 
-/** Answers at once, or as soon as there is something else to say than what the client knows. */
+/**
+ * Responds immediately or, if the client sent an ETag and `wait`, as soon as the response differs
+ * from the client's. Responds with 304 if it does not change in time.
+ */
 export async function replyLive(
   question: LiveQuestion,
   { query, ifNoneMatch: known, signal }: LiveRequest,
@@ -27,7 +33,7 @@ export async function replyLive(
   const found = await (isWaiting
     ? live.next(question, { known, waitMs, signal })
     : live.answer(question, query.wait !== undefined, signal));
-  // Browsers show what they have stored without asking, when people go back or restore a tab.
+  // Without `no-store`, browsers show a cached response when the user goes back or restores a tab.
   const headers = { "cache-control": "no-store", etag: found?.etag ?? known ?? "" };
   if (found === undefined || (known !== undefined && isKnown(found, known)))
     return { status: 304, headers };

@@ -21,7 +21,7 @@ export const rerunInvocation = route({
   path: "/stet/invocations/{invocation_id}/rerun",
   operationId: "rerun_invocation",
   access: "change",
-  // With an input of the client's choice, it is as good as a call.
+  // A rerun can take any input, so it needs the same permission as a call.
   subject: "calls",
   keepsLimits: true,
   summary: "Run an ended invocation again, from any step, with another input or result",
@@ -70,7 +70,8 @@ export const rerunInvocation = route({
     const inputType =
       input &&
       services.payloadRules.checkInput({ service, handler, payload: input }, body.content_type);
-    // Without a journal, the partition says why it refuses.
+    // If there is no journal, skip the lookup: the partition refuses the rerun and gives the
+    // reason.
     const { index = 0, kind = "run" } =
       body.step === undefined || count === 0
         ? {}
@@ -96,8 +97,10 @@ export const rerunInvocation = route({
 });
 
 /**
- * @param checksAtStart the leader compares again when the rerun has the key
- * @throws AdminError if the kept steps have seen another state, or that cannot be ruled out
+ * Checks that the object's state is still the state that the kept steps used.
+ *
+ * @param checksAtStart whether the leader compares again when the rerun acquires the key
+ * @throws AdminError if the state has changed, or a change cannot be ruled out
  */
 async function requireSameState(
   { inspection }: AdminServices,
@@ -107,7 +110,7 @@ async function requireSameState(
   const partitionId = inspection.partitionOf(question.id);
   const answer = await ask(inspection, "console.kept-state", { partitionId, ...question }).catch(
     (error: unknown) => {
-      // A leader of the release before does not know the question.
+      // A leader that runs the previous version does not support this query.
       if (checksAtStart || toAdminError(error)?.code !== "PARTITION_UNAVAILABLE") throw error;
     },
   );

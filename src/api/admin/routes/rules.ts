@@ -17,7 +17,10 @@ import { describeValue, wrongType } from "../shape-problem.ts";
 
 export interface RuleServices {
   readonly rules: RuleRegistry;
-  /** Waits until the partitions follow the rules; returns those that do not when patience ends. */
+  /**
+   * Waits until all partitions have applied the rules. Returns the partitions that have not by the
+   * timeout.
+   */
   readonly awaitLimits: (patienceMs: number) => Promise<readonly number[]>;
 }
 
@@ -25,9 +28,15 @@ type Services = RuleServices & { readonly registry: SchemaRegistry };
 
 const route = routeWith<Services>();
 
-/** How long a write waits for the partitions; less than commands wait for an answer. */
+/**
+ * Time that a write waits for the partitions to apply it. It is shorter than the CLI's request
+ * timeout.
+ */
 const FOLLOW_WAIT_MS = 8_000;
-/** The same for requests that succeed anyway: their clients expect that of a stored rule. */
+/**
+ * Shorter wait for requests that succeed even if partitions lag, because their clients expect
+ * success once a rule is stored.
+ */
 const BRIEF_FOLLOW_WAIT_MS = 2_000;
 const SET_NAME = /^[^\p{C}]{1,200}$/u;
 const CONCURRENCY_MAX = 4_294_967_295;
@@ -40,7 +49,10 @@ const checkedBy = (findProblem: (pattern: string) => string | undefined) =>
     if (problem !== undefined) context.addIssue({ code: "custom", message: problem });
   });
 
-/** Restate's routes refuse a part that no scope or limit key can be. Ours take its hash. */
+/**
+ * Restate's routes refuse a pattern part that is not a valid scope or limit key. Stet's routes
+ * accept such a part, and store its hash.
+ */
 const patternSchema = checkedBy(findPatternProblem);
 const writtenPatternSchema = checkedBy(findWrittenPatternProblem);
 
@@ -63,7 +75,10 @@ const preconditionSchema = z
 
 const texts = (meaning: string) => z.array(z.string()).nullish().describe(meaning);
 
-/** The rule book checks the values, since it knows the fields that a request leaves out. */
+/**
+ * The rule registry validates the values, since it also has the stored fields that a request leaves
+ * out.
+ */
 const limitsSchema = z
   .object({
     concurrency: concurrencySchema.nullish(),
@@ -101,7 +116,7 @@ const ruleSchema = z.object({
 
 const writtenRuleSchema = ruleSchema.extend({ pattern: writtenPatternSchema });
 
-/** The pattern to store, and the text to show if that is another. */
+/** Returns the pattern to store and, if that differs from the input, the input text for display. */
 function readPattern(text: string): Pick<Rule, "pattern" | "written"> {
   const pattern = hashPattern(text);
   return { pattern, written: pattern === text ? undefined : text };
@@ -219,7 +234,11 @@ const putRuleSet = route({
   },
 });
 
-/** @throws ServerError `PARTITION_UNAVAILABLE` */
+/**
+ * Waits until all partitions have applied the rules.
+ *
+ * @throws ServerError `PARTITION_UNAVAILABLE` if a partition has not applied them in time
+ */
 export async function requireFollowed(awaitLimits: RuleServices["awaitLimits"]): Promise<void> {
   const [partitionId] = await awaitLimits(FOLLOW_WAIT_MS);
   if (partitionId === undefined) return;

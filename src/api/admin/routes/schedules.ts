@@ -76,7 +76,10 @@ const getSchedule = route({
   },
 });
 
-/** What calls are given is for those who see payloads, or can change the schedule. */
+/**
+ * Removes the payload and headers of the scheduled call, unless the client may read payloads or
+ * change schedules.
+ */
 function shownTo({ roles }: Identity, status: ScheduleStatus): ScheduleStatus {
   if (seesPayloads(roles) || mayUse(roles, createSchedule.operation)) return status;
   const { definition } = status;

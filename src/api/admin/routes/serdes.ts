@@ -10,10 +10,12 @@ import { describeAnswer, whenCalling } from "../discovery-failure.ts";
 import { findService } from "../find-service.ts";
 import { type Route, route } from "../route.ts";
 
-/** Deployments tell by it how the conversion is asked for. */
+/** Header that tells the deployment which version of the serdes protocol the request uses. */
 const PROTOCOL = ["x-restate-serdes-protocol", "v1"] as const;
 
-/** What each direction takes and gives; the other side of both is JSON. */
+/**
+ * Summary and request headers of each direction. Decoding produces JSON, and encoding takes JSON.
+ */
 const DIRECTIONS = {
   decode: {
     summary: "Show a stored value as JSON",
@@ -39,7 +41,10 @@ const querySchema = z.object({
     .describe("Who converts it; the latest deployment of the service if missing"),
 });
 
-/** POST /internal/services/{service}/serdes/{direction}/{serde}: the deployment does it. */
+/**
+ * Routes that convert between stored values and JSON, by forwarding the request to the service's
+ * deployment.
+ */
 export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
   ([direction, { summary, headers }]) =>
     route({
@@ -63,7 +68,8 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
         const { service = "", serde = "" } = params;
         const deployment = deploymentOf(registry.view(), service, query.deployment);
         const { uri, secretUri, httpVersion, lambda, additionalHeaders } = deployment;
-        // Some servers take a backslash for a slash, also an encoded one.
+        // Split at backslashes too: some servers treat a backslash as a slash, even when it is
+        // encoded.
         const path = `/${joinSegments(["serdes", service, direction, ...serde.split(/[/\\]/)])}`;
         let answer: DiscoverResponse;
         try {

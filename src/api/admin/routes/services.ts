@@ -144,7 +144,7 @@ export const modifyService = route({
     }
     const snapshot = registry.view();
     const latest = findService(snapshot, name);
-    // Also the end of an expiry has to be in force when it is answered.
+    // Setting or withdrawing an expiry must be in force on all partitions before the response.
     const namesExpiry =
       withdrawn.length > 0 || LASTING_SETTINGS.some((each) => body[each] !== undefined);
     if (namesExpiry) await requireFollowed(services.awaitLimits);

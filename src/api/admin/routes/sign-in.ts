@@ -1,4 +1,4 @@
-/** People sign in at an identity provider, with the console or with a command. */
+/** Routes with which people sign in at an identity provider, from the console or the CLI. */
 
 import { z } from "zod";
 import type {
@@ -18,10 +18,13 @@ import type { AccessServices } from "./access.ts";
 
 const route = routeWith<AccessServices>();
 
-/** Who is about to prove who they are has proved nothing yet. */
+/** These routes are open to anyone, since a client that is signing in is not authenticated yet. */
 const about = { subject: "server", access: "read", tag: "access" } as const;
 const name = z.string().max(100);
-/** A cookie keeps it, and browsers refuse those of more than 4 kB. */
+/**
+ * Maximum length of the page to return to. It is stored in a cookie, and browsers refuse cookies
+ * over 4 kB.
+ */
 const PAGE_LENGTH_MAX = 1_000;
 
 const listProviders = route({
@@ -46,9 +49,9 @@ const beginSignIn = route({
   summary: "Begin to sign in at an identity provider with a browser",
   body: z.object({
     provider: name,
-    /** Of the admin API, as the browser sees it: proxies may change all of it. */
+    /** Address of the admin API as the browser sees it. Proxies may change any part of it. */
     address: z.url({ protocol: /^https?$/ }).max(1_000),
-    /** Where to return to, below the console; without its query if that is long. */
+    /** Console page to return to after sign-in. Its query string is dropped if it is too long. */
     page: z.string().default(""),
   }),
   replies: { 200: "Where to go with the browser, which has to bring back the cookie" },
@@ -205,7 +208,10 @@ function signedIn({ session }: FinishedSignIn) {
   return { identity: { name, roles, proof: "provider" }, facts: { provider } } as const;
 }
 
-/** Relative, since a proxy may have put anything before it; never out of the console. */
+/**
+ * Returns a redirect URL that never leads out of the console. It is relative, since a proxy may add
+ * a path prefix.
+ */
 function consolePage(page: string): string {
   const root = "http://console/ui/";
   const url = URL.parse(page, root);

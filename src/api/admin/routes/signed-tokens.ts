@@ -1,4 +1,4 @@
-/** Tokens for streams, signed links, and the key that signs both. */
+/** Routes for stream tokens, signed links, and the key that signs both. */
 import { z } from "zod";
 import { assertPresent } from "#base/assert";
 import { printJson } from "#base/json-text";
@@ -45,7 +45,10 @@ type Services = SigningServices & AdminServices;
 const route = routeWith<Services>();
 const text = z.string().optional();
 const expiresIn = text.describe("Such as 90m or 7d; an hour if left out, and at most 366 days");
-/** Operators see all payloads, and complete awakeables and promises. */
+/**
+ * Signing needs the operator's permission, since operators can already read all payloads and
+ * complete awakeables and promises.
+ */
 const minting = { access: "change", subject: "invocations", keepsLimits: true } as const;
 
 const createStreamToken = route({
@@ -98,13 +101,16 @@ function addressOf(body: Partial<Record<"name" | "prefix" | "scope", string | un
   if ((name === undefined) === (prefix === undefined)) {
     throw new AdminError("INVALID_ARGUMENT", "Give either a 'name' or a 'prefix'");
   }
-  // A prefix is right if some name begins with it.
+  // A prefix is valid if some valid name begins with it.
   const problem = findAddressProblem({ scope, name: name ?? `${prefix}x` });
   if (problem !== undefined) throw invalidField(name === undefined ? "prefix" : "name", problem);
   return { scope, name: name ?? prefix ?? "" };
 }
 
-/** A reader that comes before the first message then waits for it. */
+/**
+ * Creates the stream if it does not exist, so that a reader that arrives before the first message
+ * waits for it.
+ */
 async function ensureStream(address: StreamAddress, { signing }: Services): Promise<void> {
   const outcome = await signing.streams.write(address, { kind: "ensure" });
   if (outcome.kind === "refused") throw new AdminError(outcome.code, outcome.message);
@@ -159,7 +165,7 @@ const createLink = route({
       },
     );
     if (typeof asked === "string") throw new AdminError("INVALID_ARGUMENT", asked);
-    // For a token with limits, this also refuses an invocation that is outside of them.
+    // For a token with limits, this lookup also refuses an invocation outside those limits.
     const { invocationId } = subjectOfLink(asked.target);
     const found = await services.partitions.progress({ invocationId, known: undefined });
     const name = nameOfLink(asked.target);
@@ -199,10 +205,14 @@ const rotateSigningKey = route({
 
 export const signedTokenRoutes = [createStreamToken, createLink, rotateSigningKey];
 
-/** What a token, session or certificate signs ends no later than it does. */
+/**
+ * Caps the expiry of a link or stream token at the expiry of the token, session or certificate that
+ * requested it.
+ */
 function limitExpiry(wantedMs: number, { expiresAtMs }: Proven, { clock }: Services): number {
   if (clock.nowMs() < expiresAtMs) return Math.min(wantedMs, expiresAtMs);
-  // The token of a provider is let in for a minute after its end, since clocks differ.
+  // An identity provider's token is accepted for a minute after it expires, to allow for clock
+  // skew.
   const text = "The token has expired, and so would anything that it signs. Get a new token";
   throw new AdminError("TOKEN_EXPIRED", text);
 }

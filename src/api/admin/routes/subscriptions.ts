@@ -1,4 +1,6 @@
-/** Subscriptions: the routes of the original, and ours for status, pause, resume and seek. */
+/**
+ * Routes for subscriptions: those of Restate, and Stet's own for status, pause, resume and seek.
+ */
 
 import { z } from "zod";
 import { subscriptionBody } from "#connectors/subscriptions/describe";
@@ -59,7 +61,7 @@ const create = route({
   replies: { 201: "The subscription, with the options that were filled in" },
   errors: [400, 409, 422],
   bodySize: "lists",
-  // The reply adds the source, once its password is taken out.
+  // The handler adds the source to the audit entry, after removing its password.
   records: ({ body }) => ({ sink: body.sink, options: Object.keys(body.options ?? {}) }),
   async handle({ body: { id, source, sink, options } }, { subscriptions }) {
     const request = { id: id ?? undefined, source, sink, options: options ?? {} };

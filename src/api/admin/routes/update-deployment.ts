@@ -50,7 +50,9 @@ export const updateDeployment = route({
   },
 });
 
-/** PUT /deployments/{deployment}, of version 2 */
+/**
+ * The form of `PATCH /deployments/{deployment}` in version 2 of the API. Later versions refuse it.
+ */
 export const putDeployment = route({
   ...definition,
   method: "PUT",
@@ -83,14 +85,16 @@ async function update(
   if (present === undefined) throw deploymentNotFound(id);
   const fields = [body.uri, body.use_http_11, body.arn, body.assume_role_arn];
   const isChange = [...fields, body.additional_headers].some((each) => (each ?? null) !== null);
-  // Without anything new to look at, there is nothing to overwrite with either.
+  // Without new connection settings there is nothing to discover, so `overwrite` has no effect
+  // either.
   if (!isChange) {
     return { status: 200, json: deploymentDetails(present, snapshot, { rules }) };
   }
   const connection = connectionOf(body, present);
   const discovered = await discoverDeployment(services, connection, request);
   if (body.require_replay) {
-    // Calls of other deployments stay where they are.
+    // Replay only this deployment's calls, since the update does not affect those of other
+    // deployments.
     const calls = { onlyDeployment: id, services: present.services.map(({ name }) => name) };
     await requireReplay(services, { ...connection, discovered, ...calls }, request);
   }

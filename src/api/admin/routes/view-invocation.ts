@@ -7,15 +7,15 @@ import { invocationIdOf } from "../path-parameters.ts";
 import { type RouteReply, route } from "../route.ts";
 import { ask } from "../views/inspectors.ts";
 
-/** For what is told beside the invocation. */
+/** Timeout for the optional statistics that the response adds to the invocation. */
 const PATIENCE_MS = 50;
 
-/** JSON that is written already. */
+/** Returns a 200 response for JSON that is already encoded. */
 export function writtenJson(bytes: Uint8Array): RouteReply {
   return { status: 200, bytes, headers: { "content-type": "application/json" } };
 }
 
-/** Refuses a question about an invocation that no partition knows. */
+/** Returns the error for an invocation that does not exist or is no longer retained. */
 export function unknownInvocation(id: InvocationId): AdminError {
   return new AdminError("INVOCATION_NOT_FOUND", `The invocation '${id}' is unknown, or forgotten`);
 }
@@ -51,7 +51,10 @@ export const viewInvocation = route({
   },
 });
 
-/** Nothing unless it is known at once: the invocation itself is what was asked for. */
+/**
+ * Returns the handler's usual timing if the index supplies it quickly, else nothing. It is an extra
+ * that must not delay the response.
+ */
 async function findUsual(
   { id: except, service, handler }: InvocationView,
   introspection: QueryRunner | undefined,

@@ -78,7 +78,9 @@ export const journalRoutes = [
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Bytes of a user as a file: no browser ever shows them as a page of this server. */
+/**
+ * Returns a user's payload as a download, so that no browser renders it as a page of this server.
+ */
 export function attachment(payload: Uint8Array, name: string): RouteReply {
   const headers = {
     "content-length": String(payload.length),

@@ -20,7 +20,7 @@ const PAGE_DEFAULT = 100;
 const PAGE_MAX = 500;
 const PREVIEW_DEFAULT = 1_000;
 const PREVIEW_MAX = 1024 * 1024;
-/** A page that has found little by then is answered as it is. */
+/** After this time, the search returns its page even if the page is not full. */
 const SEARCH_MS_MAX = 250;
 
 const scope = z.string().min(1).optional().describe("Scope of the key, if it has one");
@@ -96,8 +96,8 @@ async function findObjects(
 }
 
 /**
- * Objects of one partition. A `next_page` names an object, so the page of a token with limits ends
- * only at one of its own, or with the partition.
+ * Reads a page of objects from one partition. A `next_page` reveals an object's key, so for a token
+ * with limits a page ends only at an object within those limits, or at the end of the partition.
  */
 async function readPage(
   question: ObjectsQuestion & { readonly partitionId: number },

@@ -8,7 +8,7 @@ import { findRuns } from "../views/find-runs.ts";
 import { ask } from "../views/inspectors.ts";
 import { readInvocation, unknownInvocation, writtenJson } from "./view-invocation.ts";
 
-/** Invocations of the key that are read, before it and after it. */
+/** Maximum invocations of the same key that are read on each side of the requested invocation. */
 const NEIGHBOURS_MAX = 100;
 const PREVIEW_DEFAULT = 4_000;
 const PREVIEW_MAX = 1024 * 1024;
@@ -48,7 +48,7 @@ export const viewStateHistory = route({
         limit: NEIGHBOURS_MAX,
       });
     const [earlier, later] = await Promise.all([around("until"), around("since")]);
-    // A part of the index may lack the invocation that wrote last.
+    // Ignore earlier invocations if the index is incomplete: it may lack the one that wrote last.
     const others = [
       ...(earlier.isIndexed ? earlier.invocations.toReversed() : []),
       ...later.invocations,

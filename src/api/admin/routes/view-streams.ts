@@ -1,4 +1,7 @@
-/** What operators see of streams. Clients read and write them on the ingress. */
+/**
+ * Routes with which operators inspect and delete streams. Clients read and write streams on the
+ * ingress.
+ */
 import { isUtf8 } from "node:buffer";
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
@@ -43,11 +46,14 @@ export interface StreamViewServices {
 
 const route = routeWith<AdminServices & StreamViewServices>();
 const about = { subject: "state", keepsLimits: true, tag: "stream" } as const;
-/** Any word can be the name of a stream, so names have a path of their own. */
+/**
+ * A stream can have any name, so names get a separate path prefix that cannot collide with other
+ * routes.
+ */
 const ONE = "/stet/streams/by-name/{stream}";
 const PAGE_DEFAULT = 100;
 const PAGE_MAX = 500;
-/** A page that has found little by then is answered as it is. */
+/** After this time, the search returns its page even if the page is not full. */
 const SEARCH_MS_MAX = 250;
 const PAGE_BYTES = 256 * 1024;
 const WAIT_MS_MAX = 60_000;
@@ -100,7 +106,10 @@ const listStreams = route({
   },
 });
 
-/** A `next_page` is the hash of a name, so a token with limits gets only one of its own. */
+/**
+ * Reads a page of streams from one partition. A `next_page` is the hash of a stream's name, so for
+ * a token with limits it only ever refers to a stream within those limits.
+ */
 async function readPage(
   question: StreamsQuestion & { readonly partitionId: number },
   { inspection, clock, queryTimeoutMs }: AdminServices,
@@ -123,7 +132,10 @@ async function readPage(
   }
 }
 
-/** Partitions that are still to be read, and where in the first of them. */
+/**
+ * Parses a `next_page` into the partitions that remain to be read, and the position in the first of
+ * them.
+ */
 function placeOf(text: string | undefined, all: readonly number[]) {
   if (text === undefined) return { partitionIds: all, after: undefined };
   const [, partition = -1, id = ""] = /^(\d+)\.(\w*)$/.exec(text) ?? [];
@@ -152,7 +164,7 @@ const viewStream = route({
     if (found === undefined) throw refused(notFound(address));
     const stream = decodeJson<StreamDetails>(found);
     if (request.identity.limits === undefined) return { status: 200, json: stream };
-    // These partitions know only the invocations within the limits.
+    // For a token with limits, `partitions` finds only the invocations within those limits.
     const ifSeen = async (id: string | null) => {
       const asked = { invocationId: id as InvocationId, known: undefined };
       return id !== null && (await partitions.progress(asked)) !== undefined ? id : null;
@@ -257,7 +269,10 @@ const deleteStream = route({
   },
 });
 
-/** Every route of one stream begins here, which keeps it within the limits of the token. */
+/**
+ * Parses the stream's address and checks it against the token's limits. Every route for a single
+ * stream calls this first.
+ */
 function addressOf(
   { params, identity: { limits } }: RouteRequest<unknown, unknown>,
   services: AdminServices,
@@ -269,7 +284,10 @@ function addressOf(
   return address;
 }
 
-/** Leaders of the earlier release would not answer at all. */
+/**
+ * Refuses stream requests until the upgrade is finished. Leaders of the previous version would not
+ * respond to them.
+ */
 function requireFormat({ format }: AdminServices): void {
   if (allows(format(), "streams")) return;
   const text = 'Streams can be used after "stet cluster finish-upgrade"';

@@ -1,4 +1,4 @@
-/** Where the time of an invocation, or of a handler, goes. */
+/** Routes that show how an invocation or a handler spends its time. */
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";

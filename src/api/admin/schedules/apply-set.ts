@@ -9,28 +9,29 @@ import type { ScheduleBody } from "./schedule-body.ts";
 import { change, put, type ScheduleServices } from "./stored-schedules.ts";
 import { type ChangeFollower, writeMany } from "./write-many.ts";
 
-/** Schedules that cannot be, of which a refusal tells. */
+/** Maximum number of invalid schedules that one error lists. */
 const REFUSALS_MAX = 20;
 const NAMES_MAX = 3;
 
 export interface DeclaredSet {
   readonly set: string;
   readonly bodies: readonly ScheduleBody[];
-  /** Takes schedules from other sets, and may leave none of this one. */
+  /** Allows taking schedules from other sets, and deleting all present schedules of this set. */
   readonly isReplacing: boolean;
 }
 
-/** What makes the schedules of a set as they are declared. */
+/** The changes that make the stored schedules of a set match the declared schedules. */
 export interface SetPlan {
   readonly changes: readonly SetChange[];
-  /** What has to be written, by name; undefined: deleted. */
+  /** Definitions to write, by schedule name. An undefined value deletes the schedule. */
   readonly writes: ReadonlyMap<string, ScheduleDefinition | undefined>;
 }
 
 /**
- * Finds out how the stored schedules of a set differ from those that are declared.
+ * Computes how the stored schedules of a set differ from the declared schedules.
  *
- * @throws AdminError if one cannot be, or if others seem to have chosen the same name for their set
+ * @throws AdminError if a schedule is invalid, or if the set or a schedule seems to belong to
+ *   someone else who chose the same name
  */
 export async function planSet(
   { schedules }: Pick<ScheduleServices, "schedules">,
@@ -50,9 +51,9 @@ export async function planSet(
 }
 
 /**
- * Carries out a plan. What was written before a failure stays, and is found done next time.
+ * Applies a plan. Writes before a failure stay, so the next plan finds them unchanged.
  *
- * @throws AdminError that says how far it has come
+ * @throws AdminError that says how many changes were made
  */
 export async function carryOut(
   { writes }: SetPlan,
@@ -67,7 +68,7 @@ export async function carryOut(
   await writeMany([...writes], write, { pause, ...follower });
 }
 
-/** @throws AdminError that names the first of those that cannot be, not only one */
+/** @throws AdminError that lists the invalid schedules, up to `REFUSALS_MAX` */
 function readAll(
   set: string,
   bodies: readonly ScheduleBody[],
@@ -91,7 +92,7 @@ function readAll(
   throw new AdminError(first.code, refusals.map(({ message }) => message).join("\n"));
 }
 
-/** Those of the set, and those that are to join it. */
+/** Reads the stored schedules that are in the set, or that the declaration would move into it. */
 async function readStored(
   schedules: ScheduleServices["schedules"],
   declared: ReadonlyMap<string, ScheduleDefinition>,
@@ -110,7 +111,10 @@ async function readStored(
   return stored;
 }
 
-/** Files of two teams may have the same name, and declare schedules of the same name. */
+/**
+ * Refuses to overwrite what seems to be another team's schedules. Two teams may use the same file
+ * name, and so the same set name, or declare schedules with the same name.
+ */
 function refuseForeign(
   stored: readonly ScheduleDefinition[],
   declared: ReadonlyMap<string, ScheduleDefinition>,
@@ -145,7 +149,7 @@ function compare(
   return fields.length === 0 ? { name, change: "unchanged" } : { name, change: "changed", fields };
 }
 
-/** Spaces between its parts change no value. */
+/** Compares two JSON texts, ignoring whitespace between tokens. */
 function isSame(left: string, right: string): boolean {
   return left === right || layOutJson(left) === layOutJson(right);
 }

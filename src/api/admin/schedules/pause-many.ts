@@ -5,7 +5,9 @@ import type { AdminServices } from "../admin-services.ts";
 import { change, type ScheduleServices } from "./stored-schedules.ts";
 import { type ChangeFollower, writeMany } from "./write-many.ts";
 
-/** Pauses the schedules of a set, or all, or resumes those that were paused like this. */
+/**
+ * Pauses all schedules or those of one set, or resumes the schedules that were paused in this way.
+ */
 export async function pauseMany(
   services: ScheduleServices & Pick<AdminServices, "pause">,
   { kind, set }: { readonly kind: "pause" | "resume"; readonly set: string | undefined },

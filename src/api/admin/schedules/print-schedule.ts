@@ -24,7 +24,7 @@ const DAY_MS = 86_400_000;
 const UPCOMING_MAX = 5;
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** A definition in the words in which it is sent; what is as by default is left out. */
+/** Converts a definition to the JSON form that clients send, leaving out default values. */
 export function printDefinition(definition: ScheduleDefinition): ScheduleBody {
   const { name, set, call, startMs, endMs, callsMax, jitterMs } = definition;
   const { overlap, catchUp, catchUpWindowMs, failuresMax } = definition;
@@ -55,7 +55,7 @@ function printInput({ call }: ScheduleDefinition): Partial<ScheduleBody> {
   const { payload, dueMember, headers } = call;
   const text = decoder.decode(payload);
   const isNamed = headers.some(([name, value]) => name === "content-type" && value === JSON_TYPE);
-  // A text may be called JSON, and be none.
+  // A body may have the JSON content type without being valid JSON.
   const isTyped = isNamed && isJson(text);
   const others = headers.filter(([name]) => !isTyped || name !== "content-type");
   const rest = {
@@ -82,7 +82,7 @@ function printTiming({ timing }: ScheduleDefinition): Partial<ScheduleBody> {
   }
 }
 
-/** A schedule with all that is known of it. */
+/** Converts a schedule's definition, state and results to the API's JSON form. */
 export function printSchedule(status: ScheduleStatus): ScheduleReply {
   const { definition, pause, next, backfill, running, waiting, results } = status;
   return {
@@ -109,12 +109,15 @@ export function printSchedule(status: ScheduleStatus): ScheduleReply {
   };
 }
 
-/** The same of one schedule alone, with its next times. */
+/**
+ * Converts a schedule to the API's JSON form, and adds its upcoming due times. Lists leave those
+ * out.
+ */
 export function printWithTimes(status: ScheduleStatus): ScheduleReply {
   return { ...printSchedule(status), upcoming: upcomingOf(status).map(formatTime) };
 }
 
-/** What is due next; nothing while it is paused. */
+/** Returns the next due times, or none while the schedule is paused. */
 function upcomingOf({ definition, next, pause, dueCallCount }: ScheduleStatus): readonly number[] {
   const { callsMax = Infinity } = definition;
   const countMax = Math.min(UPCOMING_MAX, callsMax - dueCallCount);

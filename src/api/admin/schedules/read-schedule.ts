@@ -26,20 +26,23 @@ const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 const WITH_OFFSET = /(Z|[+-]\d\d:?\d\d)$/i;
 const DATE = /^\d{4}-\d\d-\d\d$/;
-/** Server headers: callers cannot set them either. */
+/** Headers that only the server sets. Ingress callers cannot set them either. */
 const RESERVED = /^(x-restate-|stet-(?!priority$))/;
 
-/** What schedules are checked against. */
+/** The registered services and the current time, against which a schedule is validated. */
 export interface ScheduleContext {
-  /** Services that are registered; undefined takes a handler that is not there yet. */
+  /**
+   * The registered services. If undefined, a schedule may call a handler that is not registered
+   * yet.
+   */
   readonly schema: SchemaView | undefined;
   readonly nowMs: number;
 }
 
 /**
- * What a schedule means.
+ * Parses and validates a schedule from a request body.
  *
- * @throws AdminError that names the field which cannot be used
+ * @throws AdminError that names the invalid field
  */
 export function readSchedule(
   body: ScheduleBody,
@@ -168,7 +171,9 @@ function readTiming(
   return { kind: "interval", everyMs, offsetMs: readDuration("offset", offset ?? "0") };
 }
 
-/** Zones that exist: to find out takes longer than all else about a schedule. */
+/**
+ * Cache of valid time zones. Checking a zone takes longer than all other validation of a schedule.
+ */
 const knownZones = new Set<string>();
 
 function readZone(zone = "UTC"): string {
@@ -183,7 +188,7 @@ function readZone(zone = "UTC"): string {
 }
 
 /**
- * Reads a time with its offset, or as clocks of a zone show it.
+ * Parses a time that has a UTC offset, or else a local time in `zone`.
  *
  * @throws AdminError that names the field
  */
@@ -193,7 +198,7 @@ export function readTime(field: string, text: string, zone: string): number {
   throw invalidField(field, `"${text}" is no time; one is "2027-01-31T09:00:00"`);
 }
 
-/** The same for the last time of a range: a date alone means its whole day. */
+/** Parses the end of a time range. A date without a time includes that whole day. */
 export function readEnd(text: string, zone: string): number {
   return readTime("end", DATE.test(text) ? `${text}T23:59:59` : text, zone);
 }
@@ -216,7 +221,8 @@ function checkDueTimes({ timing, startMs, endMs }: ScheduleDefinition, nowMs: nu
   if (startMs !== undefined && endMs !== undefined && endMs < startMs) {
     throw invalidField("end", "it is before the start");
   }
-  // Most are due again, which the leader of its partition asks as well. Others may be over.
+  // Fast path: most schedules have a future due time, which their partition's leader computes too.
+  // The rest may have only past due times, which is allowed.
   if (startMs === undefined && endMs === undefined && dueAfter(timing, nowMs) !== undefined) return;
   const firstMs = dueAfter(timing, (startMs ?? 0) - 1);
   const field = timing.kind === "cron" ? "cron" : timing.kind === "dates" ? "at" : "every";

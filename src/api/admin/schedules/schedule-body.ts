@@ -1,4 +1,4 @@
-/** Schedules as users write them, in JSON: the words of the API, of files and of the command. */
+/** The JSON form in which users write schedules, shared by the API, schedule files and the CLI. */
 import { z } from "zod";
 import { describeValue } from "../shape-problem.ts";
 
@@ -10,7 +10,7 @@ const duration = (what: string) =>
     .string({ error: ({ input }) => `invalid type: ${describeValue(input)}, expected a duration` })
     .describe(`${what}, such as "30s" or "PT1H"`);
 
-/** A schedule as it is sent. What the fields mean together is checked in `read-schedule.ts`. */
+/** Schema of a schedule in a request. `read-schedule.ts` checks how the fields fit together. */
 export const scheduleSchema = z.strictObject({
   name: z
     .string()

@@ -21,7 +21,7 @@ const REFUSALS: Readonly<Record<ScheduleRefusal, readonly [ErrorCode, string]>> 
   ],
 };
 
-/** A schedule; throws `SCHEDULE_NOT_FOUND`. */
+/** Returns the schedule with this name, or throws `SCHEDULE_NOT_FOUND`. */
 export async function find(
   { schedules }: Pick<ScheduleServices, "schedules">,
   name: string,
@@ -30,7 +30,10 @@ export async function find(
   throw notFound(name);
 }
 
-/** What schedules are checked against; `isForced` takes handlers that are not registered yet. */
+/**
+ * Returns the context for validating schedules. `isForced` allows handlers that are not registered
+ * yet.
+ */
 export function contextOf(
   { registry, clock }: Pick<AdminServices, "registry" | "clock">,
   isForced = false,
@@ -41,7 +44,7 @@ export function contextOf(
 /**
  * Creates or replaces a schedule.
  *
- * @param expected revision that is replaced; 0: none, undefined: any
+ * @param expected the revision to replace: 0 if the schedule must not exist, undefined for any
  */
 export async function put(
   { partitions }: Pick<ScheduleServices, "partitions">,
@@ -57,7 +60,7 @@ export async function put(
   accept(name, reply);
 }
 
-/** Carries out what is asked of a schedule that exists. */
+/** Applies a request, such as pause, trigger or delete, to an existing schedule. */
 export async function change(
   { partitions }: Pick<ScheduleServices, "partitions">,
   name: string,

@@ -1,4 +1,7 @@
-/** Says how far a set of schedules is applied, in lines of JSON; the last one ends it. */
+/**
+ * Streams the progress of applying a set of schedules, as lines of JSON. The last line has the
+ * outcome.
+ */
 import type { AppliedSet } from "#core/api-types/schedules";
 import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
@@ -6,11 +9,11 @@ import type { ReplyStream } from "../route.ts";
 import { carryOut, type SetPlan } from "./apply-set.ts";
 import type { ChangeFollower } from "./write-many.ts";
 
-/** What a client accepts that wants to know. */
+/** A client asks for progress lines by accepting this content type. */
 export const LINES_TYPE = "application/x-ndjson";
 const PROGRESS_MS = 500;
 
-/** Carries out a plan while its progress is read. */
+/** Applies a plan, and returns a response stream that reports the progress. */
 export function tellProgress(
   plan: SetPlan,
   services: AdminServices,

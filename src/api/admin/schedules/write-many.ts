@@ -4,23 +4,23 @@ import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
 
-/** Requests under way: their partitions write many to the disk at once. */
+/** Maximum concurrent requests. Concurrency lets partitions batch their disk writes. */
 const AT_ONCE = 128;
-/** What a partition has no room for is tried again, for half a minute. */
+/** A write that an overloaded partition refuses is retried for half a minute. */
 const TRIES_MAX = 300;
 const TRY_AGAIN_MS = 100;
 
-/** The client of a change of many schedules, which follows the progress. */
+/** Cancellation and progress callback of a request that changes many schedules. */
 export interface ChangeFollower {
-  /** Nothing more is begun once it is aborted. */
+  /** No further write starts once this signal is aborted. */
   readonly signal: AbortSignal;
   readonly onWritten?: () => void;
 }
 
 /**
- * Changes many schedules, in any order, up to the first that fails.
+ * Changes many schedules in any order, and stops at the first failure.
  *
- * @throws AdminError that says how far it has come
+ * @throws AdminError that says how many changes were made
  */
 export async function writeMany<T>(
   items: readonly T[],
@@ -57,7 +57,7 @@ async function writePatiently(
       await write();
       return;
     } catch (error) {
-      // Another request has deleted it meanwhile.
+      // Another request has deleted the schedule in the meantime.
       if (error instanceof AdminError && error.code === "SCHEDULE_NOT_FOUND") return;
       if (tries === TRIES_MAX || !hasCode(error, "PARTITION_OVERLOADED")) throw error;
       await pause(TRY_AGAIN_MS);

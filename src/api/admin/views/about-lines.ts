@@ -1,4 +1,7 @@
-/** What invocations are about, from the partition that has their payloads. */
+/**
+ * Builds the payload summary that lists show for each invocation: its business fields, and previews
+ * of its input and result. Runs on the partition that stores the payloads.
+ */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isJson, splitList, splitObject } from "#base/json-text";
 import type { About, AboutField } from "#core/api-types/lists";
@@ -20,30 +23,36 @@ import type { Moment } from "./invocation-view.ts";
 
 export interface AboutQuestion {
   readonly ids: readonly InvocationId[];
-  /** Texts whose place is wanted. */
+  /** Search patterns for each payload. The summary shows the text around a match. */
   readonly searched: Readonly<Record<"input" | "result", readonly Pattern[]>>;
 }
 
 export interface AboutLines {
   readonly lines: Readonly<Record<InvocationId, About>>;
-  /** Size of the payloads that were read for them. */
+  /** Bytes of payloads that were read to build the summaries. */
   readonly readBytes: number;
 }
 
 type AboutSource = AboutPath & { readonly contract?: ContractPath };
 
-/** Fields are looked for in inputs up to this size. */
+/** Business fields are extracted only from inputs up to this size. */
 const PARSED_BYTES_MAX = 256 * 1024;
-/** Larger inputs take milliseconds to parse, so other work has a turn after each. */
+/** Larger inputs take milliseconds to parse, so the reader yields to the event loop after each. */
 const QUICK_BYTES_MAX = 16 * 1024;
-/** As far as the index looks, and some more. */
+/** Bytes of each payload that are searched: slightly more than the index searches. */
 const TEXT_BYTES = 5 * 1024;
 const PREVIEW_CHARACTERS = 200;
 const VALUE_CHARACTERS = 80;
 const CHARACTERS_BEFORE = 12;
-/** The name of a member, and the short beginning of its value. */
+/**
+ * Matches a JSON member's name and the short start of its value, so that an excerpt can begin with
+ * the name.
+ */
 const MEMBER = /"[\w -]{1,30}"\s*:\s*\[?"?[^"{,]{0,20}$/;
-/** Payloads that one question reads; the other invocations are left for the next one. */
+/**
+ * Maximum bytes of payloads that one query reads. The remaining invocations are left for the next
+ * query.
+ */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 const EMPTY = new Uint8Array(0);
 
@@ -68,7 +77,10 @@ export async function readAboutLines(
   return { lines, readBytes };
 }
 
-/** The fields of a handler, then those of its service; an operator's replace the latter. */
+/**
+ * Returns the business fields of a handler, followed by those of its service. Fields set by an
+ * operator replace those in the service's metadata.
+ */
 export function aboutPathsOf(
   schema: SchemaSnapshot,
   target: { readonly service: string; readonly handler: string },
@@ -110,7 +122,10 @@ export function aboutOf(
   };
 }
 
-/** Numbers stay as they were written; a field that the input lacks is left out. */
+/**
+ * Extracts the business fields from a JSON input. Numbers keep their exact text, and missing fields
+ * are left out.
+ */
 function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly AboutField[] {
   if (paths.length === 0 || input.length > PARSED_BYTES_MAX) return [];
   const json = Buffer.from(input.buffer, input.byteOffset, input.length).toString();
@@ -133,7 +148,7 @@ function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly Ab
   return [...fields].map(([name, value]) => ({ name, value }));
 }
 
-/** Members by their names, or items by their places. */
+/** The members of a JSON object by name, or the items of a JSON array by index. */
 type Parts = ReadonlyMap<string | number, string>;
 
 function partsOf(json: string): Parts {

@@ -1,4 +1,4 @@
-/** Puts into lists what each invocation is about. */
+/** Adds a payload summary (business fields and previews) to each invocation of a list. */
 import { decodeJson } from "#base/json-bytes";
 import type { About, InvocationList, ListedInvocation } from "#core/api-types/lists";
 import type { Pattern, Term } from "#core/filter-words/index";
@@ -8,10 +8,13 @@ import type { AboutLines, AboutQuestion } from "./about-lines.ts";
 import type { ListSources } from "./describe-listed.ts";
 import { ask } from "./inspectors.ts";
 
-/** Lines that are remembered, so that a list that follows changes reads only its new rows. */
+/** Maximum cached summaries. The cache lets a live list read the payloads of its new rows only. */
 const KNOWN_MAX = 2_000;
 const KNOWN_MS = 60_000;
-/** Payloads that are read for one answer; the rows below get their lines with the next one. */
+/**
+ * Maximum bytes of payloads read for one response. Rows further down get their summaries in the
+ * next response.
+ */
 const READ_BYTES_MAX = 32 * 1024 * 1024;
 const FIRST_ROWS = 12;
 const GROWTH = 16;
@@ -34,7 +37,7 @@ export async function addAbout(
   const nameOf = ({ id, created_at, ended_at, step_count }: ListedInvocation) =>
     `${id} ${created_at} ${ended_at === null ? "" : `${ended_at} ${step_count}`} ${asked}`;
   const missing = list.invocations.filter((row) => !known.has(nameOf(row)));
-  // From the top of the list, in rounds that grow as long as payloads are small.
+  // Read from the top of the list, in batches that grow as long as the payloads are small.
   let [start, count, readBytes] = [0, FIRST_ROWS, 0];
   while (start < missing.length && readBytes < READ_BYTES_MAX) {
     const rows = missing.slice(start, start + count);
@@ -51,7 +54,7 @@ export async function addAbout(
   return { ...list, invocations };
 }
 
-/** The index has read it from the id of an invocation. */
+/** The cast is safe, because the index took this value from an invocation id. */
 function idOf({ id }: ListedInvocation): InvocationId {
   return id as InvocationId;
 }
@@ -68,7 +71,7 @@ async function readLines(
     Object.assign(all.lines, lines);
     all.readBytes += readBytes;
   });
-  // Where a leader is missing, or has an earlier version, rows do without.
+  // If a partition has no leader, or its leader runs an earlier version, its rows get no summary.
   await Promise.allSettled(reads);
   return all;
 }

@@ -1,21 +1,22 @@
 /**
- * Where causes are heading. The index knows when each invocation joined a cause, but not those that
- * have left it: for these, the node remembers the counts of its earlier summaries.
+ * Computes the trend of each failure cause: growing, steady, recovering or over. The index knows
+ * when each invocation joined a cause, but not which invocations have left it. So the node also
+ * remembers the counts of its earlier summaries.
  */
 import type { Cause, Summary } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
 /** A trend compares now with this many minutes ago. */
 const TREND_MINUTES = 5;
-/** Failures are over when there was none for so long. */
+/** A cause of failed invocations is over after this long without a new failure. */
 const OVER_MS = 30 * MINUTE_MS;
-/** Smaller changes of a count are no trend. */
+/** A count must change by more than this fraction to be a trend. */
 const SHARE_MIN = 0.05;
-/** Rates vary more than counts. */
+/** A rate must change by at least this factor to be a trend, since rates vary more than counts. */
 const RATE_FACTOR = 1.5;
 const RATE_DIFFERENCE_MIN = 3;
 
-/** The highest count in each minute since 1970. */
+/** The highest count seen in each minute, keyed by minutes since the epoch. */
 type Peaks = Map<number, number>;
 
 export class CauseTrends {
@@ -46,7 +47,7 @@ export class CauseTrends {
 function trendOfCount(count: number, history: readonly number[]): Cause["trend"] {
   const recent = history.slice(-TREND_MINUTES - 1);
   if (count < Math.max(...recent) * (1 - SHARE_MIN)) return "recovering";
-  // What came all at once and has stayed so for two minutes does not grow.
+  // A burst whose count has been constant for two minutes is not growing.
   const isLevel = recent.at(-3) === count;
   return !isLevel && count > (recent[0] ?? 0) * (1 + SHARE_MIN) ? "growing" : "steady";
 }

@@ -1,4 +1,4 @@
-/** When the sleeps of a partition end. */
+/** Counts the sleeps of a partition by the minute in which they end. */
 import type { InspectedPartition } from "#runtime/partition/index";
 
 export interface TimersQuestion {
@@ -8,7 +8,7 @@ export interface TimersQuestion {
 }
 
 export interface ComingTimers {
-  /** For each minute; those that are overdue count for the first. */
+  /** Sleeps that end in each minute. Overdue sleeps count for the first minute. */
   readonly counts: readonly number[];
   readonly isWhole: boolean;
 }

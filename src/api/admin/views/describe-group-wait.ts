@@ -1,4 +1,4 @@
-/** A wait in a group, in words. */
+/** Describes in a sentence why an invocation waits in a group. */
 import type { SentencePart, WaitingFor } from "#core/api-types/views";
 import { plain, since, strong, until } from "./sentence-parts.ts";
 
@@ -11,7 +11,7 @@ const WAITS = {
   next: "for the next run",
 } as const;
 
-/** @param id of the call that waits */
+/** @param id id of the waiting call */
 export function describeGroupWait(
   wait: Extract<WaitingFor, { readonly kind: "group" }>,
   id: string,

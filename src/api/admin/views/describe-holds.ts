@@ -1,4 +1,4 @@
-/** What an invocation holds, as facts and in words. */
+/** Lists the key, slots and permits that an invocation holds, and describes them in a sentence. */
 import type { HoldView, SentencePart } from "#core/api-types/views";
 import {
   ANY_CONCURRENCY,
@@ -10,11 +10,14 @@ import { matchingRule } from "#core/state-machine/index";
 import { type PartitionState, waitOf } from "#runtime/partition/index";
 import { plain, quoted } from "./sentence-parts.ts";
 
-/** A handler may hold a thousand permits. */
+/** Maximum holds that are listed. A handler may hold a thousand permits. */
 const HOLDS_MAX = 100;
 const NAMED_MAX = 3;
 
-/** It leaves out the slots that no rule limits, since nobody can wait for those. */
+/**
+ * Lists what an invocation holds. Slots that no rule limits are left out, since no call can wait
+ * for them.
+ */
 export function findHolds(
   state: PartitionState,
   id: InvocationId,
@@ -31,7 +34,10 @@ export function findHolds(
   return holdsKey ? [{ kind: "key", name: target.key ?? "", lease_until: null }, ...slots] : slots;
 }
 
-/** The key has a sentence of its own, once others wait for it. */
+/**
+ * Describes the held slots and permits. A held key gets a separate sentence, and only when other
+ * calls wait for it.
+ */
 export function describeHolds(holds: readonly HoldView[]): readonly SentencePart[] {
   const slots = holds.filter(({ kind }) => kind !== "key");
   if (slots.length === 0) return [];

@@ -1,4 +1,7 @@
-/** What an invocation is doing, in a sentence: pages, commands and lists say the same. */
+/**
+ * Describes in a sentence what an invocation is doing. The console, the CLI and lists all show this
+ * sentence.
+ */
 import { formatElapsed } from "#base/elapsed";
 import type { InvocationView, SentencePart, WaitingFor } from "#core/api-types/views";
 import { describeGroupWait } from "./describe-group-wait.ts";
@@ -7,7 +10,7 @@ import { describeLimitWait, nameOfLimit } from "./describe-limit-wait.ts";
 import { describeMissing } from "./missing-code.ts";
 import { counted, ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
 
-/** What a sentence is made of. */
+/** The fields of an invocation's view from which its sentence is built. */
 export type DescribedInvocation = Pick<
   InvocationView,
   | "id"
@@ -30,10 +33,10 @@ export type DescribedInvocation = Pick<
 
 type Parts = readonly SentencePart[];
 
-/** What a sentence needs besides. */
+/** Data that the sentence needs besides the invocation itself. */
 interface Around {
   readonly nowMs: number;
-  /** What the invocation does that holds the key, if this one waits for it. */
+  /** The invocation that holds the key, if the described invocation waits for that key. */
   readonly holder?: DescribedInvocation | undefined;
 }
 
@@ -124,7 +127,7 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
   const limit = invocation.waiting_for.find((wait) => wait.kind === "limit");
   const isHeld = limit !== undefined && limit.step_index === null;
   const isWaiting = next !== null && timeOf(next) > nowMs;
-  // Counted by the node that runs it, since its own start.
+  // The node that runs the invocation counts the tries, and only since that node started.
   const failed = (isWaiting || isHeld || tries === null ? tries : tries - 1) ?? 1;
   return [
     strong(failed > 1 ? `Try ${failed} failed` : "Failing"),
@@ -167,7 +170,7 @@ function describeQueue(
   ];
 }
 
-/** What another invocation does, after "which". */
+/** Describes what the holder of a key is doing, as a clause that follows "which". */
 function doing(invocation: DescribedInvocation, nowMs: number): Parts {
   const [first] = invocation.waiting_for;
   const { missing_code: missing } = invocation;
@@ -214,7 +217,7 @@ function describeWaits({ waiting_for: waits, needs }: DescribedInvocation, nowMs
   ].filter(({ text }) => text !== "");
 }
 
-/** Names what is awaited. */
+/** Returns the words for the thing that an invocation awaits, such as a timer or a call. */
 function nameOf(wait: WaitingFor): Parts {
   switch (wait.kind) {
     case "timer":

@@ -1,11 +1,11 @@
-/** A wait for a limit, in words. */
+/** Describes in a sentence why an invocation waits for a limit. */
 import type { SentencePart } from "#core/api-types/views";
 import type { LimitWait } from "./limit-waits.ts";
 import { ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
 
 const NAMED_HOLDERS_MAX = 2;
 
-/** `the rate 500/1m of “openai”` */
+/** Names the limit, for example `the rate 500/1m of “openai”`. */
 export function nameOfLimit(wait: LimitWait): readonly SentencePart[] {
   return [plain(`${lackOf(wait)} “`), quoted(wait.path), plain("”")];
 }

@@ -1,4 +1,4 @@
-/** Invocations as lists show them, from the partition that has them. */
+/** Describes invocations for the rows of a list. Runs on the partition that stores them. */
 
 import type { SentencePart } from "#core/api-types/views";
 import type { State } from "#core/filter-words/index";
@@ -7,9 +7,9 @@ import type { InspectedPartition } from "#runtime/partition/index";
 import { type Moment, viewInvocation } from "./invocation-view.ts";
 import { findPlaces } from "./limit-waits.ts";
 
-/** What a partition says of an invocation. */
+/** State, sentence and error of one invocation, as its partition reports them for a list row. */
 export interface Line {
-  /** Missing in answers of earlier builds. */
+  /** Missing in responses from earlier versions. */
   readonly state?: State;
   readonly sentence: string;
   readonly error: string | null;
@@ -17,7 +17,7 @@ export interface Line {
 
 export type Lines = Readonly<Record<InvocationId, Line>>;
 
-/** Ids in one question. */
+/** Maximum invocation ids in one query. */
 export const LINES_MAX = 100;
 const ERROR_CHARACTERS_MAX = 300;
 
@@ -38,7 +38,7 @@ export async function describeLines(
   return lines;
 }
 
-/** A sentence without its links. */
+/** Returns a sentence as plain text, without its links. */
 export function textOf(parts: readonly SentencePart[]): string {
   return parts.map(({ text }) => text).join("");
 }

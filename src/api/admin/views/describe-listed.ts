@@ -1,4 +1,4 @@
-/** Puts into lists what each invocation does, in the words of its own page. */
+/** Adds to each row of a list the sentence that the invocation's own page shows. */
 import { decodeJson } from "#base/json-bytes";
 import type { Cause, InvocationList, ListedInvocation, Summary } from "#core/api-types/lists";
 import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
@@ -10,7 +10,10 @@ import { ask } from "./inspectors.ts";
 import type { Moment } from "./invocation-view.ts";
 import { describeMissing, findMissingCode } from "./missing-code.ts";
 
-/** Invocations of a page that are looked at where they are kept; the index describes the others. */
+/**
+ * Maximum invocations of a page that are read from their partitions. The rest are described from
+ * the index.
+ */
 const INSPECTED_MAX = LINES_MAX;
 
 export interface ListSources {
@@ -40,7 +43,10 @@ export async function describeList(
   };
 }
 
-/** Adds what the index does not have: why invocations were paused, and whose code is gone. */
+/**
+ * Adds information that the index lacks: why invocations were paused, and which have lost their
+ * deployment.
+ */
 export async function explainCauses(
   summary: Summary,
   { inspection, registry, caches }: ListSources,
@@ -56,7 +62,7 @@ export async function explainCauses(
   for (const cause of unexplained) {
     const name = nameOf(cause);
     const error = lines.get(cause.ids[0] ?? "")?.error ?? known.get(name);
-    // Where a leader is missing, it is asked again.
+    // If the partition had no leader, cache nothing, so that the next summary queries it again.
     if (error !== undefined) errors.set(name, error);
   }
   explained.errors = errors;
@@ -77,14 +83,17 @@ function withMissing(cause: Cause, error: string | null, schema: SchemaSnapshot)
   return missing && textOf(describeMissing({ ...missing, is_running: false }, state));
 }
 
-/** Removed deployments at whose address nothing is registered again. */
+/** Returns the ids of the removed deployments whose address has not been registered again. */
 export function removedIn({ document }: SchemaSnapshot): readonly string[] {
   const isBack = ({ uri }: { readonly uri: string }) =>
     findDeployment(document, { uri, additionalHeaders: [] }, []) !== undefined;
   return document.removed.filter((each) => !isBack(each)).map(({ id }) => id);
 }
 
-/** Errors of the last summary: they stay the same until another invocation is paused. */
+/**
+ * Cache of the last summary's pause errors. A cause's error stays the same until another invocation
+ * is paused.
+ */
 const newExplained = () => ({ errors: new Map<string, string | null>() });
 
 function nameOf({ fingerprint, ids, last_at }: Cause): string {
@@ -95,7 +104,7 @@ async function inspect(
   inspection: PartitionInspection,
   listed: readonly string[],
 ): Promise<ReadonlyMap<string, Line>> {
-  // The index has read them from ids of invocations.
+  // The cast is safe, because the index took these values from invocation ids.
   const ids = listed.slice(0, INSPECTED_MAX) as InvocationId[];
   const found = new Map<string, Line>();
   const byPartition = Map.groupBy(ids, (id) => inspection.partitionOf(id));
@@ -104,7 +113,8 @@ async function inspect(
     const lines = decodeJson<Lines>(answer ?? new Uint8Array());
     for (const [id, line] of Object.entries(lines)) found.set(id, line);
   });
-  // Where a leader is missing, or has an earlier version, the index has to do.
+  // If a partition has no leader, or its leader runs an earlier version, its rows are described
+  // from the index.
   await Promise.allSettled(asked);
   return found;
 }

@@ -1,31 +1,37 @@
-/** Why an invocation takes as long as it does, in a sentence. */
+/** Explains in a sentence why an invocation takes as long as it does. */
 import { formatElapsed } from "#base/elapsed";
 import type { SentencePart, SpentOn } from "#core/api-types/views";
 import { plain, quoted, since, strong } from "./sentence-parts.ts";
 import type { StepGroup, TimeSpent } from "./time-spent.ts";
 
-/** What took longest, in the invocation itself or in one that it called. */
+/**
+ * The group of steps that took longest, in the invocation itself or in an invocation that it
+ * called.
+ */
 export interface Culprit {
   readonly run: TimeSpent;
   readonly group: StepGroup;
-  /** Of all steps of the group together; undefined if too few others are known. */
+  /**
+   * Usual duration of all steps of the group together. Undefined if there are too few other runs to
+   * compare.
+   */
   readonly usualMs: number | undefined;
 }
 
 interface Timing {
   readonly run: TimeSpent;
   readonly culprit: Culprit | undefined;
-  /** Of a whole invocation of the handler. */
+  /** Usual duration of a whole invocation of the handler. */
   readonly usualMs: number | undefined;
   readonly nowMs: number;
 }
 
 type Parts = readonly SentencePart[];
 
-/** Shorter waits in a queue are not worth a word. */
+/** Shorter waits in a queue are not mentioned. */
 const QUEUED_MS_MIN = 100;
 
-/** Goes on where the sentence about its state ends. */
+/** Returns the sentences about timing, which follow the sentence about the invocation's state. */
 export function describeTiming({ run, culprit, usualMs, nowMs }: Timing): Parts {
   const queuedMs = run.groups.find(({ kind }) => kind === "queue")?.totalMs ?? 0;
   const wasQueued = queuedMs >= Math.max(QUEUED_MS_MIN, run.tookMs / 4);
@@ -62,7 +68,9 @@ function took(durationMs: number): SentencePart {
   return strong(formatElapsed(durationMs));
 }
 
-/** Without a name, and before one. */
+/**
+ * Words for each kind of step: the phrase for an unnamed step, and the prefix for a step's name.
+ */
 const WORDS: Readonly<Record<SpentOn, readonly [string, string?]>> = {
   run: ["a step without a name", ""],
   call: ["a call", "the call to "],

@@ -1,27 +1,29 @@
-/** Server-sent events, and how many clients may listen. */
+/** Encodes server-sent events, and limits the number of open event streams. */
 
 import type { ChangeEvents } from "#core/api-types/views";
 import { AdminError } from "../admin-error.ts";
 import type { RouteReply } from "../route.ts";
 
 const STREAMS_MAX = 64;
-/** Browsers come back after that time. */
+/** Tells browsers to reconnect one second after a stream ends. */
 const RETRY = Buffer.from("retry: 1000\n\n");
 
-/** Keeps a connection from looking dead. */
+/** An empty comment that keeps an idle connection alive. */
 export const SIGN_OF_LIFE = Buffer.from(":\n\n");
 
-/** One event; `id` is what a client that was cut off sends back. */
+/** Encodes one event. A client that reconnects sends the last `id` back as `last-event-id`. */
 export function eventOf<Name extends keyof ChangeEvents>(
   name: Name,
   data: ChangeEvents[Name],
   id: string,
 ): Uint8Array {
-  // JSON has no line breaks.
+  // `JSON.stringify` emits no line breaks, so the data fits on one line.
   return Buffer.from(`id: ${id}\nevent: ${name}\ndata: ${JSON.stringify(data)}\n\n`);
 }
 
-/** Counts streams, so that forgotten pages cannot use up the node. */
+/**
+ * Limits the number of open event streams, so that forgotten browser tabs cannot exhaust the node.
+ */
 export class StreamPlaces {
   #taken = 0;
 
@@ -30,9 +32,9 @@ export class StreamPlaces {
   }
 
   /**
-   * Takes a place until the client leaves.
+   * Takes a slot, which is freed when the client disconnects.
    *
-   * @throws AdminError if there is none
+   * @throws AdminError if no slot is free
    */
   take(client: AbortSignal): void {
     if (client.aborted) return;

@@ -4,24 +4,26 @@ import type { Condition, Sort, TextField } from "#core/filter-words/index";
 import type { AdminServices } from "../admin-services.ts";
 
 interface Search {
-  /** What these fields have to be, to the letter. */
+  /** Values that these fields must match exactly. */
   readonly names: Readonly<Partial<Record<TextField, string>>>;
   readonly others: readonly Condition[];
   readonly sort: Sort;
   readonly limit: number;
 }
 
-/** For the index, if it is being built. */
+/** Maximum wait for the index while it is being built. */
 const PATIENCE_MS = 2_000;
 
 interface Found extends Pick<InvocationList, "invocations"> {
-  /** The index is built, so none is missing between them. */
+  /** The index is fully built, so the list has no gaps. */
   readonly isIndexed: boolean;
-  /** No other one matches. */
+  /** The list contains every invocation that matches. */
   readonly isWhole: boolean;
 }
 
-/** Invocations that the server itself looks for. */
+/**
+ * Searches the index of invocations for the server's own use, such as samples and state history.
+ */
 export async function findRuns(
   { introspection }: Pick<AdminServices, "introspection">,
   { names, others, sort, limit }: Search,

@@ -1,4 +1,4 @@
-/** What an invocation cannot go on without. */
+/** Finds what an invocation is waiting for. */
 
 import type { WaitingFor } from "#core/api-types/views";
 import { calledStream } from "#core/journal/called-stream";
@@ -19,27 +19,29 @@ import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueue, positionIn } from "./key-queue.ts";
 import { limitWaitOf, type Places } from "./limit-waits.ts";
 
-/** All that is missing, and whether one of it is enough. */
+/**
+ * Everything that an invocation waits for, and whether it needs one of these things or all of them.
+ */
 export interface Waits {
   readonly waitingFor: readonly WaitingFor[];
   readonly needs: "one" | "all";
 }
 
-/** An invocation, where its partition is led. */
+/** An invocation and the state around it, as the leader of its partition sees them. */
 export interface Inspected {
   readonly id: InvocationId;
   readonly status: InvocationStatus;
   readonly state: PartitionState;
   readonly attemptOf: AttemptOf;
-  /** Those that wait for its key. */
+  /** The queue of calls that wait for the invocation's key. */
   readonly keyQueue: KeyQueue;
   readonly places?: Places | undefined;
   readonly isHeld?: ((service: string) => boolean) | undefined;
 }
 
-/** From this version of the protocol on, handlers say what they await. */
+/** From this protocol version on, handlers report what they await. */
 const AWAITING_VERSION = 7;
-/** Ids of awaited things that are named; a handler may await thousands. */
+/** Maximum awaited things that are listed. A handler may await thousands. */
 const WAITS_MAX = 100;
 
 export function findWaits(inspected: Inspected): Waits {
@@ -77,7 +79,8 @@ export function findWaits(inspected: Inspected): Waits {
     case "suspended":
       return awaited(inspected, wait, reason.awaiting);
     case "invoked":
-      // Only the leader knows that it holds back a call without a limit.
+      // The state does not record that a cluster pause holds back a call without a limit. Only the
+      // leader knows.
       if (inspected.isHeld?.(status.metadata.target.service)) return one({ kind: "release" });
       return duringAttempt(inspected, wait, attemptOf(id)) ?? one({ kind: "slot" });
   }
@@ -85,7 +88,7 @@ export function findWaits(inspected: Inspected): Waits {
 
 const NOTHING: Waits = { waitingFor: [], needs: "all" };
 
-/** Undefined: no attempt has begun. */
+/** Returns the waits of the current attempt or its retry, or undefined if no attempt has begun. */
 function duringAttempt(
   inspected: Inspected,
   wait: Wait,
@@ -103,8 +106,9 @@ function duringAttempt(
 }
 
 /**
- * What has not come of a future. Without one, it is the handler's own step, if one is at work; of
- * handlers that do not say what they await, it is what they have asked for.
+ * Returns the parts of a future that have not completed. Without a future, returns the `run` steps
+ * in progress. If there are none and the handler's protocol does not report what it awaits, returns
+ * all open steps.
  */
 function awaited(inspected: Inspected, { permits }: Wait, future: Future | undefined): Waits {
   const { id, status, state, places } = inspected;
@@ -144,7 +148,10 @@ function keyOf(signal: number | string): number | string {
   return typeof signal === "number" ? -signal : signal;
 }
 
-/** Cancellation would do as well, and is left out: what is left may be a single future. */
+/**
+ * Returns whether one completion is enough for the future. The cancel signal is ignored, which may
+ * leave a single nested future that decides.
+ */
 function needsOne({ combinator, completions, signals, namedSignals, nested }: Future): boolean {
   const own = [
     ...completions,
@@ -164,7 +171,10 @@ function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
     : { kind: "awakeable", awakeable: name, ...facts };
 }
 
-/** The journal does not say that a read has inherited its scope, but that stream knows of it. */
+/**
+ * Adds the scope to the name of a stream that is being read. The journal does not record that a
+ * read inherited its scope, so this checks the waiters of the scoped stream.
+ */
 function withScope(key: string, { id, status, state }: Inspected): string {
   const { scope } = status.metadata.target;
   if (scope === undefined) return key;

@@ -1,4 +1,4 @@
-/** Tells what changes at one invocation, until it has ended. */
+/** Streams the changes of one invocation as server-sent events, until the invocation ends. */
 
 import type { InvocationView } from "#core/api-types/views";
 import { type Step, StepReader } from "#core/journal/index";
@@ -16,17 +16,19 @@ import { ask } from "./inspectors.ts";
 import { columnsOf } from "./step-columns.ts";
 import { keepPace, waitForNews } from "./wait-for-news.ts";
 
-/** Where a client goes on. */
+/** The position from which a client resumes following an invocation. */
 export interface FollowedFrom {
-  /** Run that it followed; undefined if it has only read the journal, or nothing. */
+  /**
+   * The incarnation of the invocation that the client followed. Undefined if the client has
+   * received no event yet.
+   */
   readonly incarnation: number | undefined;
-  /** Journal entries that it knows. */
+  /** Number of journal entries that the client already has. */
   readonly length: number;
-  /** It was told of the end. */
+  /** The client has received the `end` event. */
   readonly isOver: boolean;
 }
 
-/** What following takes. */
 export interface FollowServices {
   readonly partitions: PartitionClient;
   readonly inspection: PartitionInspection;
@@ -34,12 +36,15 @@ export interface FollowServices {
 
 const ID = /^(\d{1,15})\.(\d{1,15})(\.over)?$/;
 const PREVIEW_BYTES = 120;
-/** Steps of one event. */
+/** Maximum steps in one event. */
 const STEPS_MAX = 5_000;
-/** How often one that runs or waits in a line is looked at: some of it is in no journal. */
+/**
+ * Interval at which a running or queued invocation is polled, since some of its changes are not in
+ * the journal.
+ */
 const LOOK_MS = 2_000;
 
-/** @throws AdminError for the id of an event that no node can have sent */
+/** @throws AdminError if `lastEventId` does not have the form that nodes send */
 export function followedFrom(lastEventId: string | undefined, length: number): FollowedFrom {
   if (lastEventId === undefined || lastEventId === "") {
     return { incarnation: undefined, length, isOver: false };
@@ -49,7 +54,7 @@ export function followedFrom(lastEventId: string | undefined, length: number): F
   return { incarnation: Number(incarnation), length: Number(known), isOver: over !== undefined };
 }
 
-/** The events; ends when the invocation has, or the client leaves. */
+/** Yields the events of an invocation, until the invocation ends or the client disconnects. */
 export async function* followInvocation(
   id: InvocationId,
   { from, client }: { readonly from: FollowedFrom; readonly client: AbortSignal },
@@ -66,7 +71,7 @@ export async function* followInvocation(
   }
 }
 
-/** Prints what is heard of an invocation as events for a page. */
+/** Converts the updates of an invocation into events for the console. */
 class PageEvents {
   readonly #id: InvocationId;
   readonly #inspection: PartitionInspection;
@@ -82,7 +87,8 @@ class PageEvents {
     this.#id = id;
     this.#from = from;
     this.#inspection = inspection;
-    // Steps are made of the whole journal, whatever the client has of it.
+    // Steps are built from the whole journal, so read it from the start even if the client has a
+    // part.
     const known = { incarnation: from.incarnation, entryCount: 0, mark: undefined };
     this.#follower = new InvocationFollower(partitions, id, known);
     this.#reader = new StepReader(id);
@@ -130,14 +136,17 @@ class PageEvents {
     return eventOf("steps", { length, steps: columns }, this.#eventId);
   }
 
-  /** Undefined if it is as it was told. */
+  /**
+   * Reads the invocation's view, and returns it as an event. Returns undefined if it is unchanged
+   * since the last event.
+   */
   async #look(): Promise<Uint8Array | undefined> {
     const inspection = this.#inspection;
     const partitionId = inspection.partitionOf(this.#id);
     const bytes = await ask(inspection, "console.invocation", { partitionId, id: this.#id });
     if (bytes === undefined) return undefined;
     const view = JSON.parse(Buffer.from(bytes).toString()) as InvocationView;
-    // Durations in the sentence go on by themselves.
+    // Compare without the time and the sentence, whose durations change constantly.
     const facts = JSON.stringify({ ...view, as_of: "", sentence: [] });
     if (facts === this.#told) return undefined;
     this.#told = facts;

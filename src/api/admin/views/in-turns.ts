@@ -1,14 +1,20 @@
-/** Work on long journals, in turns of the event loop that are short enough for calls. */
+/**
+ * Processes long journals in chunks, and yields to the event loop between chunks so that calls are
+ * not delayed.
+ */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type StepReader, stepsIn } from "#core/journal/index";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 
-/** Entries or steps; they take a few milliseconds. */
+/** Entries or steps per chunk. A chunk takes a few milliseconds. */
 const TURN_ITEMS = 1_000;
-/** Read without waiting for a turn; a list does that for up to a hundred journals. */
+/**
+ * Entries that are read before the first yield. The number is small, since a list reads up to a
+ * hundred journals.
+ */
 const FREE_ENTRIES = 50;
 
-/** @param countOf how many entries or steps an item stands for */
+/** @param countOf returns the number of entries or steps in an item */
 export async function* inTurns<T>(
   items: readonly T[],
   countOf: (item: T) => number = () => 1,
@@ -24,13 +30,16 @@ export async function* inTurns<T>(
   yield items.slice(start);
 }
 
-/** As `stepsIn`, which afterwards has to read only the entries that have come meanwhile. */
+/**
+ * Reads a journal's steps in chunks. A later call of `stepsIn` then has to read only the entries
+ * that were added since.
+ */
 export async function stepsInTurns(
   id: InvocationId,
   entries: readonly JournalEntry[],
 ): Promise<StepReader> {
   const reader = stepsIn(id, entries, FREE_ENTRIES);
-  // Other questions may take the same reader further meanwhile.
+  // Other queries may advance the same reader while this loop yields.
   while (reader.length < entries.length) {
     await nextTurn();
     reader.readOn(entries, TURN_ITEMS);

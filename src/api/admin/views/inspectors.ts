@@ -1,4 +1,7 @@
-/** Questions that are worked out where a partition is led. */
+/**
+ * The console's queries to partitions. A partition's leader computes each response from its own
+ * state.
+ */
 import type { Clock } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, Inspector, PartitionInspection } from "#runtime/partition/index";
@@ -36,7 +39,10 @@ import {
 import { readTimeSpent, type TimesQuestion } from "./time-spent.ts";
 import { type PayloadsQuestion, readWholePayloads } from "./whole-payloads.ts";
 
-/** What is asked, by name. Nodes of different versions ask each other: fields are only added. */
+/**
+ * The request of each query, by name. Nodes of different versions query each other, so fields may
+ * only be added.
+ */
 export interface Questions {
   readonly "console.invocation": { readonly id: InvocationId };
   readonly "console.lines": { readonly ids: readonly InvocationId[] };
@@ -89,7 +95,7 @@ const ANSWERS: Answers = {
   "console.last-appends": findLastAppends,
 };
 
-/** All of them, as the partitions of a node take them. */
+/** Creates the inspectors for all queries, to be registered with the partitions of a node. */
 export function createInspectors(
   clock: Clock,
   schema: () => SchemaSnapshot,
@@ -111,8 +117,8 @@ export function createInspectors(
 }
 
 /**
- * How long a leader is waited for, where the answer only adds to another one. Leaders of earlier
- * releases refuse questions that they do not know as if they did not lead.
+ * Maximum wait for a leader, for queries that only add detail to another response. Leaders of
+ * earlier versions refuse an unknown query as if they were not the leader.
  */
 const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
   "console.about": 0,
@@ -125,7 +131,9 @@ const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
   "console.kept-state": 2_000,
 };
 
-/** Asks the leader of a partition; undefined if there is nothing. */
+/**
+ * Sends a query to the leader of a partition. Resolves with undefined if the leader found nothing.
+ */
 export function ask<Name extends keyof Questions>(
   inspection: PartitionInspection,
   name: Name,

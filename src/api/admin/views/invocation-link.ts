@@ -1,16 +1,19 @@
-/** Other invocations that pages link to. */
+/** Builds the links from one invocation's page to other invocations. */
 
 import type { InvocationLink, TargetView } from "#core/api-types/views";
 import { stateOf, targetOf } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
-/** What the node that runs an invocation knows of its attempts. */
+/** Status of an invocation's attempts, as the node that runs the invocation reports it. */
 export type Attempt = NonNullable<ReturnType<InspectedPartition["attemptOf"]>>;
 
 export type AttemptOf = InspectedPartition["attemptOf"];
 
-/** Another invocation; what is kept in other partitions is not looked at. */
+/**
+ * Returns a link to another invocation. The link has no state if the invocation is in another
+ * partition.
+ */
 export function linkTo(
   state: PartitionState,
   id: InvocationId,

@@ -1,4 +1,4 @@
-/** One invocation with all that is known of it, from one read of its partition. */
+/** Builds the full view of one invocation from one read of its partition. */
 
 import type { FailureView, InvocationView, MissingCode, TraceView } from "#core/api-types/views";
 import { adviceBesideError } from "#core/errors/index";
@@ -33,27 +33,34 @@ import { findPlaces, type Places, withHolders } from "./limit-waits.ts";
 import { findMissingCode } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
-/** When it is looked at, and what is registered then. */
+/**
+ * Context of an inspector's query: the current time, the registered services, and what the client
+ * may see.
+ */
 export interface Moment {
   readonly nowMs: number;
   readonly schema: SchemaSnapshot;
   readonly queues: KeyQueues;
-  /** Asks the homes of limits; without it, waiting calls show no place. */
+  /**
+   * Queries the coordinator partitions of limits. Without it, waiting calls show no queue position.
+   */
   readonly homes?: PartitionInspection | undefined;
-  /** The client may not learn how many calls of others wait. */
+  /**
+   * Hides queue positions, because the client may not learn how many calls of other clients wait.
+   */
   readonly hidesPlaces?: boolean | undefined;
-  /** The limits of the client's token. It must not learn the ids of calls outside them. */
+  /** The limits of the client's token. The client must not learn the ids of calls outside them. */
   readonly limits?: TokenRestrictions | undefined;
-  /** Whether the cluster is paused, and has not released a service. */
+  /** Returns whether a cluster pause holds back the calls of a service. */
   readonly isHeld?: Inspected["isHeld"];
-  /** Set if the homes were asked for many invocations at once. */
+  /** Set if the queue positions were already fetched for many invocations in one batch. */
   readonly places?: Places | undefined;
   readonly traceOf?:
     | ((id: InvocationId, metadata: InvocationMetadata) => TraceView | undefined)
     | undefined;
 }
 
-/** Undefined if there is no such invocation. */
+/** Returns the view of an invocation, or undefined if there is no such invocation. */
 export async function viewInvocation(
   partition: InspectedPartition,
   id: InvocationId,
@@ -78,7 +85,8 @@ export async function viewInvocation(
     const holderId = wait?.kind === "lock" ? (wait.holder?.id as InvocationId) : undefined;
     const holder = holderId && factsOf(state, holderId, known);
     const isCounted = (facts.tries ?? 0) >= eventCountOf(state, id);
-    // A node counts from its own start on; the page has all failed attempts.
+    // A node counts tries only since it started, but the page lists all failed attempts. Leave out
+    // a count that is too low.
     const described = isCounted ? facts : { ...facts, tries: null };
     const sentence = describeInvocation(described, { nowMs, holder });
     const status = state.invocations.get(id);
@@ -87,7 +95,10 @@ export async function viewInvocation(
   });
 }
 
-/** Reads the steps of what an invocation's view is about: its own, or those of its key's holder. */
+/**
+ * Parses in advance, in chunks, the journal that the view will need: the invocation's own, or that
+ * of its key's holder.
+ */
 async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
   const journal = await partition.read((state) => {
     const reason = waitOf(state, id)?.reason;
@@ -176,7 +187,9 @@ function timeOrNull(timeMs: number | undefined): string | null {
   return timeMs === undefined || timeMs === 0 ? null : formatTime(Math.floor(timeMs));
 }
 
-/** When its first attempt began; undefined if none has. */
+/**
+ * Returns the start time of the invocation's first attempt, or undefined if no attempt has begun.
+ */
 export function startedAtOf(status: InvocationStatus): number | undefined {
   const started = status.kind === "inboxed" ? status.resumed : status;
   return (started && "runningAtMs" in started && started.runningAtMs) || undefined;
@@ -214,7 +227,7 @@ function failureIn(
   return cause === undefined ? null : attemptFailureView(cause, steps());
 }
 
-/** An error, with the step at which an attempt failed. */
+/** Returns the error of a failed attempt, with the step at which it failed. */
 export function attemptFailureView(
   cause: NonNullable<Attempt["lastFailure"]>,
   steps: StepReader,
@@ -249,7 +262,10 @@ function isBeingCancelled(state: PartitionState, id: InvocationId, { kind }: Inv
   return hasBegun && state.journals.view(id).notifications.has(-CANCEL_SIGNAL);
 }
 
-/** Null if what runs it is registered, or if it has ended. */
+/**
+ * Returns why an invocation's handler cannot be found. Returns null if the handler is registered,
+ * or if the invocation has ended.
+ */
 export function missingCodeOf(
   status: InvocationStatus,
   attempt: Attempt | undefined,

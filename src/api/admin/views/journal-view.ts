@@ -1,4 +1,4 @@
-/** The journal of an invocation, and single payloads of it. */
+/** Reads the journal of an invocation, or single payloads from it. */
 
 import { hash } from "node:crypto";
 import type { FailedAttempt, JournalView } from "#core/api-types/views";
@@ -16,7 +16,7 @@ import { columnsOf } from "./step-columns.ts";
 
 export interface JournalQuestion {
   readonly id: InvocationId;
-  /** Place of the first step. */
+  /** Journal index of the first step. */
   readonly from: number;
   readonly limit: number;
   readonly previewBytes: number;
@@ -33,7 +33,7 @@ const ATTEMPTS_MAX = 50;
 const COUNTED_ATTEMPTS_MAX = 1_000;
 const FOUND_MAX = 10;
 
-/** Undefined if there is no such invocation. */
+/** Returns a page of an invocation's steps, or undefined if there is no such invocation. */
 export async function viewJournal(
   partition: InspectedPartition,
   { id, from, limit, previewBytes }: JournalQuestion,
@@ -67,7 +67,10 @@ function hasEvents(status: InvocationStatus): boolean {
   return started !== undefined && "journal" in started && started.journal.eventCount > 0;
 }
 
-/** Undefined if there is no such step, or nothing in it. */
+/**
+ * Returns the input or result of a step. Returns undefined if the step does not exist or has no
+ * such payload.
+ */
 export function readPayload(
   partition: InspectedPartition,
   { id, index, part }: PayloadQuestion,
@@ -82,13 +85,14 @@ export function readPayload(
 
 function readSteps(id: InvocationId, entries: readonly JournalEntry[]): readonly Step[] {
   const reader = new StepReader(id);
-  // Results change steps that are in the list already.
+  // The set removes duplicates: for a result entry, the reader returns a step that is already in
+  // the list.
   return [...new Set(entries.flatMap((entry) => reader.add(entry) ?? []))];
 }
 
 /**
- * The steps that an invocation has taken itself, without those that a restart has copied; undefined
- * if it is unknown, or its journal is not kept.
+ * Returns the steps that an invocation took itself, without those that a restart copied. Returns
+ * undefined if the invocation is unknown or its journal is not retained.
  */
 export function ownSteps(state: PartitionState, id: InvocationId) {
   const status = state.invocations.get(id);
@@ -105,23 +109,23 @@ export function isForgotten(status: InvocationStatus): boolean {
 
 export interface StepsQuestion {
   readonly id: InvocationId;
-  /** Place in the journal, or name; of a call, `Service/handler`. */
+  /** Journal index or name of the step. The name of a call is `Service/handler`. */
   readonly step: number | string;
 }
 
 export interface FoundStep extends Pick<Step, "index" | "kind" | "name"> {
   readonly isOpen: boolean;
-  /** Of a signal: `digestOf` what it has brought. */
+  /** For a signal, the `digestOf` its result. */
   readonly digest?: string | undefined;
 }
 
-/** The same for the same value, or the same message of a failure. */
+/** Returns a hash of a step's value or failure message, for comparing results. */
 export function digestOf({ result, failure }: Partial<Pick<Step, "result" | "failure">>): string {
   if (failure !== undefined) return `failure ${hash("sha256", failure.message)}`;
   return hash("sha256", result ?? "");
 }
 
-/** The last few that match. */
+/** Returns the last few steps that match the index or name. */
 export function findSteps(
   partition: InspectedPartition,
   { id, step: wanted }: StepsQuestion,
@@ -144,9 +148,9 @@ export function findSteps(
 }
 
 /**
- * The oldest first.
+ * Returns an invocation's failed attempts, oldest first.
  *
- * @param reader has read the journal already
+ * @param reader a reader that has already read the journal
  */
 export async function failedAttempts(
   partition: InspectedPartition,

@@ -1,4 +1,4 @@
-/** Whether the steps that a rerun keeps still agree with the state of its object. */
+/** Checks whether the steps that a rerun keeps still agree with the state of the object. */
 import { findStaleState, type StaleValue } from "#core/journal/index";
 import { type InvocationId, instanceOf, shortenText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
@@ -6,12 +6,12 @@ import { previewOf } from "./payload-preview.ts";
 
 export interface KeptStateQuestion {
   readonly id: InvocationId;
-  /** Last entry that is kept. */
+  /** Index of the last journal entry that is kept. */
   readonly from: number;
 }
 
 export interface KeptState {
-  /** For people: a line for each key that differs, or for the first ones. */
+  /** One readable line for each state key that differs, up to `SHOWN_MAX`. */
   readonly differences: readonly string[];
   /** The kept steps use the state, and another invocation may change it before the rerun starts. */
   readonly mayChange: boolean;
@@ -27,7 +27,7 @@ export function compareKeptState(
   return partition.read((state) => {
     const status = state.invocations.get(id);
     let mayChange = false;
-    // The partition says why it cannot run again.
+    // Report no differences: the partition refuses such a rerun and gives the reason.
     if (status?.kind !== "completed" || status.journalLength === 0) {
       return { differences: [], mayChange };
     }

@@ -1,15 +1,20 @@
-/** Who waits for the key of an object, counted without taking a long queue into memory. */
+/**
+ * Counts the calls that wait for the key of an object, without loading a long queue into memory.
+ */
 import type { Clock } from "#base/clock";
 import type { InspectedPartition } from "#runtime/partition/index";
 
-/** The sequence numbers of those that wait, in their order. */
+/** The sequence numbers of the waiting calls, in ascending order. */
 export type KeyQueue = Float64Array;
 
 export const NO_QUEUE: KeyQueue = new Float64Array(0);
-/** The store has as many in memory anyway; longer queues are counted on disk. */
+/** The store keeps queues up to this length in memory anyway. Longer queues are counted on disk. */
 const SHORT_MAX = 1_000;
 const COUNTED_MAX = 1_000_000;
-/** Counting takes some 3 µs for each, so a queue is counted again after 30 times that. */
+/**
+ * Cache time per queue entry. Counting takes about 3 µs per entry, and a count is cached for 30
+ * times that.
+ */
 const KEPT_MS_EACH = 0.1;
 const KEPT_MS_MAX = 30_000;
 const KEPT_MAX = 16;
@@ -19,7 +24,10 @@ interface Kept {
   untilMs: number;
 }
 
-/** Remembers long queues for a moment, since a list asks about each of its rows. */
+/**
+ * Reads the queues of keys, and caches long queues briefly, since a list needs the queue for each
+ * of its rows.
+ */
 export class KeyQueues {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #kept = new Map<string, Kept>();
@@ -60,7 +68,7 @@ async function readFromDisk(partition: InspectedPartition, instance: string): Pr
   return Float64Array.from(sequences);
 }
 
-/** 1 for the first in the queue. */
+/** Returns the position of a sequence number in the queue, starting at 1. */
 export function positionIn(queue: KeyQueue, sequence: number): number {
   let [low, high] = [0, queue.length];
   while (low < high) {

@@ -1,4 +1,6 @@
-/** What the homes of limits and groups tell about invocations that wait for them. */
+/**
+ * Fetches queue positions and slot holders from the coordinator partitions of limits and groups.
+ */
 import type { SlotHolder } from "#core/api-types/limits";
 import type { WaitingFor } from "#core/api-types/views";
 import { ServerError } from "#core/errors/index";
@@ -21,11 +23,11 @@ import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
 import type { Moment } from "./invocation-view.ts";
 
 export interface Places {
-  /** By the names of tickets. */
+  /** The wait of each ticket, by ticket name. */
   readonly tickets?: ReadonlyMap<string, LimitWaitRow>;
-  /** By the ids of the calls that wait in groups. */
+  /** The wait of each call in a group, by invocation id. */
   readonly groups?: ReadonlyMap<InvocationId, GroupPlace> | undefined;
-  /** By level. */
+  /** The holders of slots, by the path of the level. */
   readonly holders?: ReadonlyMap<string, readonly SlotHolder[]> | undefined;
 }
 
@@ -33,12 +35,18 @@ export type LimitWait = Extract<WaitingFor, { readonly kind: "limit" }>;
 type Seat = Parameters<typeof askGroupPlaces>[1][number];
 type TicketWait = Omit<LimitWait, "since" | "step_index"> & { readonly since?: string };
 
-/** Tickets of one invocation that get a place; a handler may wait for a thousand permits. */
+/**
+ * Maximum tickets of one invocation whose position is fetched. A handler may wait for a thousand
+ * permits.
+ */
 const TICKETS_MAX = 10;
 
 const HOLDERS_MAX = 5;
 
-/** Asks nobody unless one of the invocations waits for a limit or in a group. */
+/**
+ * Fetches the queue positions of invocations. Sends no query unless an invocation waits for a limit
+ * or in a group.
+ */
 export async function findPlaces(
   partition: InspectedPartition,
   ids: readonly InvocationId[],
@@ -53,7 +61,7 @@ export async function findPlaces(
     if (wait !== undefined) tickets.push(...ticketsOf(wait).slice(0, TICKETS_MAX));
   }
   const places = await askPlaces(homes, tickets);
-  // A node of an earlier build says only that the client has limits, and not which.
+  // A node of an earlier version reports only that the client has limits, not which limits.
   const mayName = hidesPlaces !== true || limits !== undefined;
   const groups = mayName ? await unlessSilent(findRunners(homes, seats, limits)) : undefined;
   if (hidesPlaces !== true) return { tickets: places, groups };
@@ -62,7 +70,10 @@ export async function findPlaces(
   return { tickets: new Map(own), groups };
 }
 
-/** Adds who holds the slots that the tickets lack. Lists do without, since homes must search. */
+/**
+ * Adds the holders of the slots that the tickets wait for. Lists skip this, since it makes the
+ * coordinators search.
+ */
 export async function withHolders(
   places: Places,
   { homes, hidesPlaces, limits }: Moment,
@@ -74,7 +85,10 @@ export async function withHolders(
   return { ...places, holders: await unlessSilent(holders) };
 }
 
-/** A group may span keys, and a token for some of them must not learn the ids of the others. */
+/**
+ * Fetches the call that will run for each waiter in a group. A group may span keys, so this hides
+ * the ids of calls outside the token's limits.
+ */
 async function findRunners(
   homes: PartitionInspection,
   seats: readonly Seat[],
@@ -92,7 +106,10 @@ async function findRunners(
   );
 }
 
-/** A view does not wait for another partition, and says less without it. */
+/**
+ * Resolves with undefined if a query to another partition fails. The view then shows less instead
+ * of waiting.
+ */
 export function unlessSilent<T>(answer: Promise<T>): Promise<T | undefined> {
   return answer.catch((error: unknown) => {
     if (error instanceof ServerError) return undefined;

@@ -1,100 +1,126 @@
 /**
- * Answers that pages keep on their screens. A page that has one waits for the next, which the node
- * makes once for all pages that show the same, after a change, in a bounded part of a core.
+ * Long polling for responses that the console keeps on screen. A client that has a response waits
+ * for the next one. After a change, the node computes the new response once for all clients with
+ * the same query, and spends only a bounded share of a CPU core on this.
  */
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
 import { AdminError } from "../admin-error.ts";
 
-/** JSON, and a name for what it says. */
+/** A JSON response and its ETag. */
 export interface LiveAnswer {
-  /** Weak, since it names the answer however it is compressed, and whenever it was made. */
+  /** A weak ETag, since it stays the same whatever the compression and the `as_of` time. */
   readonly etag: string;
   readonly bytes: Uint8Array;
 }
 
-/** A question that is asked again and again. */
+/** A query that clients poll. */
 export interface LiveQuestion {
-  /** The same for the same question. */
+  /** Cache key. Equal queries have equal names. */
   readonly name: string;
-  /** After this time its answer is made anew, although nothing has happened; a minute if absent. */
+  /**
+   * The response is recomputed after this time even if nothing has changed. The default is a
+   * minute.
+   */
   readonly ageMsMax?: number;
   /**
-   * @param isRenewal it is asked again and again: what costs much may be some seconds old
-   * @param signal aborts when all who wait for the answer have left
+   * Computes the response.
+   *
+   * @param isRenewal whether this is a refresh for polling clients, in which expensive parts may be
+   *   some seconds old
+   * @param signal aborts when all clients that wait for the response have disconnected
    */
   readonly answer: (isRenewal: boolean, signal: AbortSignal) => Promise<object>;
 }
 
-/** A client that waits for the next answer. */
+/** A client that waits for the next response. */
 export interface LiveClient {
-  /** What it sends as `if-none-match`. */
+  /** The client's `if-none-match` header. */
   readonly known: string;
   readonly waitMs: number;
   readonly signal: AbortSignal;
 }
 
-/** What the index adds to an answer that is asked again and again; clients are not told. */
+/**
+ * Timing hints that the index adds to a refreshed response. They are removed before the response
+ * goes to clients.
+ */
 interface Pace {
-  /** If it has old counts: when newer ones can be had. */
+  /** If the response has cached counts, the time until newer counts are available. */
   readonly renew_in_ms?: number;
-  /** For other answers, and for changes that the index takes in whether pages are open or not. */
+  /**
+   * Time spent waiting for other queries, and for changes that the index applies whether or not any
+   * page is open. It does not count as cost.
+   */
   readonly waited_ms?: number;
 }
 
 interface Made extends LiveAnswer {
-  /** Later ones know more. */
+  /** Sequence number of the computation. A response with a higher number is more recent. */
   readonly order: number;
-  /** Number of changes that were heard of when it was begun. */
+  /** Number of changes that had been noted when the computation began. */
   readonly changeCount: number;
   readonly costMs: number;
   readonly staleAtMs: number;
-  /** False while it says how far something is. */
+  /** False while the response reports the progress of indexing. */
   readonly isWhole: boolean;
 }
 
 interface Topic {
   readonly question: LiveQuestion;
   latest: Made | undefined;
-  /** How long the last answers took that were made for clients who waited. */
+  /** Computation times of the last few refreshes. */
   costsMs: readonly number[];
   clientCount: number;
-  /** Ends what is made for them when the last one has left. */
+  /** Aborts the refresh when the last waiting client disconnects. */
   wanted: AbortController;
   usedAtMs: number;
-  /** The next answer, for all who wait. */
+  /** The next refresh, shared by all waiting clients. */
   next: Promise<void> | undefined;
-  /** One that is made for clients who cannot wait for it. */
+  /** An immediate refresh, for clients that cannot wait for the next regular refresh. */
   urgent: { readonly order: number; readonly made: Promise<Made> } | undefined;
 }
 
-/** Part of a core that all answers together may take. */
+/** Share of a CPU core that all refreshes together may use. */
 const SHARE = 0.015;
-/** Of each question, the last ones count. */
+/** Number of recent computation times that are kept for each query. */
 const COSTS = 4;
-/** Least time between two answers: people do not read faster. */
+/** Minimum time between two refreshes. People do not read faster. */
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 10_000;
-/** Time passes for "last hour" as well, though nothing happens. */
+/**
+ * Default maximum age of a response. Figures such as "last hour" change even when nothing happens.
+ */
 const AGE_MS_MAX = 60_000;
 const CHANGES_PACE_MS = 200;
 const CLIENTS_MAX = 256;
 const TOPICS_MAX = 64;
-/** Clients come back at once, or not at all. */
+/**
+ * A query counts as in use for this long after its last client, since clients poll again
+ * immediately or not at all.
+ */
 const USED_MS = 2_000;
 const UNUSED_MS = 10_000;
 const STAYS = new AbortController().signal;
 const AS_OF = /"as_of":"[^"]*",?/;
 
 /**
- * True if a client says that it has the answer. It may name several, and proxies change the names:
- * `W/"x"` may come as `"x"`, or as `"x-gzip"`.
+ * Returns true if the client already has this response. `if-none-match` may list several ETags, and
+ * proxies alter them: `W/"x"` may arrive as `"x"` or as `"x-gzip"`.
  */
 export function isKnown({ etag }: LiveAnswer, ifNoneMatch: string): boolean {
   return ifNoneMatch.includes(etag.slice(etag.indexOf('"'), -1));
 }
 
+/**
+ * Caches and refreshes the responses of the long-polling routes, which call it through `replyLive`.
+ *
+ * Each distinct query has a topic that holds its latest response. While clients wait, the class
+ * subscribes to the cluster's changes and counts them. A response is stale once that count has
+ * grown or its maximum age has passed. Stale topics are refreshed together, in rounds whose spacing
+ * grows with their cost. A waiting client returns as soon as the latest ETag differs from its own.
+ */
 export class LiveAnswers {
   readonly #changes: Pick<ClusterChanges, "subscribe">;
   readonly #topics = new Map<string, Topic>();
@@ -113,11 +139,11 @@ export class LiveAnswers {
   }
 
   /**
-   * Answers with everything that is applied now.
+   * Returns a response that includes everything applied so far.
    *
-   * @param goesOn the client will want to know what changes: it gets what others have on their
-   *               screens, if nothing has changed since
-   * @param signal aborts when the client leaves
+   * @param goesOn whether the client will poll for changes. If so, it gets the cached response,
+   *   provided that nothing has changed since
+   * @param signal aborts when the client disconnects
    */
   async answer(
     question: LiveQuestion,
@@ -126,7 +152,7 @@ export class LiveAnswers {
   ): Promise<LiveAnswer> {
     if (!goesOn) {
       const made = await this.#make(question, false, signal);
-      // The client must not get an older answer after this one.
+      // Update the cache, so that the client cannot get an older response later.
       const known = this.#topics.get(question.name);
       if (known !== undefined) keepNewest(known, made);
       return made;
@@ -145,10 +171,11 @@ export class LiveAnswers {
   }
 
   /**
-   * Resolves with an answer that says something else than the one that a client has. Undefined if
-   * there is none in time: what the client has is still true then, however short the time was.
+   * Resolves with a response that differs from the client's. Resolves with undefined if there is
+   * none before the timeout. The client's response is then still current, however short the timeout
+   * was.
    *
-   * @throws AdminError if too many wait
+   * @throws AdminError if too many clients wait
    */
   async next(question: LiveQuestion, client: LiveClient): Promise<LiveAnswer | undefined> {
     if (this.#clientCount >= CLIENTS_MAX) {
@@ -169,7 +196,8 @@ export class LiveAnswers {
       client.signal.addEventListener("abort", () => resolve(undefined), { once: true });
     });
     try {
-      // An answer that was not asked for lately may be old, and so may be the client's.
+      // If no client has polled this query lately, the cached response may be stale, and so may the
+      // client's.
       if (!isKept) await Promise.race([this.#makeSince(topic, askedOrder), left]);
       while (!isOver.aborted) {
         const { latest } = topic;
@@ -193,7 +221,10 @@ export class LiveAnswers {
     }
   }
 
-  /** Something has changed that answers tell, beside invocations. */
+  /**
+   * Marks all responses as stale. Other code calls this for changes that are not changes of
+   * invocations.
+   */
   noteChange(): void {
     this.#changeCount++;
     const heard = this.#heard;
@@ -201,7 +232,7 @@ export class LiveAnswers {
     heard.resolve();
   }
 
-  /** Drops all answers, also those that are being made; clients that wait get new ones. */
+  /** Drops all responses, including those being computed. Waiting clients get new responses. */
   forget(): void {
     this.#forgottenUpTo = this.#lastOrder;
     for (const topic of this.#topics.values()) {
@@ -211,7 +242,10 @@ export class LiveAnswers {
     this.noteChange();
   }
 
-  /** Resolves with an answer that was begun after another one, or has missed nothing since. */
+  /**
+   * Resolves with a response whose computation began after number `order`, or that is still
+   * current.
+   */
   async #makeSince(topic: Topic, order: number): Promise<Made> {
     const { latest } = topic;
     if (latest !== undefined && (latest.order > order || this.#isCurrent(latest))) return latest;
@@ -244,7 +278,10 @@ export class LiveAnswers {
     return topic;
   }
 
-  /** Waits until there is something to say, and until it may cost something again. */
+  /**
+   * Waits until the response is stale and the next round of refreshes is due, and then refreshes
+   * it.
+   */
   async #makeNext(topic: Topic): Promise<void> {
     const { latest } = topic;
     if (latest?.isWhole === true) {
@@ -258,12 +295,16 @@ export class LiveAnswers {
     if (topic.clientCount > 0) await this.#renew(topic);
   }
 
-  /** Answers are made together, which costs less, and not too often. */
+  /**
+   * Resolves when the next round of refreshes is due. Refreshing queries together costs less, and
+   * the rounds are spaced to stay within `SHARE`.
+   */
   #nextTurn(): Promise<void> {
     const inUse = [...this.#topics.values()].filter(
       ({ clientCount, usedAtMs }) => clientCount > 0 || usedAtMs + USED_MS > performance.now(),
     );
-    // What else the machine does delays some of them, and costs nothing.
+    // Take the minimum, since other work on the machine delays some computations without adding to
+    // their cost.
     const costOf = ({ costsMs }: Topic) => (costsMs.length === 0 ? 0 : Math.min(...costsMs));
     const costMs = inUse.reduce((sum, topic) => sum + costOf(topic), 0);
     const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs / SHARE));
@@ -275,7 +316,7 @@ export class LiveAnswers {
     return this.#turn;
   }
 
-  /** Makes an answer for all who wait. */
+  /** Computes a new response for all waiting clients. */
   async #renew(topic: Topic): Promise<Made> {
     const { signal } = topic.wanted;
     try {
@@ -284,7 +325,7 @@ export class LiveAnswers {
       keepNewest(topic, made);
       return made;
     } catch (error) {
-      // Others have come since, and wait for this one.
+      // The computation was aborted, but new clients have arrived since and wait for it.
       if (signal.aborted && topic.clientCount > 0) return this.#renew(topic);
       throw error;
     }
@@ -296,7 +337,7 @@ export class LiveAnswers {
     const changeCount = this.#changeCount;
     const startMs = performance.now();
     const isForgotten = () => order <= this.#forgottenUpTo;
-    // The index gives up its questions when it forgets, too.
+    // Ignore an error after `forget`, since the index aborts its queries at the same time.
     const found = await answer(isRenewal, signal).catch((error: unknown) => {
       if (!isForgotten()) throw error;
       return {};
@@ -316,7 +357,7 @@ export class LiveAnswers {
     };
   }
 
-  /** Hears of changes as long as clients wait for answers. */
+  /** Subscribes to the cluster's changes for as long as clients poll. */
   #listen(): void {
     this.#unusedTimer ??= setTimeout(() => this.#rest(), UNUSED_MS).unref();
     this.#unusedTimer.refresh();

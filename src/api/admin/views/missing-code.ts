@@ -1,20 +1,29 @@
-/** Whether what runs an invocation is still registered, and what to do if it is not. */
+/**
+ * Checks whether an invocation's handler is still registered, and describes what to do if it is
+ * not.
+ */
 
 import type { InvocationView, MissingCode, SentencePart } from "#core/api-types/views";
 import type { DeploymentId } from "#core/model/index";
 import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
 import { plain, quoted, strong } from "./sentence-parts.ts";
 
-/** What decides where an invocation runs. */
+/** The target and the pin, which together decide on which deployment an invocation runs. */
 export interface RunsOn {
   readonly target: { readonly service: string; readonly handler: string };
-  /** Where it has begun; the version is left out if it is not known. */
+  /**
+   * The deployment on which the invocation started. The protocol version is left out if it is
+   * unknown.
+   */
   readonly pin:
     | { readonly deploymentId: DeploymentId; readonly protocolVersion?: number }
     | undefined;
 }
 
-/** Null: its next attempt finds its handler. */
+/**
+ * Returns why the invocation's handler cannot be found, or null if its next attempt will find the
+ * handler.
+ */
 export function findMissingCode(
   schema: SchemaSnapshot,
   { target: { service, handler }, pin }: RunsOn,
@@ -22,7 +31,7 @@ export function findMissingCode(
   const latest = schema.resolveHandler(service, handler)?.deploymentId;
   const has = (id: DeploymentId) => schema.resolvePinnedHandler(id, service, handler) !== undefined;
   if (pin === undefined ? latest !== undefined : has(pin.deploymentId)) return null;
-  // What was accepted earlier still goes to removed deployments.
+  // Calls that were accepted before a deployment was removed still go to that deployment.
   const known = schema.forAcceptedCalls;
   const id = pin?.deploymentId ?? known.resolveHandler(service, handler)?.deploymentId;
   const address = (id && known.deployment(id)?.uri) ?? null;
@@ -40,14 +49,17 @@ export function findMissingCode(
   return again !== undefined && has(again.id) ? null : { reason: "removed", ...facts };
 }
 
-/** What has begun keeps its version of the protocol. */
+/**
+ * Returns whether the invocation can move to a deployment. A started invocation keeps its protocol
+ * version.
+ */
 function canMove(schema: SchemaSnapshot, id: DeploymentId, pin: RunsOn["pin"]): boolean {
   const { minProtocolVersion: min = 0, maxProtocolVersion: max = 0 } = schema.deployment(id) ?? {};
   const { protocolVersion: version = max } = pin ?? {};
   return version >= min && version <= max;
 }
 
-/** Says what is missing, and how the invocation can go on. */
+/** Describes what is missing, and how the invocation can continue. */
 export function describeMissing(
   { reason, deployment, address, elsewhere, is_bound }: MissingCode,
   state: InvocationView["state"],

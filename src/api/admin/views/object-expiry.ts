@@ -1,4 +1,4 @@
-/** When the objects of one partition expire, from the times in their rows. */
+/** Computes when the objects of one partition expire, from the times stored in their rows. */
 import { EXPIRY_SPANS, type ExpiryCounts, type ObjectExpiry } from "#core/api-types/expiry";
 import { formatTime, splitInstance } from "#core/model/index";
 import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
@@ -6,24 +6,27 @@ import type { InspectedPartition, PartitionState } from "#runtime/partition/inde
 
 export interface ExpiryQuestion {
   readonly service: string;
-  /** Null only counts the objects. */
+  /** Idle time after which an object expires. If null, the objects are only counted. */
   readonly expiresAfterMs: number | null;
-  /** `next` of the answer before: the name of an instance. */
+  /** The `next` of the previous response, which is the name of an instance. */
   readonly after: string | null;
 }
 
 export interface ExpiryAnswer extends ExpiryCounts {
-  /** The rows that were read, of any service. */
+  /** Number of rows that were read, including those of other services. */
   readonly rowCount: number;
-  /** Null: nothing follows in this partition. */
+  /** Cursor of the next page, or null at the end of the partition. */
   readonly next: string | null;
 }
 
-/** Calls get their turn between two reads. */
+/** Rows per read. Calls can run between two reads. */
 const READ_ROWS = 500;
 const ANSWER_ROWS_MAX = 10_000;
 
-/** An object that was in use at its turn, or whose handler failed, is queued for a later one. */
+/**
+ * Returns the time from which an object's expiry is counted. An object that was in use when it was
+ * due, or whose expiry handler failed, is queued again, which restarts the count.
+ */
 function idleSinceMs(sinceMs: number, times: ObjectTimes | undefined): number {
   return Math.max(sinceMs, times?.writtenAtMs ?? 0, times?.queuedAtMs ?? 0);
 }
@@ -45,7 +48,7 @@ export async function countExpiring(
   { nowMs }: { readonly nowMs: number },
 ): Promise<ExpiryAnswer> {
   const row = await partition.read((state) => state.catalogue.services().get(service));
-  // Without an expiry no writes were noted, so idleness would begin now.
+  // Writes are not timestamped while the service has no expiry, so the idle time would start now.
   const sinceMs = row?.expiresAfterMs === undefined ? nowMs : row.sinceMs;
   const tables = await partition.tables();
   const later = [...EXPIRY_SPANS.map(() => 0), 0];

@@ -1,4 +1,4 @@
-/** Objects of a service, read page by page from one partition. */
+/** Lists the objects of a service in one partition, page by page. */
 
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ListedObject } from "#core/api-types/views";
@@ -10,30 +10,33 @@ import type { KeyQueues } from "./key-queue.ts";
 
 export interface ObjectsQuestion {
   readonly service: string;
-  /** Beginning of the key. */
+  /** Prefix of the key. */
   readonly prefix: string;
-  /** Null: all scopes, and none. */
+  /** If null, objects of all scopes and objects without a scope are listed. */
   readonly scope: string | null;
-  /** `next` of the answer before: the name of an instance. */
+  /** The `next` of the previous response, which is the name of an instance. */
   readonly after: string | null;
   readonly limit: number;
-  /** Of the token that asks. */
+  /** The limits of the client's token. */
   readonly limits?: TokenRestrictions | undefined;
 }
 
 export interface ObjectsAnswer {
   readonly objects: readonly ListedObject[];
-  /** Null: nothing follows in this partition. */
+  /** Cursor of the next page, or null at the end of the partition. */
   readonly next: string | null;
-  /** `next` names an object outside of the limits: it must not leave the cluster. */
+  /**
+   * True if `next` names an object outside the token's limits. It must then not be sent to the
+   * client.
+   */
   readonly isNextOutside?: boolean;
 }
 
 type Tables = Awaited<ReturnType<InspectedPartition["tables"]>>;
 
-/** Objects that are looked at for one answer: most may be of other services. */
+/** Maximum objects scanned for one response. Most may belong to other services. */
 const LOOKS_MAX = 20_000;
-/** State that is looked at for one answer. */
+/** Maximum bytes of state scanned for one response. */
 const STATE_BYTES_MAX = 16 * 1024 * 1024;
 
 export async function listObjects(
@@ -62,7 +65,10 @@ export async function listObjects(
   return { objects, next: null };
 }
 
-/** Has a leader list the objects within some limits, also one of an earlier release. */
+/**
+ * Queries a leader for the objects within a token's limits. This also works with a leader of an
+ * earlier version.
+ */
 export async function listWithin(
   inspection: PartitionInspection,
   asked: Parameters<PartitionInspection["inspect"]>[0],
@@ -73,7 +79,7 @@ export async function listWithin(
   if (answer === undefined) return undefined;
   const { objects, next } = decodeJson<ObjectsAnswer>(answer);
   const { service } = question;
-  // Those leaders ignore the limits.
+  // Filter again here, because leaders of earlier versions ignore the limits.
   const shown = objects.filter(({ key, scope }) =>
     isWithin(limits, { service, key, scope: scope ?? undefined }),
   );
@@ -81,7 +87,10 @@ export async function listWithin(
   return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsAnswer);
 }
 
-/** Undefined for one that is gone by now. Its state passes through, since it may be very large. */
+/**
+ * Returns an object's list row, or undefined if the object no longer exists. Its state is streamed,
+ * since it may be very large.
+ */
 async function lineOf(
   partition: InspectedPartition,
   instance: string,

@@ -1,4 +1,4 @@
-/** One object or workflow: its state, who holds it, who waits, its promises. */
+/** Builds the view of one object or workflow: its state, lock holder, queue and promises. */
 
 import type { ObjectView, PromiseView, QueuedView, StateValue } from "#core/api-types/views";
 import {
@@ -33,7 +33,7 @@ export interface StateValueQuestion extends NamedObject {
 const VALUES_MAX = 1_000;
 const QUEUE_MAX = 100;
 const PROMISES_MAX = 1_000;
-/** Values of one answer; of those beyond, little is shown. */
+/** Maximum bytes of values in one response. Further values get only a short preview. */
 const SHOWN_BYTES_MAX = 4 * 1024 * 1024;
 const LITTLE_BYTES = 120;
 
@@ -45,7 +45,7 @@ function isMissing(
   return status !== undefined && missingCodeOf(status, attempt, schema)?.is_running === false;
 }
 
-/** An object that was never used is an empty one. */
+/** Returns the view of an object. An object that was never used appears empty. */
 export async function viewObject(
   partition: InspectedPartition,
   { service, key, scope, previewBytes }: ObjectQuestion,
@@ -77,7 +77,7 @@ export async function viewObject(
   });
 }
 
-/** Undefined if there is none of this name. */
+/** Returns one value of an object's state, or undefined if there is no value with this name. */
 export function readStateValue(
   partition: InspectedPartition,
   { service, key, scope, name }: StateValueQuestion,

@@ -1,4 +1,7 @@
-/** Gathers what is due and what has changed, once for all pages that ask at about the same time. */
+/**
+ * Gathers upcoming timers and schedules, and recent changes. Clients that ask at about the same
+ * time share one result.
+ */
 
 import { withTimeout } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
@@ -30,11 +33,17 @@ const SCHEDULES_MAX = 10_000;
 const CHANGES_MAX = 50;
 const CHANGES_MS = 7 * 24 * 60 * MINUTE_MS;
 const AUDIT_ENTRIES = 200;
-/** Part of a core that gathering may take, and the least and the most time between two. */
+/**
+ * Share of a CPU core that gathering may use. The next two constants bound the time between two
+ * gatherings.
+ */
 const SHARE = 0.005;
 const KEPT_MS_MIN = 1_000;
 const KEPT_MS_MAX = 30_000;
-/** Failing schedules are news, and cheap to find unless there are thousands. */
+/**
+ * Failing schedules are cached only briefly: they are urgent, and cheap to find unless there are
+ * thousands of schedules.
+ */
 const FAILING_KEPT_MS = 4_000;
 const KEPT_MS_PER_SCHEDULE = 3;
 /** A partition without a leader must not hold up the rest. */
@@ -51,10 +60,10 @@ interface Audited {
   readonly entries: readonly AuditRow[];
 }
 
-/** Undefined if the schedules could never be read. */
+/** The failing schedules, or undefined if no read of the schedules has succeeded yet. */
 type Failing = readonly FailingSchedule[] | undefined;
 
-/** What was gathered last; it has the errors of schedules. */
+/** The cached results. They contain the error messages of schedules. */
 interface Shared {
   whole?: {
     readonly gathered: Promise<Gathered>;
@@ -66,6 +75,10 @@ interface Shared {
 
 const newShared = (): Shared => ({});
 
+/**
+ * Serves `GET /stet/outlook`. Clients without limits share one cached result. A source that does
+ * not respond in time is left out of the result.
+ */
 export class OutlookService {
   #audited: Audited = { last: 0, entries: [] };
   #document: SchemaSnapshot["document"];
@@ -75,14 +88,17 @@ export class OutlookService {
     this.#document = document;
   }
 
-  /** To be called with every new version of the registry. */
+  /** Records changes of service settings. Must be called with every new version of the registry. */
   noteRegistry({ document }: SchemaSnapshot, nowMs: number): void {
     const changes = changesOfSettings(this.#document, document, Math.floor(nowMs));
     this.#settings = [...changes, ...this.#settings].slice(0, CHANGES_MAX);
     this.#document = document;
   }
 
-  /** @param services as the client may use them; one with limits is told of its schedules only */
+  /**
+   * @param services the services, restricted to what the client may see. A client with limits gets
+   *   only its own schedules
+   */
   async answer(services: AdminServices, { limits, seesAudit }: View): Promise<Outlook> {
     if (limits !== undefined) return (await this.#gather(services, true)).outlook;
     const [{ outlook: kept, entries }, failing] = await Promise.all([
@@ -116,7 +132,8 @@ export class OutlookService {
     const last = failing?.found;
     const found = inTime(readSchedules(services)).then((all) => {
       kept.untilMs += all === undefined ? 2 * PATIENCE_MS : all.length * KEPT_MS_PER_SCHEDULE;
-      // A schedule has not recovered only because the node is too busy to read it.
+      // If the read fails, keep the last result: a schedule must not seem recovered only because
+      // the node is busy.
       return all === undefined ? last : findFailing(all);
     });
     const kept = { found, untilMs: startMs + FAILING_KEPT_MS };
@@ -165,7 +182,10 @@ export class OutlookService {
     return { outlook, entries: audited?.entries ?? [] };
   }
 
-  /** Most entries are reads, so it keeps the changes, and looks only at what is new. */
+  /**
+   * Reads the changes from the audit log. Most entries are reads, so this caches the changes and
+   * scans only new entries.
+   */
   async #readAudit({ auditStore }: AdminServices, sinceMs: number): Promise<Audited> {
     const known = this.#audited;
     const last = (await auditStore.segments()).at(-1)?.last ?? 0;

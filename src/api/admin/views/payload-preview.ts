@@ -1,6 +1,6 @@
-/** The beginning of a value that a user's code wrote. */
+/** The first bytes of a payload, for display. */
 export interface Preview {
-  /** Text, or hexadecimal for bytes that are none. */
+  /** The text, or hexadecimal digits if the bytes are not valid UTF-8. */
   readonly text: string;
   readonly isText: boolean;
   readonly isWhole: boolean;
@@ -22,10 +22,10 @@ export function previewOf(value: Uint8Array, bytesMax: number): Preview {
   }
 }
 
-/** Where to cut a text so that its last character is whole. */
+/** Returns the offset at which to cut UTF-8 text without splitting a character. */
 function endOfText(value: Uint8Array, bytesMax: number): number {
   let end = bytesMax;
-  // Bytes that go on with a character begin with the bits 10.
+  // UTF-8 continuation bytes begin with the bits 10.
   while (end > 0 && bytesMax - end < 4 && ((value[end] as number) & 0xc0) === 0x80) end--;
   return end;
 }

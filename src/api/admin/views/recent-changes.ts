@@ -1,4 +1,7 @@
-/** What operators and pipelines have done lately, from the times that the cluster keeps anyway. */
+/**
+ * Lists recent changes by operators and pipelines, derived from timestamps that the cluster stores
+ * anyway.
+ */
 
 import { plural } from "#base/plural";
 import type { AuditRow } from "#core/api-types/audit";
@@ -12,11 +15,13 @@ import { currentReleaseOf } from "#runtime/schema/release-changes";
 
 const NAMES_MAX = 3;
 const NEWS_MAX = 5;
-/** How long the first page points to a rollback, unless its deployment is removed. */
+/** The console's start page shows a rollback for this long, unless its deployment is removed. */
 const NEWS_MS = 24 * 3_600_000;
-/** An entry of the audit log this close to a change of its kind is about that change. */
+/** An audit entry within this time of a change of the same kind is taken to record that change. */
 const SAME_MS = 5_000;
-/** Operations of the audit log that other sources describe better. */
+/**
+ * Audited operations that other sources describe better, with the kind of change that each makes.
+ */
 const DESCRIBED: readonly (readonly [Change["kind"], RegExp])[] = [
   ["deployment", /^(create|delete)_deployment/],
   ["release", /^(change|promote|roll_back)_release$/],
@@ -25,7 +30,7 @@ const DESCRIBED: readonly (readonly [Change["kind"], RegExp])[] = [
   ["schedule", /^(create|pause)_schedule/],
   ["operation", /^start_operation$/],
 ];
-/** These change nothing about how calls run. */
+/** Audited operations that do not affect how calls run. */
 const HARMLESS = /view|known|sign_|call_handler|query|replay/;
 
 type Document = SchemaSnapshot["document"];
@@ -58,7 +63,10 @@ export function changesOfDeployments(document: Document): readonly Change[] {
   return [...registered, ...gone];
 }
 
-/** The start of a release is the registration of its deployment. */
+/**
+ * Lists the steps of releases. The start of a release is left out, since it appears as the
+ * registration of its deployment.
+ */
 export function changesOfReleases({ releases = [] }: Document): readonly Change[] {
   return releases
     .filter(({ oldDeploymentIds }) => oldDeploymentIds.length > 0)
@@ -75,7 +83,10 @@ function describeStep({ state, percent, by }: ReleaseChange): string {
   return `was ${what}${by === "stet" ? " by Stet" : ""}`;
 }
 
-/** A rollback is no news once a later deployment has one of its services. */
+/**
+ * Lists running releases and recent rollbacks. A rollback is dropped once a later deployment has
+ * one of its services.
+ */
 export function newsOfReleases(document: Document, nowMs: number): readonly ReleaseNews[] {
   const { deployments, releases = [] } = document;
   const news = releases.toReversed().flatMap((release): readonly ReleaseNews[] => {
@@ -96,7 +107,10 @@ export function newsOfReleases(document: Document, nowMs: number): readonly Rele
   return news.sort((left, right) => rankOf(left) - rankOf(right)).slice(0, NEWS_MAX);
 }
 
-/** Settings have no time of their own: a node notes it when it sees them change. */
+/**
+ * Compares two versions of the registry. Settings have no timestamp, so the node uses the time at
+ * which it saw the change.
+ */
 export function changesOfSettings(before: Document, after: Document, atMs: number): Change[] {
   const earlier = new Map(before.deployments.map(({ id, services }) => [id, services]));
   return after.deployments.flatMap(({ id, services }) =>
@@ -124,7 +138,10 @@ export function changesOfRules({ rules }: RuleBook): readonly Change[] {
   });
 }
 
-/** A schedule's time of modification is also that of its last call, so it names no change. */
+/**
+ * Lists when schedules were created or paused. Their modification time is not used, because every
+ * call updates it.
+ */
 export function changesOfSchedules(schedules: readonly ScheduleStatus[]): readonly Change[] {
   return schedules.map(({ definition: { name, call }, createdAtMs, pause }) => {
     const [verb, atMs] =
@@ -159,7 +176,7 @@ export function changesOfOperations(operations: readonly Operation[]): readonly 
     });
 }
 
-/** Names who made each change, and adds what only the audit log knows. */
+/** Adds the author to each change, and adds the changes that only the audit log records. */
 export function withAudit(changes: readonly Change[], entries: readonly AuditRow[]): Change[] {
   const kindOf = ({ operation }: AuditRow) => DESCRIBED.find(([, is]) => is.test(operation))?.[0];
   const made = entries.filter(
@@ -186,7 +203,7 @@ export function withAudit(changes: readonly Change[], entries: readonly AuditRow
   return [...signed, ...others];
 }
 
-/** Without tokens, the log has no name to give. */
+/** Returns null if the API was open, since the log then has no identity. */
 function whoMade(entry: AuditRow | undefined): string | null {
   return entry?.proof === "open" ? null : (entry?.identity ?? null);
 }

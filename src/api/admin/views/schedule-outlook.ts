@@ -1,4 +1,4 @@
-/** What schedules will do in the next minutes, and which of them fail. */
+/** Finds the schedules that are due in the next minutes, and those that are failing. */
 import { createHash } from "node:crypto";
 import type { FailingSchedule, NextSchedule } from "#core/api-types/overview";
 import { formatTime, type ScheduleStatus, troubleOf } from "#core/model/index";
@@ -8,12 +8,15 @@ import type { TimersQuestion } from "./coming-timers.ts";
 const MINUTE_MS = 60_000;
 const NEXT_MAX = 5;
 const FAILING_MAX = 20;
-/** Due times that one answer works out; a cron expression costs as much as many intervals. */
+/**
+ * Maximum due times computed for one response. A due time of a cron expression counts as
+ * `CRON_COST`.
+ */
 const BUDGET = 20_000;
 const CRON_COST = 50;
 const FINGERPRINT_CHARACTERS = 12;
 
-/** Calls in each minute. */
+/** Counts the scheduled calls in each of the coming minutes. */
 export function countCalls(
   schedules: readonly ScheduleStatus[],
   { fromMs, minutes }: TimersQuestion,
@@ -43,7 +46,10 @@ export function findNext(schedules: readonly ScheduleStatus[]): readonly NextSch
     .map(({ name, dueMs }) => ({ name, at: formatTime(dueMs) }));
 }
 
-/** One that an operator has paused, or that has nothing more to do, needs no attention. */
+/**
+ * Lists the failing schedules. Schedules that an operator paused or that have finished need no
+ * attention, and are left out.
+ */
 export function findFailing(schedules: readonly ScheduleStatus[]): readonly FailingSchedule[] {
   const goesOn = ({ pause, next }: ScheduleStatus) => pause === undefined && next !== undefined;
   return schedules

@@ -1,19 +1,19 @@
-/** Pieces of sentences. */
+/** Builds the parts of the sentences that describe invocations. */
 
 import { formatElapsed } from "#base/elapsed";
 import { plural } from "#base/plural";
 import type { SentencePart } from "#core/api-types/views";
 import { formatTime } from "#core/model/index";
 
-/** Longer texts of users are cut: a sentence has one line. */
+/** Longer user text is truncated, so that a sentence fits on one line. */
 const QUOTED_LENGTH_MAX = 300;
 
-/** `1 step`, `2 steps` */
+/** Formats a count with its noun: `1 step`, `2 steps`. */
 export function counted(count: number, one: string): string {
   return `${count.toLocaleString("en")} ${plural(count, one)}`;
 }
 
-/** `1st`, `2nd`, `3rd`, `11th` */
+/** Formats an ordinal number: `1st`, `2nd`, `3rd`, `11th`. */
 export function ordinal(position: number): string {
   const isTeen = Math.floor(position / 10) % 10 === 1;
   const ending = isTeen ? undefined : ["th", "st", "nd", "rd"][position % 10];
@@ -28,7 +28,7 @@ export function strong(text: string): SentencePart {
   return { text, is: "strong" };
 }
 
-/** Words of a user, on one line. */
+/** Returns a part that quotes user text, shortened to one line. */
 export function quoted(text: string): SentencePart {
   const line = text
     .slice(0, QUOTED_LENGTH_MAX + 1)

@@ -1,4 +1,7 @@
-/** Settings of a service, each with where it comes from. */
+/**
+ * Lists the settings of a service, each with its source: operator, service, server default and so
+ * on.
+ */
 import { formatDuration } from "#base/duration";
 import type { ServiceSetting } from "#core/api-types/views";
 import { type FlowMetadataName, isFlowMetadata } from "#core/model/flow-metadata";
@@ -71,13 +74,16 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
   ];
 }
 
-/** Operators may give any object an expiry, and a handler to one that has an expiry. */
+/**
+ * Returns whether to show a setting that is unset. Operators may set an expiry on any virtual
+ * object, and an expiry handler once it has an expiry.
+ */
 function isOffered(service: ServiceRevision["service"], key: string): boolean {
   if (key === "on_expiry") return objectSettingsOf(service).expiresAfterMs !== undefined;
   return key === "expires_after" && service.type === "virtual-object";
 }
 
-/** Code sets it in its metadata, for the service or for single handlers. */
+/** Returns a setting that code declares in the metadata of the service or of single handlers. */
 function metadataSetting(
   { options, metadata, handlers }: ServiceRevision["service"],
   key: "about" | FlowMetadataName | ObjectSettingName,

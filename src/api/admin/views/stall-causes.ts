@@ -1,4 +1,4 @@
-/** Stalled limits and groups as causes, for the first page of the console and `stet causes`. */
+/** Presents stalled limits and groups as causes, for the console's start page and `stet causes`. */
 import { createHash } from "node:crypto";
 import type { Cause } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
@@ -11,7 +11,10 @@ import { seesLimit } from "#security/permissions/rule-limits";
 const CAUSES_MAX = 50;
 const FINGERPRINT_CHARACTERS = 12;
 
-/** A token must be allowed to see the counters of the level, and every call that a cause names. */
+/**
+ * Converts stalls to causes. A token sees a cause only if it may see the level's counters and every
+ * call that the cause names.
+ */
 export function causesOfStalls(
   stalls: readonly Stall[],
   limits: TokenRestrictions | undefined,

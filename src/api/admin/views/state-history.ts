@@ -1,6 +1,6 @@
 /**
- * The state of an object before an invocation. No earlier state is stored: it follows from what
- * journals say was read and written, and from the state as it is now.
+ * Reconstructs the state of an object before an invocation. Earlier state is not stored, so it is
+ * derived from the reads and writes in journals, and from the current state.
  */
 
 import type { PastValue, StateChange, StateHistory } from "#core/api-types/views";
@@ -18,14 +18,17 @@ import { previewOf } from "./payload-preview.ts";
 
 export interface HistoryQuestion {
   readonly id: InvocationId;
-  /** Invocations of the same key, before it and after it. */
+  /** Other invocations of the same key, both earlier and later. */
   readonly others: readonly InvocationId[];
-  /** No invocation that came after it is left out. */
+  /** True if `others` contains every later invocation. */
   readonly hasAllLater: boolean;
   readonly previewBytes: number;
 }
 
-/** A value was read or written; without a name, all were cleared. */
+/**
+ * One read or write of a state value, as a journal records it. An undefined name means that all
+ * state was cleared.
+ */
 export interface Sighting {
   readonly invocation: string;
   readonly index: number;
@@ -35,28 +38,40 @@ export interface Sighting {
   readonly isWrite: boolean;
 }
 
-/** What was seen of a state, each in its order. */
+/**
+ * The reads and writes of an object's state before, during and after an invocation, each list in
+ * order.
+ */
 export interface Sightings {
   readonly earlier: readonly Sighting[];
-  /** By the invocation itself, and by others while it ran. */
+  /** Accesses by the invocation itself, and by other invocations while it ran. */
   readonly during: readonly Sighting[];
   readonly later: readonly Sighting[];
-  /** Undefined if writes of later invocations may be missing. */
+  /** The current state. Undefined if writes of later invocations may be missing. */
   readonly now: ReadonlyMap<string, Uint8Array> | undefined;
 }
 
 const NAMES_MAX = 1_000;
 const CHANGES_MAX = 10_000;
 const NAMES_LENGTH_MAX = 1024 * 1024;
-/** Of the journals of others, before the invocation and again after it. */
+/**
+ * Maximum steps read from other invocations' journals, separately for earlier and later
+ * invocations.
+ */
 const STEPS_MAX = 50_000;
 const READ_BYTES_MAX = 16 * 1024 * 1024;
-/** Of the values before, and again of the changes; beyond, little of each is shown. */
+/**
+ * Maximum bytes shown, separately for the earlier values and for the changes. Further values get
+ * only a short preview.
+ */
 const SHOWN_BYTES_MAX = 2 * 1024 * 1024;
 const LITTLE_BYTES = 120;
 const NEVER = Number.MAX_SAFE_INTEGER;
 
-/** Undefined if there is no such invocation. */
+/**
+ * Returns the state before an invocation and the changes while it ran, or undefined if there is no
+ * such invocation.
+ */
 export async function viewStateHistory(
   partition: InspectedPartition,
   question: HistoryQuestion,
@@ -73,7 +88,8 @@ export async function viewStateHistory(
   const { status, values, steps } = own;
   const [startMs, endMs] = [startedAtOf(status) ?? NEVER, endOf(status) ?? NEVER];
   const { before, after, isWhole } = await readOthers(partition, question, { startMs, endMs });
-  // The key changes hands within a millisecond, and others write while a shared handler runs.
+  // The key can pass to the next holder within one millisecond, and other invocations write while a
+  // shared handler runs.
   const isEarlier = ({ atMs }: Sighting) => atMs <= startMs;
   const isDuring = ({ atMs }: Sighting) => isShared(status) && atMs <= endMs;
   const earlier = before.filter(isEarlier);
@@ -88,7 +104,7 @@ export async function viewStateHistory(
   const all = [...new Set([...names, ...values.keys()])];
   const shown = all.filter(counting(NAMES_MAX)).sort();
   const writes = seen.filter(({ isWrite }) => isWrite);
-  // The latest first, since values are cut short when the answer is full.
+  // Process the latest writes first, since values are truncated once the response is full.
   const latestFirst = shownWrites(writes, shown).toReversed();
   const show = showing(previewBytes);
   const changes = latestFirst.map(({ invocation, index, atMs, name, value }): StateChange => {
@@ -110,8 +126,9 @@ interface Holder {
 }
 
 /**
- * Reads the journals of others, from the nearest one outwards. Each direction ends at the first
- * journal that is missing or beyond the bounds: it may have overwritten what farther ones say.
+ * Reads the journals of the other invocations, from the nearest outwards. Each direction stops at
+ * the first journal that is missing or exceeds the size limits, since that invocation may have
+ * overwritten what more distant journals show.
  */
 async function readOthers(
   partition: InspectedPartition,
@@ -139,7 +156,7 @@ async function readOthers(
   return { before: back.seen.reverse().flat(), after: forth.seen.flat(), isWhole };
 }
 
-/** In the order in which they held it. */
+/** Returns the invocations that held the key, in the order in which they held it. */
 async function findHolders(partition: InspectedPartition, ids: ReadonlySet<InvocationId>) {
   const holders: Holder[] = [];
   for (const id of ids) {
@@ -157,8 +174,8 @@ function bytesOf({ name, input, result }: Step): number {
 }
 
 /**
- * The first writes, and in any case the last one of each name: otherwise the state would seem to
- * end with a value that was overwritten.
+ * Returns the first writes, plus the last write of each name. Without the last writes, the state
+ * would seem to end with a value that was overwritten.
  */
 function shownWrites(writes: readonly Sighting[], names: readonly string[]): readonly Sighting[] {
   const lastOf = firstOf(writes.toReversed());
@@ -167,7 +184,10 @@ function shownWrites(writes: readonly Sighting[], names: readonly string[]): rea
   return writes.filter((write) => isFirst(write.name ?? "") || last.has(write));
 }
 
-/** Says of each further name whether an answer has room for it. */
+/**
+ * Returns a predicate that accepts names until their count or total length exceeds the limit of a
+ * response.
+ */
 function counting(countMax: number): (name: string) => boolean {
   let [count, length] = [0, 0];
   return (name) => {
@@ -211,7 +231,10 @@ function showing(previewBytes: number): Show {
   };
 }
 
-/** What each name had before an invocation, from the best witness there is. */
+/**
+ * Returns the value of each name before an invocation. The sources, best first, are the
+ * invocation's own read, the last earlier access, a later read, and the current state.
+ */
 export function valuesBefore(
   id: string,
   names: readonly string[],
@@ -233,7 +256,9 @@ export function valuesBefore(
   });
 }
 
-/** Finds the first sighting that is about a name. */
+/**
+ * Returns a lookup for the first access that affects a name. Clearing all state affects every name.
+ */
 function firstOf(sightings: readonly Sighting[]): (name: string) => Sighting | undefined {
   const first = new Map<string | undefined, Sighting>();
   for (const each of sightings) {

@@ -1,11 +1,11 @@
-/** Steps as the columns that pages read. */
+/** Converts steps to the columnar form that the console reads. */
 
 import type { StepColumns } from "#core/api-types/views";
 import type { Step } from "#core/journal/index";
 import { formatTime, hideSignedTokens, shortenText } from "#core/model/index";
 import { previewOf } from "./payload-preview.ts";
 
-/** Longest message of a failure; stack traces of handlers may stand in it. */
+/** Maximum length of a failure message, which may contain a handler's stack trace. */
 const MESSAGE_LENGTH_MAX = 2_000;
 const NOTHING = { text: null, bytes: 0 };
 

@@ -1,4 +1,4 @@
-/** Streams, read where their partition is led. */
+/** Lists and describes streams. Runs on the leader of their partition. */
 import type { ListedStream, StreamDetails } from "#core/api-types/streams";
 import {
   formatOffset,
@@ -18,19 +18,19 @@ import type { TokenRestrictions } from "#security/permissions/limits";
 import { seesStream } from "#security/permissions/stream-limits";
 
 export interface StreamsQuestion {
-  /** Beginning of the name. */
+  /** Prefix of the name. */
   readonly prefix: string;
-  /** Left out: all scopes, and none. */
+  /** If undefined, streams of all scopes and streams without a scope are listed. */
   readonly scope: string | undefined;
   readonly after: InvocationId | undefined;
   readonly limit: number;
-  /** Of the token that asks. */
+  /** The limits of the client's token. */
   readonly limits: TokenRestrictions | undefined;
 }
 
 export interface StreamsAnswer {
   readonly streams: readonly ListedStream[];
-  /** The last stream that was looked at; left out if nothing follows in this partition. */
+  /** The last stream that was scanned. Left out at the end of the partition. */
   readonly next?: InvocationId | undefined;
 }
 
@@ -38,7 +38,10 @@ interface Now {
   readonly nowMs: number;
 }
 
-/** The work for one answer, of which a head with long lists is more than one unit. */
+/**
+ * Maximum work for one response. Each stream counts as one unit, plus more if its head has long
+ * lists.
+ */
 const LOOKS_MAX = 5_000;
 const ITEMS_PER_LOOK = 10;
 const WAITING_SHOWN = 20;
@@ -81,7 +84,7 @@ function listedStream(head: StreamHead): ListedStream {
   };
 }
 
-/** Undefined if there is no such stream. */
+/** Returns the details of a stream, or undefined if there is no such stream. */
 export async function viewStream(
   partition: InspectedPartition,
   { id }: { readonly id: InvocationId },
@@ -111,7 +114,10 @@ export interface LastAppendsQuestion {
   readonly count: number;
 }
 
-/** The offset before the last appends; undefined if the stream has no others. */
+/**
+ * Returns the offset before the last `count` appends, or undefined if the stream has no earlier
+ * appends.
+ */
 export async function findLastAppends(
   partition: InspectedPartition,
   { id, count }: LastAppendsQuestion,

@@ -1,4 +1,4 @@
-/** What invocations have spent their time on, from the partition that has them. */
+/** Computes how invocations spent their time. Runs on the partition that stores them. */
 
 import type { SpentOn } from "#core/api-types/views";
 import {
@@ -16,20 +16,23 @@ import { inTurns } from "./in-turns.ts";
 import { type Moment, startedAtOf } from "./invocation-view.ts";
 import { failedAttempts, isForgotten } from "./journal-view.ts";
 
-/** Steps of one invocation that do the same. */
+/** Steps of one invocation that have the same kind and a similar name. */
 export interface StepGroup {
   readonly kind: SpentOn;
   readonly name: string;
   readonly count: number;
   readonly totalMs: number;
-  /** The part of it that is on the critical path. */
+  /** The part of `totalMs` that is on the critical path. */
   readonly pathMs: number;
   readonly failedTries: number;
-  /** The longest of them, those on the critical path first; null for time outside of steps. */
+  /**
+   * The group's longest step, preferring steps on the critical path. Null for time outside of
+   * steps.
+   */
   readonly longest: Timed | null;
 }
 
-/** A step, or the wait that a signal has ended. */
+/** The time span of a step, or of the wait that a signal ended. */
 export interface Timed extends Span {
   readonly index: number;
   readonly kind: SpentOn;
@@ -43,22 +46,22 @@ export interface TimeSpent {
   readonly service: string;
   readonly handler: string;
   readonly hasEnded: boolean;
-  /** From its first attempt to its end, or to the last thing that it did. */
+  /** Time from the first attempt to the end of the invocation, or to its latest activity. */
   readonly tookMs: number;
-  /** Of the payloads in its journal. */
+  /** Size of the payloads in the invocation's journal. */
   readonly bytes: number;
-  /** In the order in which they first happened. */
+  /** The groups of steps, in order of their first occurrence. */
   readonly groups: readonly StepGroup[];
 }
 
 export interface TimesQuestion {
   readonly ids: readonly InvocationId[];
-  /** Once journals of this size are read, the other invocations are left out. */
+  /** Once this many bytes of journals have been read, the remaining invocations are left out. */
   readonly bytesMax?: number;
 }
 
 const NAME_CHARACTERS_MAX = 200;
-/** Of an invocation; the shorter ones are left out. */
+/** Maximum groups per invocation. The groups that took least time are left out. */
 const GROUPS_MAX = 200;
 const TIMED_KINDS: ReadonlySet<string> = new Set([
   "run",
@@ -69,7 +72,10 @@ const TIMED_KINDS: ReadonlySet<string> = new Set([
   "signal",
 ]);
 
-/** Without those that are unknown, have not begun, or have no journal any more. */
+/**
+ * Returns the timing of invocations. Leaves out those that are unknown, have not started, or no
+ * longer have a journal.
+ */
 export async function readTimeSpent(
   partition: InspectedPartition,
   { ids, bytesMax = Number.POSITIVE_INFINITY }: TimesQuestion,
@@ -90,7 +96,7 @@ export async function readTimeSpent(
   return found;
 }
 
-/** From the disk and without their payloads, since a journal may have gigabytes. */
+/** Reads the steps from disk and drops their payloads, since a journal may have gigabytes. */
 async function readTimedSteps(
   pages: AsyncIterable<readonly StoredRun[]>,
   id: InvocationId,
@@ -100,7 +106,7 @@ async function readTimedSteps(
   const steps: Step[] = [];
   let bytes = 0;
   const add = (step: Step | undefined): void => {
-    // A restart has copied the steps before it.
+    // Skip the steps that a restart copied from the earlier invocation.
     if (step === undefined || (restartedFrom !== undefined && step.startMs <= createdAtMs)) return;
     const isNew = step.index === reader.length - 1;
     bytes +=
@@ -123,9 +129,9 @@ export function bytesOf(runs: readonly TimeSpent[]): number {
 interface Recorded {
   readonly status: InvocationStatus;
   readonly steps: readonly Step[];
-  /** Of the payloads in its journal. */
+  /** Size of the payloads in the invocation's journal. */
   readonly bytes: number;
-  /** For each failed attempt, the place of its step. */
+  /** For each failed attempt, the journal index of the step at which it failed. */
   readonly failedAt: readonly (number | null)[];
   readonly nowMs: number;
 }
@@ -159,9 +165,12 @@ function outside(kind: SpentOn, totalMs: number, failedTries: number): readonly 
   return totalMs > 0 ? [group] : [];
 }
 
-/** @param nowMs undefined if it has ended: then it did not wait for what has no result */
+/**
+ * @param nowMs undefined if the invocation has ended, in which case steps without a result were not
+ *   awaited
+ */
 async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number) {
-  // Of several that are open, earlier ones are mostly timeouts.
+  // If several steps are open, only the last counts. The earlier steps are mostly timeouts.
   const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
   const timedOf = (step: Step): Timed | [] => {
     const { index, kind, called, previousMs } = step;
@@ -169,7 +178,8 @@ async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: numbe
     if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
     return {
       ...{ index, kind: kind as SpentOn, name: nameOf(step), isOpen: step === open, endMs },
-      // A journal does not say since when a signal was awaited: at the latest since its last entry.
+      // A journal does not record when the wait for a signal began. Use the preceding entry, which
+      // is the latest possible start.
       startMs: Math.max(startMs, kind === "signal" ? previousMs : step.startMs),
       calledId: kind === "call" ? (called?.id ?? null) : null,
     };
@@ -183,7 +193,10 @@ function isAtWork(kind: string): boolean {
   return kind === "run" || kind === "call";
 }
 
-/** Without what differs from one invocation to the next. */
+/**
+ * Returns a step's name without the parts that differ between invocations, such as keys and
+ * awakeable ids.
+ */
 function nameOf({ kind, name, called }: Step): string {
   if (called?.target) return `${called.target.service} / ${called.target.handler}`;
   if (kind === "signal" && parseAwakeableId(name).ok) return "";

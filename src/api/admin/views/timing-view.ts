@@ -1,4 +1,7 @@
-/** The critical path through an invocation and those that it called, beside what is usual. */
+/**
+ * Computes the critical path through an invocation and its callees, and compares it with the
+ * handler's usual timing.
+ */
 import { decodeJson } from "#base/json-bytes";
 import type { HandlerSteps, PathStep, TimingView } from "#core/api-types/views";
 import { groupOf } from "#core/journal/index";
@@ -9,11 +12,11 @@ import { ask } from "./inspectors.ts";
 import type { StepGroup, TimeSpent } from "./time-spent.ts";
 import { sampleOf, usualStepsIn } from "./usual-steps.ts";
 
-/** Called invocations that are read; the longest calls come first. */
+/** Maximum callees that are read. The longest calls are read first. */
 const CALLED_MAX = 32;
-/** A call that has a smaller part in the whole is not looked into. */
+/** A call that takes a smaller share of the total time is not read. */
 const CALL_SHARE_MIN = 0.05;
-/** With fewer others, nothing is usual yet. */
+/** Minimum number of other runs from which the usual timing is computed. */
 const USUAL_RUNS_MIN = 3;
 
 type Called = ReadonlyMap<StepGroup, TimeSpent>;
@@ -55,7 +58,10 @@ async function readCalled(root: TimeSpent, services: AdminServices): Promise<Cal
   return called;
 }
 
-/** Null as well if the index does not answer: the invocation itself is what was asked for. */
+/**
+ * Returns the usual timing of the handler. Returns null if the index fails too, since the request
+ * is about the invocation itself.
+ */
 async function usualFor(run: TimeSpent, services: AdminServices): Promise<HandlerSteps | null> {
   const sample = await sampleOf(run, services).catch(() => []);
   const others = sample.filter(({ id }) => id !== run.id);
@@ -64,11 +70,14 @@ async function usualFor(run: TimeSpent, services: AdminServices): Promise<Handle
 
 function usualOf(group: StepGroup, usual: HandlerSteps | null): number | undefined {
   const step = usual?.steps.find((each) => groupOf(each) === groupOf(group));
-  // Steps that ran at the same time took only as long as those on the path.
+  // Scale by the share on the critical path, since concurrent steps overlap.
   return step && Math.round((step.median_ms * group.count * group.pathMs) / (group.totalMs || 1));
 }
 
-/** Goes down into a call as long as one thing in it took most of the time. */
+/**
+ * Finds the longest group of steps. Descends into a call as long as one group in the callee took
+ * most of the call's time.
+ */
 function longestIn(
   run: TimeSpent,
   called: Called,

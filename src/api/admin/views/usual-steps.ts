@@ -1,4 +1,4 @@
-/** How the steps of a handler usually go, from its latest invocations that have succeeded. */
+/** Computes the usual timing of a handler's steps from its latest successful invocations. */
 import { decodeJson } from "#base/json-bytes";
 import type { HandlerSteps, UsualStep } from "#core/api-types/views";
 import { groupOf, patternOf } from "#core/journal/index";
@@ -14,12 +14,17 @@ export interface NamedHandler {
 }
 
 const SAMPLE_MAX = 100;
-/** Steps of a sample; of long invocations, fewer are read. */
+/** Maximum steps in a sample, so a sample of long invocations has fewer of them. */
 const SAMPLE_STEPS_MAX = 30_000;
-/** Payloads in its journals; it ends with the invocation that reaches this. */
+/**
+ * Maximum bytes of payloads in a sample's journals. The invocation that reaches this limit is the
+ * last.
+ */
 const SAMPLE_BYTES_MAX = 16 * 1024 * 1024;
 const STEPS_MAX = 200;
-/** Every open page of a handler's invocations asks: they share a sample for this long. */
+/**
+ * A sample is cached for this long, since every open page of the handler's invocations requests it.
+ */
 const KEPT_MS = 5_000;
 const KEPT_MAX = 100;
 
@@ -30,9 +35,13 @@ interface Kept {
 
 const newSamples = () => new Map<string, Kept>();
 
-/** Empty while the index of invocations is built. */
+/**
+ * Returns a sample of a handler's successful invocations. It is empty while the index of
+ * invocations is being built.
+ */
 export function sampleOf(of: NamedHandler, services: AdminServices): Promise<readonly TimeSpent[]> {
-  // Clients with limits have an inspection of their own for each request, and so share nothing.
+  // Clients with limits get a separate `inspection` for each request, so they share no cached
+  // sample.
   const kept = services.caches.of(services.inspection, newSamples);
   const [name, nowMs] = [`${of.service}/${of.handler}`, services.clock.monotonicMs()];
   for (const [each, { untilMs }] of kept) {
@@ -75,12 +84,12 @@ async function readSample(
       failure = error;
     }
   }
-  // The runs of the other partitions are a sample as well.
+  // If some partitions fail, the runs from the remaining partitions are still a valid sample.
   if (sample.length === 0 && failure !== undefined) throw failure;
   return sample;
 }
 
-/** The steps of a sample; those that cost the most time come first. */
+/** Summarises the steps of a sample. The steps that take the most time come first. */
 export function usualStepsIn(sample: readonly TimeSpent[]): HandlerSteps {
   const all = sample.flatMap(({ id, groups }) => groups.map((group) => ({ ...group, id })));
   const wholeMs = all.reduce((sum, { pathMs }) => sum + pathMs, 0);

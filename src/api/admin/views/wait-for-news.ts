@@ -1,15 +1,21 @@
 import { sleep, withTimeout } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 
-/** Least time between two events of a stream: faster than people can read. */
+/** Minimum time between two events of a stream. People cannot read faster. */
 const PACE_MS = 250;
 
-/** Waits, so that a stream has at most four events a second; less if the client leaves. */
+/**
+ * Waits so that a stream sends at most four events a second. Returns early if the client
+ * disconnects.
+ */
 export async function keepPace(client: AbortSignal): Promise<void> {
   await sleep(systemScheduler, PACE_MS, client);
 }
 
-/** Resolves with the news, or with undefined if the time passes or the client leaves first. */
+/**
+ * Resolves with the update, or with undefined if the timeout passes or the client disconnects
+ * first.
+ */
 export async function waitForNews<T>(
   news: Promise<T>,
   timeMs: number,

@@ -1,4 +1,4 @@
-/** Tells which invocations change, so that lists know when to look again. */
+/** Streams the ids of invocations that change, so that lists know when to refresh. */
 import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
 import { eventOf, SIGN_OF_LIFE } from "./event-stream.ts";
 import { keepPace, waitForNews } from "./wait-for-news.ts";
@@ -9,7 +9,7 @@ const EVENT_ID = "changed";
 
 export interface WatchOptions {
   readonly client: AbortSignal;
-  /** The client was cut off, and may have missed some. */
+  /** The client has reconnected, and may have missed events. */
   readonly isResumed: boolean;
 }
 

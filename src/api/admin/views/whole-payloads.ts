@@ -1,4 +1,4 @@
-/** Whole inputs and results of several invocations, without reading their journals. */
+/** Reads the complete inputs and results of several invocations, without reading their journals. */
 
 import type { PayloadPage } from "#core/api-types/views";
 import { decodeInput, type InvocationId, invocationIdToBytes } from "#core/model/index";

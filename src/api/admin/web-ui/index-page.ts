@@ -1,4 +1,4 @@
-/** The word mark in small: an s that stands. */
+/** The favicon: the letter s above the three dots of the proofreader's mark "stet". */
 const ICON =
   "data:image/svg+xml," +
   encodeURIComponent(
@@ -9,20 +9,27 @@ fill="#b3261e"><circle cx="4" cy="13.8" r="1"/><circle cx="8" cy="13.8" r="1"/><
 cy="13.8" r="1"/></g></svg>`.replaceAll("\n", " "),
   );
 
-/** What the start page asks first, word for word: the browser asks while it loads the scripts. */
+/**
+ * Preloads the start page's first request while the scripts load. The URL must match that request
+ * exactly.
+ */
 const FIRST_QUESTION =
   '<link rel="preload" href="../stet/summary?wait=300ms" as="fetch" crossorigin>';
 
-/** The console loads the script of `rare-pages.ts` when one of them is opened. */
+/**
+ * Returns whether a file is the script of `rare-pages.ts`, which the console loads only when such a
+ * page is opened.
+ */
 export function isLoadedOnDemand(name: string): boolean {
   return name.startsWith("rare-pages-");
 }
 
 /**
- * The one page of the console.
+ * Returns the HTML of the console, which is a single-page application.
  *
- * @param names of all built files
- * @param path of the view, below the console: links to files go up as far as it is deep
+ * @param names the names of all built files
+ * @param path the view's path below the console. Relative links to files go up one level for each
+ *   of its folders
  */
 export function indexPage(names: readonly string[], path: string): string {
   const up = "../".repeat(path.split("/").length - 1);

@@ -1,4 +1,4 @@
-/** Serves the console: built files below `/ui/`, and one page for every view. */
+/** Serves the console: built files below `/ui/`, and the same HTML page for every view. */
 import { readdir, readFile } from "node:fs/promises";
 import { extname, join } from "node:path";
 import { AdminError } from "../admin-error.ts";
@@ -12,7 +12,7 @@ const TYPES: Readonly<Record<string, string>> = {
   ".txt": "text/plain; charset=utf-8",
 };
 
-/** Nothing is asked of another host, and no text becomes code or style. */
+/** Content security policy: no requests to other hosts, and no inline scripts or styles. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -34,13 +34,13 @@ const PAGE_HEADERS = {
   "x-content-type-options": "nosniff",
 };
 
-/** Files whose name says what is in them. */
+/** Matches file names that contain a hash of the contents. */
 const HASHED = /-[A-Z0-9]{8}\.\w+$/;
 
-/** What a request for a page says. */
+/** The parts of an HTTP request that the console needs. */
 export interface PageRequest {
   readonly method: string | undefined;
-  /** As sent, without what follows a question mark. */
+  /** The path as sent, without the query string. */
   readonly pathname: string;
   readonly accept: string | undefined;
 }
@@ -51,8 +51,8 @@ export class WebUi {
   #files: Promise<ReadonlyMap<string, Uint8Array>> | undefined;
 
   /**
-   * @param folder of the built files; undefined if the console is turned off
-   * @param onVisit called when a page is opened, which will ask for its contents next
+   * @param folder folder of the built files, or undefined if the console is turned off
+   * @param onVisit called when a browser opens a page, which will request its data next
    */
   constructor(folder: string | undefined, onVisit: () => void) {
     this.#folder = folder;
@@ -60,7 +60,7 @@ export class WebUi {
   }
 
   /**
-   * Answers what belongs to the console; undefined for everything else.
+   * Responds to a request for the console. Returns undefined for any other request.
    *
    * @throws AdminError if the console is turned off, or has not been built
    */
@@ -68,7 +68,7 @@ export class WebUi {
     if (method !== "GET" && method !== "HEAD") return undefined;
     const isBrowser = accept?.includes("text/html") === true;
     if (pathname === "/ui" || (pathname === "/" && isBrowser && this.#folder !== undefined)) {
-      // Relative: a proxy may have put anything before it.
+      // The location is relative, since a proxy may add a path prefix.
       return { status: 307, headers: { location: "./ui/" } };
     }
     if (pathname === "/llms.txt") return { status: 307, headers: { location: "./ui/llms.txt" } };
@@ -83,7 +83,8 @@ export class WebUi {
     }
     const headers = {
       "content-type": TYPES[extname(name)] ?? "application/octet-stream",
-      // Other names than these stay when what is in them changes.
+      // Only hashed names can be cached indefinitely. Other files keep their name when their
+      // contents change.
       "cache-control": HASHED.test(name) ? "public, max-age=31536000, immutable" : "no-cache",
       "x-content-type-options": "nosniff",
     };

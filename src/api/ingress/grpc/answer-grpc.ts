@@ -1,4 +1,4 @@
-/** Everything that comes as gRPC: methods of services, and what is built in. */
+/** Dispatches gRPC requests to the handlers of services and to built-in methods. */
 
 import type { Contract } from "#api/contracts/index";
 import { loadMessages } from "#core/messages/message";
@@ -29,10 +29,10 @@ import { findMethod } from "./method-names.ts";
 import { RESTATE_INGEST_PATH } from "./restate-ingest.ts";
 
 const ENCODINGS = ["identity", "gzip"];
-/** What clients and load balancers expect of a path without a method. */
+/** The gRPC status that clients and load balancers expect for an unknown method. */
 const UNIMPLEMENTED = 12;
 
-/** Answers a call over gRPC, by a built-in method or a handler; refusals end with a status. */
+/** Handles a gRPC call with a built-in method or a handler. A refusal becomes a gRPC status. */
 export async function answerGrpc(
   call: GrpcCall,
   builtIn: BuiltInMethod | undefined,
@@ -65,14 +65,15 @@ function withLatestRegistry<T>(call: GrpcCall, find: () => T | Promise<T>): T | 
   }
 }
 
-/** Probes do without protobufjs. */
+/** Loads protobufjs, except for health checks, which do not need it. */
 async function loadFor({ segments }: IngressRequest): Promise<void> {
   if (segments[0] !== HEALTH_SERVICE) await loadMessages();
 }
 
 /**
- * Answers a message. What is called is known before the body is read: a stream that is refused may
- * never end, and load balancers ask for a method that does not exist without a message.
+ * Handles the message of a unary call. The method is resolved before the body is read, because a
+ * refused stream may never end, and load balancers call a nonexistent method without sending a
+ * message.
  */
 type UnaryMethod = (received: Uint8Array) => UnaryAnswer | Promise<UnaryAnswer>;
 
@@ -82,7 +83,7 @@ function findUnary(
 ): UnaryMethod {
   const { request, environment } = call;
   if (builtIn !== undefined) {
-    // Its message may name a handler.
+    // The message may name a handler that is missing from this node's copy of the registry.
     return (received) =>
       withLatestRegistry(call, () => builtIn.answer({ request, received, environment }));
   }
@@ -114,7 +115,7 @@ function bodyFactsOf({ request, environment }: GrpcCall): BodyFacts {
   return { encoding, bytesMax: isRead ? Math.min(most, READ_BYTES_MAX) : most };
 }
 
-/** @throws what is no refusal, and therefore a fault of ours */
+/** @throws any error that is not an `IngressError`, since that is a server bug */
 function refuse({ request, format }: GrpcCall, error: unknown): IngressResponse {
   if (!(error instanceof IngressError)) throw error;
   const isPathUnknown =
@@ -126,7 +127,7 @@ function refuse({ request, format }: GrpcCall, error: unknown): IngressResponse 
   });
 }
 
-/** Ends a call that was refused with a status. */
+/** Builds the gRPC response that reports a refusal as a status. */
 export function refusalOf(
   format: GrpcFormat,
   error: IngressError,
@@ -141,18 +142,18 @@ export function refusalOf(
   return grpcResponse(format, { headers, message: undefined, trailers });
 }
 
-/** Tells a client which compressions there are if it uses another. */
+/** Lists the supported compressions if the client uses an unsupported one. */
 function encodingHeaders({ exchange }: IngressRequest): readonly string[] {
   const encoding = findHeader(exchange.headers, "grpc-encoding") ?? "identity";
   return ENCODINGS.includes(encoding) ? [] : ["grpc-accept-encoding", ENCODINGS.join(",")];
 }
 
-/** @throws IngressError also as a rejection, if the client cannot be understood */
+/** @throws IngressError as a rejection, if the request cannot be read */
 async function openStream(call: GrpcCall, method: StreamingMethod): Promise<StreamedResponse> {
   const { request, format, environment } = call;
   await loadFor(request);
   const facts = { ...bodyFactsOf(call), budget: environment.bodies };
-  // Browsers say all before they listen.
+  // gRPC-Web clients send the whole request before they read the response.
   const parts = format.isWeb
     ? inOnePart(bytesOf(format, await withBody(request, (body) => body)))
     : request.exchange.readParts();
@@ -162,7 +163,7 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
     const { pass, operation } = request;
     const { authorizer } = environment;
     if (pass === undefined || authorizer === undefined) return method(call, read, signal);
-    // Each record is a call.
+    // Each ingested record counts as one call against the token's rate.
     const paced: typeof read = (onTooLarge) =>
       authorizer.pace(read(onTooLarge), pass.identity, signal);
     return pass.watch(method(call, operation === INGRESS_OPERATIONS.ingest ? paced : read, signal));

@@ -17,21 +17,25 @@ import type { Method } from "./method.ts";
 import type { Reflection } from "./reflection.ts";
 import { ingestAsRestate, RESTATE_INGEST_PATH } from "./restate-ingest.ts";
 
-/** A call over gRPC on its way through its method. */
+/** The request, wire format and environment of one gRPC call. */
 export interface GrpcCall {
   readonly request: IngressRequest;
   readonly format: GrpcFormat;
   readonly environment: RouteEnvironment;
 }
 
-/** A method whose requests and answers are streams; it begins to read when it likes. */
+/**
+ * A method whose requests and responses are streams. It calls `read` when it is ready for requests.
+ */
 export type StreamingMethod = (
   call: GrpcCall,
   read: (onTooLarge?: OnTooLarge) => AsyncGenerator<Uint8Array>,
   signal: AbortSignal,
 ) => AsyncIterable<Uint8Array>;
 
-/** A method: it answers one message, or a stream. */
+/**
+ * A built-in method, either unary or streaming, with the operation that it needs permission for.
+ */
 export type BuiltInMethod = { readonly operation: Operation } & (
   | { readonly answer: Method }
   | { readonly stream: StreamingMethod }
@@ -42,7 +46,7 @@ const REFLECTION_SERVICES = [
   "grpc.reflection.v1alpha.ServerReflection",
 ];
 
-/** Services whose methods are built in, as health checks and reflection name them. */
+/** The built-in services, by the names that health checks and reflection use. */
 export const BUILT_IN_SERVICES: readonly string[] = [
   INGRESS_SERVICE,
   HEALTH_SERVICE,
@@ -109,7 +113,7 @@ export const BUILT_IN_METHODS: ReadonlyMap<string, BuiltInMethod> = new Map<stri
 
 const reflections = new WeakMap<RouteEnvironment, Reflection>();
 
-/** Few ask, so that what describes the services is loaded with the first question. */
+/** Few clients use reflection, so its module is loaded with the first request. */
 async function* reflect(
   { environment }: GrpcCall,
   read: () => AsyncGenerator<Uint8Array>,

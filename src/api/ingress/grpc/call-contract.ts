@@ -23,13 +23,17 @@ import { failureTrailers, okTrailers, refusalTrailers } from "./grpc-status.ts";
 import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
 import { inputFormOf, outputFormOf } from "./payload-form.ts";
 
-/** A method with the handler that it stands for. */
+/** A method of a contract, and the handler that it maps to. */
 export interface ContractCall {
   readonly method: ContractMethod;
   readonly entry: HandlerEntry;
 }
 
-/** Finds what a path names, before its message is read. @throws IngressError */
+/**
+ * Resolves a path to a method and its handler, before the message is read.
+ *
+ * @throws IngressError
+ */
 export function findContractCall(
   contract: Contract,
   { path, segments }: IngressRequest,
@@ -53,7 +57,10 @@ export function findContractCall(
   return { method, entry };
 }
 
-/** By service, which is another object after each change of its handlers. */
+/**
+ * Cache of the handler of each method. It is keyed by `ServiceEntry`, which is replaced whenever
+ * the service's handlers change.
+ */
 const found = new WeakMap<ServiceEntry, Map<string, HandlerEntry>>();
 
 function handlerOf(
@@ -71,7 +78,11 @@ function handlerOf(
   return entry;
 }
 
-/** Calls the handler with a message that is already unpacked. @throws IngressError */
+/**
+ * Calls the handler with a message that is already unframed and decompressed.
+ *
+ * @throws IngressError
+ */
 export async function callContract(
   { method, entry }: ContractCall,
   { request, received, format, environment }: ReceivedCall,
@@ -109,7 +120,10 @@ function readRequest(
   }
 }
 
-/** Handlers without input get none; a message that can say nothing is none, if none will do. */
+/**
+ * Returns false if the handler takes no input, or if the message has no fields and the handler's
+ * input is optional.
+ */
 function isInputNeeded({ hasInput }: ContractMethod, { resolved }: HandlerEntry): boolean {
   return resolved.inputRules.some(
     (rule) => rule.kind === "content-type" && (hasInput || rule.bodyRequired),

@@ -1,4 +1,4 @@
-/** Messages that name a handler and what it is called with. */
+/** The messages that name a handler and carry its input. */
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
@@ -7,12 +7,12 @@ import type { HandlerCall } from "./invoke-handler.ts";
 import { decodeToJson } from "./json-value.ts";
 import { findNamed } from "./method-names.ts";
 
-/** Fields that a client may leave out. */
+/** Makes every field optional, since a client may leave out any field. */
 export type Maybe<T> = { readonly [K in keyof T]?: T[K] | undefined };
 
 export type Target = Maybe<{ service: string; handler: string; key: string; scope: string }>;
 
-/** JSON as a message that is not unpacked yet, or bytes. */
+/** A payload: either JSON as an encoded `google.protobuf.Value`, or raw bytes. */
 export type Payload = Maybe<{ json: Uint8Array; data: Uint8Array }>;
 
 export type Call = Maybe<{
@@ -23,7 +23,7 @@ export type Call = Maybe<{
 }>;
 
 /**
- * Reads a call from its message, and from the metadata what the message leaves out.
+ * Reads a call from its message, and takes missing fields from the gRPC metadata.
  *
  * @throws IngressError if there is no such handler, or the input cannot be read
  */
@@ -34,7 +34,7 @@ export function understand(
 ): Omit<HandlerCall, "wayIn" | "isSend" | "delay"> {
   const { service = "", handler = "", key, scope = metadata.scope } = target ?? {};
   const entry = findNamed(handlers, service, handler);
-  // An interceptor sets metadata for all calls, also for those that cannot take it.
+  // Ignore metadata that does not apply, since a client's interceptor sets it on all calls.
   const isRun = entry.plainTarget.handlerType === "workflow";
   const idempotencyKey = own.idempotencyKey ?? (isRun ? undefined : metadata.idempotencyKey);
   const limitKey = own.limitKey ?? (scope === undefined ? undefined : metadata.limitKey);

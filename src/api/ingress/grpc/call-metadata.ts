@@ -1,19 +1,22 @@
-/** The metadata that says how to call a handler. */
+/** Names of the gRPC metadata entries that control a call. */
 import { findAsciiHeader } from "#runtime/submit/header-fields";
 
 export const METADATA = {
   key: "stet-key",
-  /** For keys that are not ASCII: gRPC sends it as base64. */
+  /** For keys that are not ASCII. gRPC sends `-bin` entries as base64. */
   binaryKey: "stet-key-bin",
   scope: "stet-scope",
   limitKey: "stet-limit-key",
-  /** Any value but false. */
+  /** Any value except "false" makes the call a send. */
   send: "stet-send",
   delay: "stet-delay",
   idempotencyKey: "idempotency-key",
 } as const;
 
-/** Also the methods of `Ingress` obey these, where their message leaves them out. */
+/**
+ * Metadata that the methods of the `Ingress` service use too, for fields that their message leaves
+ * out.
+ */
 export interface CallMetadata {
   readonly scope: string | undefined;
   readonly limitKey: string | undefined;

@@ -19,7 +19,7 @@ import {
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** A call with its message, which is already unpacked. */
+/** A call with its message, which is already unframed and decompressed. */
 export interface ReceivedCall {
   readonly request: IngressRequest;
   readonly received: Uint8Array;
@@ -42,7 +42,11 @@ export async function callMethod(
   return answerOf(reply, { format, form: outputFormOf(entry) });
 }
 
-/** What the metadata says of a call. @throws IngressError if it is not readable */
+/**
+ * Reads the options of a call from its gRPC metadata.
+ *
+ * @throws IngressError if a value is malformed
+ */
 export function readMetadata(
   headers: readonly string[],
 ): Omit<HandlerCall, "wayIn" | "entry" | "payload"> {

@@ -1,8 +1,8 @@
-/** Files that describe services and messages, as reflection sends them (`descriptor.proto`). */
+/** Builds the file descriptors (`descriptor.proto`) that gRPC reflection sends. */
 import descriptor from "protobufjs/google/protobuf/descriptor.json" with { type: "json" };
 import { messagesOf } from "#core/messages/proto-codec";
 
-/** What `pbjs -t json` makes of a `.proto` file, as far as it is used here. */
+/** The output of `pbjs -t json` for a `.proto` file, limited to the parts used here. */
 export interface ProtoNamespace {
   readonly nested?: Readonly<Record<string, ProtoNode>>;
 }
@@ -46,10 +46,10 @@ const LABEL_REPEATED = 3;
 
 const fileMessage = messagesOf(descriptor)<Descriptor>("google.protobuf.FileDescriptorProto");
 
-/** A message of `descriptor.proto` by its fields. */
+/** A message of `descriptor.proto`, as a plain object. */
 type Descriptor = { readonly [name: string]: unknown };
 
-/** A file and what it declares. */
+/** An encoded file descriptor, and the symbols that it declares. */
 export interface DescribedFile {
   readonly name: string;
   /** A serialized `FileDescriptorProto`. */
@@ -65,7 +65,7 @@ export interface FileSource {
   readonly declarations: Readonly<Record<string, ProtoNode>>;
 }
 
-/** The declarations of a package in the JSON of a file. */
+/** Returns the declarations of a package from the JSON form of a file. */
 export function declarationsOf(root: ProtoNamespace, name: string): FileSource["declarations"] {
   let at = root;
   for (const part of name.split(".")) at = at.nested?.[part] ?? {};
@@ -133,7 +133,8 @@ function describeMessage([name, node]: NamedNode, outer: Scope): Descriptor {
   const isMadeUp = ([, { oneof }]: readonly [string, { readonly oneof: readonly string[] }]) =>
     oneof.some((member) => isOptional(node.fields?.[member]));
   const all = Object.entries(node.oneofs ?? {});
-  // Clients in Go refuse a file in which one that is made up stands before another.
+  // Synthetic oneofs (for optional fields) go last. Go clients refuse a file in which one precedes
+  // a real oneof.
   const oneofs = [...all.filter((each) => !isMadeUp(each)), ...all.filter(isMadeUp)];
   const nested = Object.entries(node.nested ?? {});
   const entries = fields.filter(([, { keyType }]) => keyType !== undefined);
@@ -172,7 +173,7 @@ function describeField(name: string, field: ProtoField, scope: Scope): Descripto
   return { ...shape, type: isEnum ? TYPE_ENUM : TYPE_MESSAGE, typeName };
 }
 
-/** A map is a list of entries, each a message. */
+/** Describes the entry message of a map, which protobuf encodes as a list of entries. */
 function describeEntry([name, map]: readonly [string, ProtoField], scope: Scope): Descriptor {
   const key = { type: map.keyType ?? "string", id: 1 };
   const value = { type: map.type, id: 2 };

@@ -1,4 +1,4 @@
-/** Handlers that no node can reach: who of them may dial in, and under which name. */
+/** Authenticates and identifies handlers that dial in because no node can reach them. */
 import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
@@ -10,7 +10,7 @@ export const DIAL_IN_SERVICE = "stet.deployment.v1.DialIn";
 
 const PATHS = `/${DIAL_IN_SERVICE}/`;
 
-/** Whether a request comes from handlers that dial in, or want to. */
+/** Returns whether a request path belongs to the service for handlers that dial in. */
 export function isOfDialIns(target: string): boolean {
   return target.startsWith(PATHS);
 }
@@ -21,7 +21,11 @@ interface DialInCall {
   readonly environment: RouteEnvironment;
 }
 
-/** The service that accepts the process. @throws IngressError if it may not dial in */
+/**
+ * Checks that the client may dial in, and returns the service that accepts it.
+ *
+ * @throws IngressError if it may not dial in
+ */
 export function dialInsOf({ request, format, environment }: DialInCall): DialInService {
   const { headers, connection } = request.exchange;
   const { dialIns } = environment;
@@ -29,7 +33,7 @@ export function dialInsOf({ request, format, environment }: DialInCall): DialInS
     throw new IngressError("FEATURE_DISABLED", "handlers may not dial in; see docs/connect.md");
   }
   if (format.isWeb) throw new IngressError("NOT_SUPPORTED", "handlers dial in with gRPC itself");
-  // Else a page in a browser beside a node could take its calls.
+  // Otherwise a web page in a browser near a node could dial in and receive calls.
   if (findHeader(headers, "origin") !== undefined) {
     throw new IngressError("UNAUTHENTICATED", "browsers may not dial in");
   }
@@ -52,7 +56,7 @@ export function factsOf({ exchange }: IngressRequest): {
   throw invalidArgument(`'${name}' is no name: ${DIAL_IN_NAME_RULE}`);
 }
 
-/** Which piece of an answer comes, and of which stream. */
+/** Reads from the headers which piece of a response this request carries, and for which stream. */
 export function pieceFactsOf({ exchange }: IngressRequest): {
   readonly stream: string;
   readonly number: number;
@@ -61,7 +65,10 @@ export function pieceFactsOf({ exchange }: IngressRequest): {
   return { stream, number: Number(findHeader(exchange.headers, "stet-piece")) };
 }
 
-/** Behind a load balancer they cannot know which node they have reached, nor what it can do. */
+/**
+ * Returns headers with this node's id and capabilities, which a handler behind a load balancer
+ * cannot otherwise learn.
+ */
 export function dialInHeaders({ request, environment }: DialInCall): readonly string[] {
   const isDialIn = request.segments[0] === DIAL_IN_SERVICE;
   const nodeId = environment.dialIns?.nodeId;

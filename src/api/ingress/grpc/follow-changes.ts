@@ -71,7 +71,7 @@ export async function* followChanges(
   } finally {
     ended.abort();
   }
-  // The client goes on at another node.
+  // The node is stopping, so the client resumes on another node.
   if (!client.aborted) throw shuttingDown();
 }
 
@@ -86,7 +86,8 @@ async function recordReader<T>(
     operation: INGRESS_OPERATIONS.follow_changes,
     identity: identity ?? ({ name: "anyone", proof: "open", roles: [] } as const),
     address: request.exchange.connection.remoteAddress,
-    // Strangers could cause entries without a bound, with other names each time.
+    // Omit the details for anonymous readers, who could otherwise create unlimited entries by
+    // varying the names.
     ...(identity && printFacts(feedFacts(cursor, services))),
   };
   return await feedAudit.record(event, open, (outcome) => {

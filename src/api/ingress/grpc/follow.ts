@@ -1,4 +1,4 @@
-/** The stream of those who follow an invocation. */
+/** The gRPC method `Follow`, which streams the progress of one invocation. */
 
 import { COMMAND_TYPES, type InvocationId, type InvocationResult } from "#core/model/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
@@ -30,13 +30,13 @@ interface FollowEvent {
 }
 const eventMessage = ingressMessage<FollowEvent>("FollowEvent");
 
-/** Mark of a cursor behind the last event. */
+/** Marks a cursor that is past the last event. */
 const OVER = "over";
 const CURSOR = /^(\d{1,15})\.(\d{1,15})\.([a-z]+(?:-[a-z0-9]+)*)?$/;
 
 /**
- * Tells what an invocation does until it has ended: steps in the order of its journal, its status
- * whenever that is another one.
+ * Streams an invocation's events until it ends: its steps in journal order, and its status whenever
+ * that changes.
  *
  * @throws IngressError
  */
@@ -58,13 +58,13 @@ export async function* follow(
   } catch (error) {
     if (!signal.aborted) throw error;
   }
-  // The client goes on at another node.
+  // The node is stopping, so the client resumes on another node.
   if (!events.isOver && stopping.aborted) throw shuttingDown();
 }
 
 const NOTHING_KNOWN: KnownProgress = { incarnation: undefined, entryCount: 0, mark: undefined };
 
-/** @throws IngressError if no node can have given out such a cursor */
+/** @throws IngressError if the cursor is malformed */
 function parseCursor(text: string): KnownProgress {
   const [, incarnation, entryCount, mark] = CURSOR.exec(text) ?? [];
   if (incarnation === undefined) {
@@ -78,13 +78,13 @@ function encodeEvent(known: KnownProgress, event: Partial<FollowEvent>): Uint8Ar
   return eventMessage.encode({ cursor: `${incarnation}.${entryCount}.${mark}`, ...event });
 }
 
-/** Prints what is heard of an invocation as messages. */
+/** Converts the updates of an invocation into `FollowEvent` messages. */
 class FollowMessages {
   readonly #id: InvocationId;
   readonly #partitions: PartitionClient;
   readonly #follower: InvocationFollower;
   #lastType: number | undefined;
-  /** Waits for a result that the partition does not keep. */
+  /** A pending attach, for a result that the partition will not retain. */
   #result: Promise<InvocationResult | undefined> | undefined;
   isOver = false;
 
@@ -94,7 +94,7 @@ class FollowMessages {
     this.#follower = new InvocationFollower(partitions, id, known);
   }
 
-  /** Waits for news, and tells them. */
+  /** Waits for the next update, and yields its events. */
   async *next(signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const news = await this.#follower
       .next(signal)
@@ -131,7 +131,9 @@ class FollowMessages {
     return encodeEvent(known, { end: { ...told, output, stepsAreLost } });
   }
 
-  /** Has the result sent here, since it is forgotten with the end of the invocation. */
+  /**
+   * Attaches to the invocation to receive its result, which is discarded when the invocation ends.
+   */
   async #attach(signal: AbortSignal): Promise<InvocationResult | undefined> {
     const request = { kind: "attach-invocation", invocationId: this.#id } as const;
     try {
@@ -142,7 +144,7 @@ class FollowMessages {
     }
   }
 
-  /** @throws IngressError if it is lost, or never was */
+  /** @throws IngressError if the result is lost, or the invocation never existed */
   async #unkeptResult(): Promise<InvocationResult> {
     const result = await this.#result;
     if (result !== undefined) return result;

@@ -1,11 +1,11 @@
-/** The forms of gRPC that clients speak: over HTTP/2, and gRPC-Web for browsers. */
+/** The wire formats of gRPC: native gRPC over HTTP/2, and gRPC-Web for browsers. */
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import { frameOf, trailersFrame } from "./message-frame.ts";
 
-/** What a content type of gRPC says. */
+/** The wire format that a gRPC content type selects. */
 export interface GrpcFormat {
   readonly contentType: string;
-  /** Trailers are the end of the body. */
+  /** True for gRPC-Web, which sends the trailers at the end of the body. */
   readonly isWeb: boolean;
   /** The whole body is base64. */
   readonly isText: boolean;
@@ -17,7 +17,7 @@ const CONTENT_TYPE = /^application\/grpc(-web)?(-text)?(?:\+(proto|json))?(?:;.*
 const formats = new Map<string, GrpcFormat>();
 const FORMATS_MAX = 64;
 
-/** Reads a content type; undefined if it is none of gRPC. */
+/** Parses a content type. Returns undefined if it is not a gRPC content type. */
 export function grpcFormatOf(contentType: string | undefined): GrpcFormat | undefined {
   if (contentType?.startsWith("application/grpc") !== true) return undefined;
   const known = formats.get(contentType);
@@ -35,7 +35,7 @@ export function grpcFormatOf(contentType: string | undefined): GrpcFormat | unde
   return format;
 }
 
-/** The answer to a unary call; without a message if it failed. */
+/** The response to a unary call. It has no message if the call failed. */
 export interface UnaryAnswer {
   /** Names in lower case, alternating with values. */
   readonly headers: readonly string[];
@@ -51,7 +51,7 @@ export function grpcResponse(format: GrpcFormat, answer: UnaryAnswer): IngressRe
   return { status: 200, headers, body: format.isText ? textOf(whole) : whole };
 }
 
-/** Bytes as clients get them that can read only text. */
+/** Encodes bytes as base64, for gRPC-Web clients that can read only text. */
 export function textOf(bytes: Uint8Array): Uint8Array {
   return Buffer.from(Buffer.from(bytes).toString("base64"), "latin1");
 }

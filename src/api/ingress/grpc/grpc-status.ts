@@ -1,4 +1,4 @@
-/** How a call over gRPC ends: status, message, and details that programs can read. */
+/** Builds the trailers that end a gRPC call: status, message and machine-readable details. */
 import { encodeLone } from "#base/lone-codec";
 import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
 import { ERRORS, type ErrorCode, grpcStatusOf } from "#core/errors/index";
@@ -8,7 +8,7 @@ import { findHeader } from "#runtime/submit/header-fields";
 
 const OK: readonly string[] = ["grpc-status", "0"];
 const UNKNOWN = 2;
-/** HTTP statuses, which handlers give their failures, as statuses of gRPC. */
+/** Maps the HTTP statuses of handlers' failures to gRPC statuses. */
 const STATUS_OF_CODE: ReadonlyMap<number, number> = new Map([
   [400, 3],
   [401, 16],
@@ -27,16 +27,22 @@ const STATUS_OF_CODE: ReadonlyMap<number, number> = new Map([
 ]);
 const DOMAIN = "stet";
 /**
- * Clients in Java take trailers of 8 KiB, and may end the connection with all its calls after
- * larger ones; those in Python refuse some from 8 KiB on. Proxies may add the rest.
+ * Java clients accept 8 KiB of trailers, and may close the connection with all its calls after
+ * larger ones. Python clients refuse some trailers from 8 KiB on. The margin is for trailers that
+ * proxies add.
  */
 const TRAILERS_BYTES_MAX = 7_680;
-/** What surrounds the details, and what clients count for each trailer: 32 bytes and its name. */
+/**
+ * Fixed overhead: the encoding around the details, plus the name and 32 bytes that clients count
+ * for each trailer.
+ */
 const ENVELOPE_BYTES = 352;
-/** What an entry of the metadata takes beside its key and value. */
+/** Overhead of a metadata entry, in addition to its key and value. */
 const ENTRY_BYTES = 16;
 const MESSAGE_CHARACTERS_MAX = 2_048;
-/** Of the message as it is sent: a character of Japanese takes 9 bytes. */
+/**
+ * Maximum size of the message after percent-encoding, in which a Japanese character takes 9 bytes.
+ */
 const ENCODED_MESSAGE_BYTES_MAX = 3_072;
 
 interface ErrorInfo {
@@ -69,17 +75,17 @@ const statusCodec = message<{ code: number; message: string; details: readonly D
   details: repeated(3, message<Detail>({ typeUrl: field(1, string), value: field(2, bytes) })),
 });
 
-/** Trailers of a call that ended well. */
+/** Returns the trailers of a successful call. */
 export function okTrailers(): readonly string[] {
   return OK;
 }
 
 interface RefusalOptions {
-  /** Of the invocation, if there is one all the same. */
+  /** Id of the invocation, if one exists despite the error. */
   readonly id?: InvocationId;
-  /** Instead of the usual one of the error. */
+  /** Overrides the error's usual gRPC status. */
   readonly status?: number | undefined;
-  /** Those of the refusal; `retry-after` among them also becomes a `RetryInfo`. */
+  /** Headers of the refusal. A `retry-after` header also becomes a `RetryInfo`. */
   readonly headers?: readonly string[];
 }
 
@@ -139,7 +145,10 @@ function detailOf(type: string, value: Uint8Array): Detail {
   return { typeUrl: `type.googleapis.com/google.rpc.${type}`, value };
 }
 
-/** Leaves out whole entries: half a value could be taken for another. */
+/**
+ * Returns the metadata entries that fit. Entries are dropped whole, since a truncated value could
+ * be mistaken for another value.
+ */
 function entriesWithin(bytesMax: number, metadata: ErrorInfo["metadata"]): ErrorInfo["metadata"] {
   let roomBytes = bytesMax;
   return metadata.filter(([key, value]) => {
@@ -150,11 +159,14 @@ function entriesWithin(bytesMax: number, metadata: ErrorInfo["metadata"]): Error
   });
 }
 
-/** Printable ASCII without the percent sign; a space at an end would get lost on the way. */
+/**
+ * Matches a message that needs no encoding: printable ASCII without "%", and without a leading or
+ * trailing space, which would be lost in transit.
+ */
 const PLAIN_MESSAGE = /^(?! )[\x20-\x24\x26-\x7e]*(?<! )$/;
 const PLAIN_CHARACTER = /^[\x20-\x24\x26-\x7e]$/;
 
-/** Cuts a text between two characters, and percent-encodes what is not plain. */
+/** Truncates a message at a character boundary, and percent-encodes it where needed. */
 function shortenMessage(text: string): { readonly message: string; readonly encoded: string } {
   const beginning = text.slice(0, MESSAGE_CHARACTERS_MAX);
   if (PLAIN_MESSAGE.test(beginning)) return { message: beginning, encoded: beginning };

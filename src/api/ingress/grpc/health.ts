@@ -1,4 +1,4 @@
-/** `grpc.health.v1.Health`, which load balancers and probes ask. */
+/** Implements `grpc.health.v1.Health` for load balancers and probes. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { decodeLone, encodeLone } from "#base/lone-codec";
 import { field, message, optional, string, uint } from "#base/wire-codec";
@@ -13,7 +13,7 @@ export const HEALTH_SERVICE = "grpc.health.v1.Health";
 const SERVING = 1;
 const NOT_SERVING = 2;
 const SERVICE_UNKNOWN = 3;
-/** How often a watched service is looked up, in milliseconds. */
+/** Interval at which a watched service is looked up. */
 const WATCH_MS = 1_000;
 
 const requestCodec = message<{ service: string | undefined }>({
@@ -22,7 +22,7 @@ const requestCodec = message<{ service: string | undefined }>({
 const responseCodec = message<{ status: number }>({ status: field(1, uint) });
 
 /**
- * Answers a check: a node that answers serves, unless it is about to stop.
+ * Handles a health check. The status is SERVING unless the node is about to stop.
  *
  * @throws IngressError for an unknown service
  */
@@ -32,7 +32,11 @@ export function checkHealth(received: Uint8Array, { stopping, ...known }: Watche
   return encodeLone(responseCodec, { status: stopping.aborted ? NOT_SERVING : SERVING });
 }
 
-/** Says how a service fares, now and whenever that changes. @throws IngressError */
+/**
+ * Streams the health of a service: its current status, and then every change.
+ *
+ * @throws IngressError
+ */
 export async function* watchHealth(
   messages: AsyncIterator<Uint8Array>,
   { stopping, ...known }: Watched,
@@ -47,19 +51,19 @@ export async function* watchHealth(
     const status = isKnown(service, known) ? SERVING : SERVICE_UNKNOWN;
     if (status !== told) yield encodeLone(responseCodec, { status });
     told = status;
-    // It ends early without harm.
+    // An abort only ends the sleep early, so ignore its error.
     await sleep(WATCH_MS, undefined, { signal: isOver }).catch(() => {});
   }
   yield encodeLone(responseCodec, { status: NOT_SERVING });
   throw shuttingDown();
 }
 
-/** Services that a client may ask about. */
+/** The services whose health a client can check. */
 interface Known extends Pick<RouteEnvironment, "handlers" | "contracts"> {
   readonly builtIn: readonly string[];
 }
 
-/** What a watch looks at. */
+/** The known services, and the signal that the node is stopping. */
 interface Watched extends Known, Pick<RouteEnvironment, "stopping"> {}
 
 function isKnown(service: string, { handlers, contracts, builtIn }: Known): boolean {

@@ -1,4 +1,4 @@
-/** The stream of a producer: records in, what has become of them out. */
+/** The gRPC method `Ingest`: a producer streams records in, and receives their progress. */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { type RecordProgress, RecordStream } from "#runtime/calls/record-stream";
 import {
@@ -18,7 +18,11 @@ type Record = Maybe<{ offset: number; call: Call }>;
 const requestMessage = ingressMessage<{ producer: string; record: Record }>("IngestRequest");
 const progressMessage = ingressMessage<RecordProgress<RefusedRecord>>("IngestResponse");
 
-/** Takes records, and tells what has become of them. @throws IngressError */
+/**
+ * Accepts records, and streams back their progress.
+ *
+ * @throws IngressError
+ */
 export async function* ingest(
   read: (onTooLarge: OnTooLarge) => AsyncGenerator<Uint8Array>,
   source: RecordSource,
@@ -30,7 +34,7 @@ export async function* ingest(
   }
 }
 
-/** Reads what a producer sends. */
+/** Reads the messages of a producer, and adds their records to the stream. */
 class RecordReader {
   readonly #stream: RecordStream<RefusedRecord>;
   readonly #source: RecordSource;
@@ -69,11 +73,11 @@ class RecordReader {
     this.#lastOffset = offset;
     const { request, environment } = this.#source;
     const refused = await this.#intake.take({ producer, offset }, () => {
-      // One key for all records would make them one call.
+      // Ignore an idempotency key in the metadata, which would merge all records into one call.
       const metadata = { ...readCallMetadata(request.exchange.headers), idempotencyKey: undefined };
       const understood = understand(call, metadata, environment);
       const isRun = understood.entry.plainTarget.handlerType === "workflow";
-      // Many clients send an empty text for one that is not set.
+      // Many clients send an empty string for a field that is not set.
       const given = understood.idempotencyKey || undefined;
       const idempotencyKey = given ?? (isRun ? undefined : `${producer}/${offset}`);
       return { ...understood, wayIn: "ingest", idempotencyKey, isSend: true, delay: undefined };
@@ -81,7 +85,10 @@ class RecordReader {
     if (refused !== undefined) await this.#stream.refuse(offset, refused);
   }
 
-  /** Such a record costs no other one its place. */
+  /**
+   * Refuses only the oversized record, so that the stream continues. If the record's offset cannot
+   * be determined, the stream fails.
+   */
   async #refuseTooLarge(beginning: Uint8Array): Promise<void> {
     const { requestBytesMax: bytesMax } = this.#source.environment;
     const offset = offsetIn(beginning) ?? 0;
@@ -96,17 +103,19 @@ class RecordReader {
   }
 }
 
-/** @throws IngressError if it is no name */
+/** @throws IngressError if the producer's name is missing or empty */
 function named(producer: string | undefined): string {
   if (producer !== undefined && producer !== "") return producer;
   throw invalidArgument("the first request has to name the producer");
 }
 
-/** Tags of the fields before a record's call: all of `Record` begins with its offset. */
+/** Tags that precede a record's call on the wire. Every `Record` begins with its offset. */
 const RECORD_TAG = 0x12;
 const OFFSET_TAG = 0x08;
 
-/** The offset of a record of which there is only the beginning; undefined if it does not say. */
+/**
+ * Reads the offset from the first bytes of a record. Returns undefined if they do not contain it.
+ */
 function offsetIn(beginning: Uint8Array): number | undefined {
   const reader = new ByteReader(beginning);
   try {

@@ -21,7 +21,7 @@ export interface RecordSource {
   readonly environment: RouteEnvironment;
 }
 
-/** Checks the records of one stream, one after the other, and hands over the good ones. */
+/** Validates the records of one stream in order, and submits the valid records as calls. */
 export class RecordIntake {
   readonly #stream: Pick<RecordStream<unknown>, "add" | "drain">;
   readonly #source: RecordSource;
@@ -34,9 +34,10 @@ export class RecordIntake {
   }
 
   /**
-   * Resolves when the stream can take the next record: with the refusal of this one, if it has one.
+   * Processes one record, and resolves when the stream can take the next. Resolves with the refusal
+   * if the record is refused.
    *
-   * @throws what does not concern this record alone
+   * @throws any error that is not specific to this record
    */
   async take(
     { producer, offset }: { readonly producer: string; readonly offset: number },

@@ -1,19 +1,23 @@
-/** What clients send: anything that is no such message is refused. */
+/** Codecs for the messages that clients send. They refuse malformed messages. */
 import { WireFormatError } from "#base/byte-reader";
 import { type Message, messageOf } from "#core/messages/message";
 import { IngressError } from "#runtime/submit/ingress-error";
 
-/** A message of `stet.ingress.v1`. */
+/** Returns the codec of a message in `stet.ingress.v1`. */
 export function ingressMessage<T extends object>(name: string): Message<T> {
   return fromClients(messageOf<T>(`stet.ingress.v1.${name}`));
 }
 
-/** The same message, whose `decode` throws an IngressError. */
+/** Wraps a codec so that `decode` throws an `IngressError` for malformed input. */
 export function fromClients<T>({ encode, decode }: Message<T>): Message<T> {
   return { encode, decode: (source) => readSent(() => decode(source)) };
 }
 
-/** Reads what a client has sent. @throws IngressError if it is no such message */
+/**
+ * Runs a decoder on bytes from a client.
+ *
+ * @throws IngressError if the message is malformed
+ */
 export function readSent<T>(read: () => T): T {
   try {
     return read();

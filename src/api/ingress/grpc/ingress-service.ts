@@ -1,4 +1,7 @@
-/** `stet.ingress.v1.Ingress`: calls by name, and what can be done with earlier ones. */
+/**
+ * Implements `stet.ingress.v1.Ingress`: calling handlers by name, and operations on existing
+ * invocations.
+ */
 
 import type { Operation } from "#base/operation";
 import { parseAwakeableId } from "#core/model/index";
@@ -29,7 +32,7 @@ const completionMessage = ingressMessage<{ awakeableId: string; value: Payload; 
   "CompleteAwakeableRequest",
 );
 
-/** The methods with one answer, by name. */
+/** The unary methods, by name. */
 export const INGRESS_METHODS = {
   Call: {
     operation: INGRESS_OPERATIONS.call,
@@ -101,7 +104,7 @@ async function cancel(method: MethodRequest): Promise<UnaryAnswer> {
   const invocationId = idOf(invocationMessage.decode(method.received), method.request);
   const reply = await ask(method, { kind: "cancel-invocation", invocationId }, "complete");
   if (reply.kind === "not-found") throw unknownInvocation(invocationId);
-  // One that has ended meanwhile needs no end.
+  // Cancelling an invocation that has already ended succeeds too.
   return DONE;
 }
 

@@ -1,4 +1,4 @@
-/** A call over gRPC once it is known what is called, and with what. */
+/** A gRPC call whose handler and input have been resolved. */
 import type { Clock } from "#base/clock";
 import type { WayIn } from "#runtime/calls/ways-in";
 import {
@@ -18,22 +18,22 @@ import { inputTypeOf } from "./payload-form.ts";
 
 export interface HandlerCall extends CallAddress {
   readonly wayIn: WayIn;
-  /** Where the caller names it, for people. */
+  /** Describes where the client passes the key, for error messages. */
   readonly keyPlace: string;
   readonly limitKey: string | undefined;
-  /** The answer only says that the call is accepted; so it is with a delay. */
+  /** If true, the response only acknowledges the call. A delay has the same effect. */
   readonly isSend: boolean;
-  /** How long to wait before the handler runs. */
+  /** Time to wait before the handler runs. */
   readonly delay: string | undefined;
-  /** When it runs, instead of a delay. */
+  /** Time at which the handler runs, as an alternative to `delay`. */
   readonly time?: string | undefined;
   readonly payload: Uint8Array;
 }
 
-/** Belongs to the transport, and is nothing that a handler should see. */
+/** Matches transport headers, which are not passed to handlers. */
 const TRANSPORT_HEADER = /^(content-type|content-length|te|grpc-.*|stet-(?!priority$).*)$/;
 
-/** @throws IngressError also as a rejection, if the call is refused */
+/** @throws IngressError as a rejection, if the call is refused */
 export async function invokeHandler(
   request: IngressRequest,
   call: HandlerCall,
@@ -73,12 +73,17 @@ export function contentOf(
     startMs: () => startMs,
     traceParent: findTraceParent(headers),
     clientAddress: request.exchange.connection.remoteAddress,
-    // Many sends may come over one exchange, and are answered soon.
+    // Only calls are tied to the exchange. One exchange may carry many sends, and those are
+    // answered quickly.
     caller: mode === "call" ? request.exchange : undefined,
   };
 }
 
-/** When the handler is to run; undefined: at once. @throws IngressError */
+/**
+ * Returns when the handler should start, or undefined to start it immediately.
+ *
+ * @throws IngressError
+ */
 function startOf({ delay, time }: HandlerCall, clock: Clock): number | undefined {
   if (delay !== undefined && time !== undefined) {
     throw invalidArgument("give a delay or a time, and not both");

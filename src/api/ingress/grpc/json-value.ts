@@ -1,9 +1,9 @@
-/** JSON as the message `google.protobuf.Value`, both ways. */
+/** Converts between JSON and the message `google.protobuf.Value`. */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { decodeText } from "#base/decode-text";
 
-/** Nesting that protobuf's own readers take by default. */
+/** Maximum nesting depth, which is the default of protobuf's own parsers. */
 const DEPTH_MAX = 100;
 
 /** Tags of `Value`: field number and wire type. */
@@ -13,7 +13,10 @@ const STRING = tag(3, 2);
 const BOOL = tag(4, 0);
 const STRUCT = tag(5, 2);
 const LIST = tag(6, 2);
-/** The first field of `Struct` and `ListValue`, and both of an entry of the former. */
+/**
+ * Tags of the first field of `Struct` and `ListValue`, and of the key and value of a `Struct`
+ * entry.
+ */
 const ITEM = tag(1, 2);
 const ENTRY_KEY = tag(1, 2);
 const ENTRY_VALUE = tag(2, 2);
@@ -27,9 +30,10 @@ const double = new Uint8Array(8);
 const doubleView = new DataView(double.buffer);
 
 /**
- * The value of a JSON text; nothing at all is null.
+ * Encodes a JSON text as a `Value`. Empty input becomes null.
  *
- * @throws SyntaxError if it is no JSON, WireFormatError if no client could read it
+ * @throws SyntaxError if the text is not JSON
+ * @throws WireFormatError if it is nested too deeply for clients to read
  */
 export function encodeJson(json: Uint8Array): Uint8Array {
   const value: unknown = json.length === 0 ? null : JSON.parse(decodeText(json));
@@ -88,9 +92,9 @@ function writeNested(fieldTag: number, write: () => void): void {
 }
 
 /**
- * The JSON text of a value; a message without one is no text at all.
+ * Decodes a `Value` to JSON text. An empty message gives an empty string.
  *
- * @throws WireFormatError if it is no such message, or has no form in JSON
+ * @throws WireFormatError if the message is malformed, or cannot be expressed in JSON
  */
 export function decodeToJson(message: Uint8Array): string {
   return message.length === 0 ? "" : readValue(message, 0);

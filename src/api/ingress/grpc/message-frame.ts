@@ -1,4 +1,4 @@
-/** How gRPC cuts bodies into messages: a flag, a length, the message. */
+/** gRPC framing: each message in a body is preceded by a flag byte and its length. */
 import { promisify } from "node:util";
 import { constants, gunzip, gunzipSync } from "node:zlib";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
@@ -7,24 +7,24 @@ import { IngressError } from "#runtime/submit/ingress-error";
 /** Bytes in front of each message. */
 export const PREFIX_BYTES = 5;
 const COMPRESSED = 1;
-/** What is looked at of a message that is too large. */
+/** Bytes that are read from the start of an oversized message. */
 export const BEGINNING_BYTES = 1_024;
-/** A frame of gRPC-Web that holds trailers. */
+/** Flag of a gRPC-Web frame that holds trailers. */
 const TRAILERS = 0x80;
 const gunzipAsync = promisify(gunzip);
 
-/** What is known of a body beside its bytes. */
+/** The compression and size limit for reading the messages of a body. */
 export interface BodyFacts {
   /** Value of `grpc-encoding`. */
   readonly encoding: string | undefined;
-  /** Largest message once it is unpacked. */
+  /** Maximum size of a message after decompression. */
   readonly bytesMax: number;
 }
 
 /**
- * The one message of a unary call; a view of the body, unless it was compressed.
+ * Returns the single message of a unary call. It is a view of the body unless it was compressed.
  *
- * @throws IngressError also as a rejection
+ * @throws IngressError synchronously or as a rejection
  */
 export function readMessage(body: Uint8Array, facts: BodyFacts): Uint8Array | Promise<Uint8Array> {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
@@ -37,19 +37,22 @@ export function readMessage(body: Uint8Array, facts: BodyFacts): Uint8Array | Pr
   return body[0] === COMPRESSED ? unpack(message, facts) : message;
 }
 
-/** Where the first message of these bytes ends, as far as they tell. */
+/**
+ * Returns the offset at which the first message ends, or the length of the prefix if that is still
+ * incomplete.
+ */
 export function endOfMessage(bytes: Uint8Array): number {
   if (bytes.length < PREFIX_BYTES) return PREFIX_BYTES;
   return PREFIX_BYTES + new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(1);
 }
 
-/** Refusal of a message above the limit. */
+/** Returns the error for a message above the size limit. */
 export function messageTooLarge({ bytesMax }: Pick<BodyFacts, "bytesMax">): IngressError {
   const text = `cannot read body: a message has more than ${bytesMax} bytes`;
   return new IngressError("PAYLOAD_TOO_LARGE", text);
 }
 
-/** How a message begins that is too large to be read whole; empty if that cannot be told. */
+/** Returns the first bytes of an oversized message, or no bytes if they cannot be decompressed. */
 export function beginningOf(frame: Uint8Array): Uint8Array {
   const beginning = frame.subarray(PREFIX_BYTES, PREFIX_BYTES + BEGINNING_BYTES);
   if (frame[0] !== COMPRESSED) return beginning;
@@ -75,12 +78,14 @@ async function unpack(message: Uint8Array, { encoding, bytesMax }: BodyFacts): P
   }
 }
 
-/** A message as it is sent. */
+/** Frames a message for sending. */
 export function frameOf(message: Uint8Array): Uint8Array {
   return framed(0, message);
 }
 
-/** Trailers in the body, for clients that cannot read real ones. */
+/**
+ * Encodes trailers as a frame of the body, for gRPC-Web clients, which cannot read HTTP trailers.
+ */
 export function trailersFrame(trailers: readonly string[]): Uint8Array {
   let text = "";
   for (let i = 0; i + 1 < trailers.length; i += 2) text += `${trailers[i]}: ${trailers[i + 1]}\r\n`;

@@ -1,4 +1,4 @@
-/** The messages of a body that arrives in parts, and the answers that leave one by one. */
+/** Reads the messages of a streamed request body, and writes streamed responses. */
 
 import type { ByteBudget } from "#async/byte-budget";
 import { ByteGatherer } from "#base/byte-gatherer";
@@ -21,22 +21,29 @@ import {
   trailersFrame,
 } from "./message-frame.ts";
 
-/** How long a client may leave a message unfinished, in milliseconds. */
+/** Maximum time that a client may stall in the middle of a message. */
 const UNFINISHED_MS = 60_000;
 
-/** What bounds the messages of a stream. */
+/** Limits for reading the messages of a stream. */
 export interface StreamFacts extends BodyFacts {
-  /** Counts what is held of unfinished messages, over all streams. */
+  /** Counts the buffered bytes of incomplete messages, across all streams. */
   readonly budget: ByteBudget;
   readonly unfinishedMs?: number;
-  /** Hears how a message begins that is too large and left out; without it, the stream ends. */
+  /**
+   * Receives the first bytes of an oversized message, which is then skipped. Without it, such a
+   * message ends the stream.
+   */
   readonly onTooLarge?: OnTooLarge | undefined;
 }
 
-/** Rejects if the stream cannot go on without the message. */
+/** Handles an oversized message. Rejects if the stream cannot continue without that message. */
 export type OnTooLarge = (beginning: Uint8Array) => Promise<void>;
 
-/** The messages of a stream, as they arrive. @throws IngressError, BodyError */
+/**
+ * Yields the messages of a stream as they arrive.
+ *
+ * @throws IngressError, BodyError
+ */
 export async function* readMessages(
   parts: AsyncIterable<Uint8Array>,
   facts: StreamFacts,
@@ -49,7 +56,7 @@ export async function* readMessages(
     held.add(bytes);
   };
   let wantedBytes = PREFIX_BYTES;
-  /** Still to come of a message that is left out. */
+  /** Bytes of a skipped message that have yet to arrive. */
   let unwantedBytes = 0;
   try {
     for (;;) {
@@ -84,7 +91,7 @@ export async function* readMessages(
   throw new IngressError("BODY_UNREADABLE", "cannot read body: a message of gRPC is cut off");
 }
 
-/** Undefined for a message that is too large, also if that shows only when it is unpacked. */
+/** Reads a message. Returns undefined if it is too large, before or after decompression. */
 async function readOrLeave(
   frame: Uint8Array,
   isTooLarge: boolean,
@@ -111,7 +118,9 @@ async function inTime<T>(arriving: Promise<T>, timeoutMs: number): Promise<T> {
   }
 }
 
-/** Sends answers as they are made; what stops them becomes the status of the stream. */
+/**
+ * Streams responses as they are produced. An error that ends them becomes the stream's gRPC status.
+ */
 export function streamAnswers(
   format: GrpcFormat,
   answers: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
@@ -126,7 +135,7 @@ export function streamAnswers(
       try {
         for await (const answer of answers(signal)) yield pack(frameOf(answer));
       } catch (error) {
-        // A client that leaves is no failure of ours.
+        // A client that disconnects is not a server error.
         if (error instanceof BodyError && error.reason === "aborted") return;
         const refusal = error instanceof BodyError ? bodyRefusal(error) : error;
         if (!(refusal instanceof IngressError)) throw error;

@@ -1,18 +1,21 @@
-/** Services and handlers by the names that protobuf allows for them. */
+/**
+ * Finds services and handlers by their gRPC names, in which characters that protobuf forbids are
+ * replaced.
+ */
 import type { HandlerCache, HandlerEntry, ServiceEntry } from "#runtime/calls/handler-cache";
 import { handlerNotFound, invalidArgument, serviceNotFound } from "#runtime/submit/ingress-error";
 
 const NOT_IN_NAMES = /[^A-Za-z0-9_.]/g;
 
-/** The name under which gRPC knows a service or handler. */
+/** Returns the gRPC name of a service or handler. */
 export function grpcNameOf(name: string): string {
   return name.replaceAll(NOT_IN_NAMES, "_");
 }
 
 /**
- * Finds a handler that a message names: its own name wins over those that gRPC has for others.
+ * Finds the handler that a message names. An exact name wins over the gRPC name of another handler.
  *
- * @throws IngressError if there is none, or more than one
+ * @throws IngressError if no handler matches, or more than one
  */
 export function findNamed(
   handlers: HandlerCache,
@@ -28,9 +31,9 @@ export function findNamed(
 }
 
 /**
- * Finds the handler that a method stands for.
+ * Finds the handler that a gRPC method maps to.
  *
- * @throws IngressError if there is none, or more than one
+ * @throws IngressError if no handler matches, or more than one
  */
 export function findMethod(
   handlers: HandlerCache,
@@ -47,13 +50,13 @@ export function findMethod(
   return found;
 }
 
-/** @throws IngressError if the name stands for more than one service */
+/** @throws IngressError if the name matches more than one service */
 export function findServiceByGrpcName(
   handlers: HandlerCache,
   grpcName: string,
 ): ServiceEntry | undefined {
   const exact = handlers.service(grpcName);
-  // Only a name with such a character can stand for others as well.
+  // Only a name with an underscore can also be the gRPC name of other services.
   if (exact !== undefined && !grpcName.includes("_")) return exact;
   const name = findName(handlers.serviceNames(), grpcName);
   return name === undefined ? undefined : handlers.service(name);

@@ -1,4 +1,4 @@
-/** What the methods of built-in services have in common. */
+/** Types and helpers shared by the methods of built-in services. */
 
 import type { Message } from "#core/messages/message";
 import type { InvocationId } from "#core/model/index";
@@ -16,10 +16,12 @@ export interface MethodRequest {
   readonly environment: RouteEnvironment;
 }
 
-/** Answers a request; refusals are thrown, or rejected, as `IngressError`. */
+/**
+ * Handles a unary request. It refuses a request by throwing or rejecting with an `IngressError`.
+ */
 export type Method = (request: MethodRequest) => Promise<UnaryAnswer>;
 
-/** Asks the partition of an invocation. */
+/** Sends a request to the partition of an invocation. */
 export function ask(
   { request: { exchange }, environment }: Omit<MethodRequest, "received">,
   request: Extract<PartitionRequest, { readonly invocationId: InvocationId }>,
@@ -30,10 +32,10 @@ export function ask(
     .catch((error: unknown) => refuseRoutingFailure(error, operation));
 }
 
-/** An answer that says something. */
+/** Builds a successful response with a message. */
 export function answer<T>(message: Message<T>, fields: Partial<T>): UnaryAnswer {
   return { headers: [], message: message.encode(fields), trailers: okTrailers() };
 }
 
-/** An answer that says only that it is done. */
+/** A successful response with an empty message. */
 export const DONE: UnaryAnswer = { headers: [], message: EMPTY_BODY, trailers: okTrailers() };

@@ -1,4 +1,4 @@
-/** The message by which clients name an earlier call. */
+/** Resolves the message with which clients identify an existing invocation. */
 
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
@@ -9,12 +9,12 @@ import type { Maybe, Target } from "./call-message.ts";
 import { readCallMetadata } from "./call-metadata.ts";
 import { ingressMessage } from "./ingress-message.ts";
 
-/** The run of a workflow. */
+/** Identifies the run of a workflow. */
 export type WorkflowRun = Maybe<{ workflow: string; key: string; scope: string }>;
 
 type IdempotentCall = Maybe<{ target: Target; idempotencyKey: string }>;
 
-/** An earlier call. */
+/** Identifies an invocation by its id, its workflow or its idempotency key. */
 export type NamedInvocation = Maybe<{
   invocationId: string;
   workflow: WorkflowRun;
@@ -22,7 +22,7 @@ export type NamedInvocation = Maybe<{
 }>;
 export const invocationMessage = ingressMessage<NamedInvocation>("Invocation");
 
-/** @throws IngressError if nothing is named, or no invocation can be called so */
+/** @throws IngressError if the message identifies no invocation, or has an invalid id or scope */
 export function idOf(named: NamedInvocation | undefined, request: IngressRequest): InvocationId {
   const id = named?.invocationId;
   if (id !== undefined) {
@@ -36,12 +36,12 @@ export function idOf(named: NamedInvocation | undefined, request: IngressRequest
   throw invalidArgument(text);
 }
 
-/** The scope that a message names, or else the metadata. */
+/** Returns the scope from the message, or else from the gRPC metadata. */
 export function scopeOf({ scope }: Maybe<{ scope: string }>, { exchange }: IngressRequest) {
   return scope ?? readCallMetadata(exchange.headers).scope;
 }
 
-/** @throws IngressError if the scope is no valid name */
+/** @throws IngressError if the scope is not a valid name */
 export function idOfSubject(subject: CallSubject): InvocationId {
   const problem = subject.scope === undefined ? undefined : findValueProblem(subject.scope);
   if (problem === undefined) return invocationIdOf(subject);
@@ -63,7 +63,7 @@ function subjectOf(
   return { kind: "idempotent-request", service, handler, key, scope, idempotencyKey };
 }
 
-/** Refuses a question about something unknown. */
+/** Returns the error for an invocation that does not exist or is no longer retained. */
 export function unknownInvocation(id: InvocationId): IngressError {
   return new IngressError("INVOCATION_NOT_FOUND", `the invocation ${id} is unknown, or forgotten`);
 }

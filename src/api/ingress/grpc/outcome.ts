@@ -1,4 +1,4 @@
-/** Values and failures in messages, in both directions. */
+/** Converts values and failures to and from gRPC messages. */
 
 import { type Failure, failureOf, type InvocationResult } from "#core/model/index";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
@@ -8,7 +8,7 @@ import { type Maybe, type Payload, payloadOf } from "./call-message.ts";
 import { encodeJson } from "./json-value.ts";
 import { outputFormOf, type PayloadForm } from "./payload-form.ts";
 
-/** Code of the failure that clients end something with. */
+/** Failure code for an awakeable, promise or signal that a client rejects. */
 const REJECTED_CODE = 500;
 
 export interface FailureMessage {
@@ -17,22 +17,28 @@ export interface FailureMessage {
   readonly metadata: Readonly<Record<string, string>>;
 }
 
-/** A failure as clients are told; they refuse a whole message for half a character in its text. */
+/**
+ * Converts a failure to its message. Lone surrogates are replaced, because clients would refuse the
+ * whole message.
+ */
 export function failureMessageOf({ code, message, metadata = [] }: Failure): FailureMessage {
   return { code, message: message.toWellFormed(), metadata: Object.fromEntries(metadata) };
 }
 
-/** How something ended, among others that are told in one stream. */
+/** The fields that carry a result in the events of a stream. */
 export type OutcomeFields = Maybe<{
   value: Payload;
   failure: FailureMessage;
   omittedBytes: number;
 }>;
 
-/** Most clients refuse messages above 4 MiB, and could never get past a larger one. */
+/**
+ * Larger values are omitted from events. Most clients refuse messages above 4 MiB, and could never
+ * get past such an event.
+ */
 const TOLD_BYTES_MAX = 1024 * 1024;
 
-/** What is told of a result; of a large one, how large it is. */
+/** Returns the fields for a result. A large value is replaced by its size. */
 export function toldOutcome(result: InvocationResult | undefined): OutcomeFields {
   if (result?.kind === "failure") {
     return { failure: failureMessageOf(result.failure) };
@@ -45,7 +51,10 @@ export function toldOutcome(result: InvocationResult | undefined): OutcomeFields
   return { value };
 }
 
-/** What says to be JSON and is none goes as bytes: nothing is lost. */
+/**
+ * Packs a value as a `Payload`. A value that is declared as JSON but is invalid is sent as bytes,
+ * so nothing is lost.
+ */
 export function packed(value: Uint8Array, form: PayloadForm): Payload {
   if (form === "bytes") return { data: value };
   try {
@@ -56,10 +65,10 @@ export function packed(value: Uint8Array, form: PayloadForm): Payload {
 }
 
 /**
- * What a client wants something to end with.
+ * Reads the value or failure with which a client completes an awakeable, promise or signal.
  *
- * @param what is to end, for the reason of a refusal
- * @throws IngressError if it says neither, or the value cannot be read
+ * @param what the thing being completed, for the error message
+ * @throws IngressError if neither is given, or the value cannot be read
  */
 export function outcomeOf(
   value: Payload | undefined,
@@ -73,7 +82,7 @@ export function outcomeOf(
   throw invalidArgument(`give the ${what} a value or a failure`);
 }
 
-/** The form in which a handler gives its result; JSON if it is not known any more. */
+/** Returns the form of a handler's result, or JSON if the handler is no longer registered. */
 export function formOf(
   { handlers }: RouteEnvironment,
   { service, handler }: { readonly service: string; readonly handler: string },

@@ -1,4 +1,7 @@
-/** What handlers take and give, as messages: JSON as a `Value`, anything else as bytes. */
+/**
+ * Converts handlers' inputs and results to and from messages: JSON as a `Value`, anything else as
+ * bytes.
+ */
 
 import { messageOf } from "#core/messages/message";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
@@ -7,7 +10,7 @@ import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { matchesContentType } from "#runtime/submit/input-rules";
 import { decodeToJson, encodeJson } from "./json-value.ts";
 
-/** The message of a payload. */
+/** The message type that carries a payload: `Value` for JSON, or `BytesValue`. */
 export type PayloadForm = "json" | "bytes";
 
 const JSON_TYPE = "application/json";
@@ -23,7 +26,7 @@ export function inputFormOf({ resolved }: HandlerEntry): PayloadForm {
   return takesJson ? "json" : "bytes";
 }
 
-/** The content type that a handler's input has, since messages do not say one. */
+/** Returns the content type for a handler's input, since gRPC messages carry none. */
 export function inputTypeOf(entry: HandlerEntry): string {
   if (inputFormOf(entry) === "json") return JSON_TYPE;
   for (const rule of entry.resolved.inputRules) {
@@ -38,7 +41,7 @@ export function outputFormOf({ resolved }: HandlerEntry): PayloadForm {
   return contentType === undefined || matchesContentType(contentType, JSON_TYPE) ? "json" : "bytes";
 }
 
-/** @throws IngressError if the message is not in that form */
+/** @throws IngressError if the message is not in the given form */
 export function toPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
   try {
     if (form === "bytes") return bytesMessage.decode(received).value ?? EMPTY_BODY;
@@ -49,7 +52,7 @@ export function toPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
   }
 }
 
-/** @throws IngressError if the handler's result is not in that form */
+/** @throws IngressError if the handler's result is not in the given form */
 export function toMessage(payload: Uint8Array, form: PayloadForm): Uint8Array {
   if (form === "bytes") return bytesMessage.encode({ value: payload });
   try {

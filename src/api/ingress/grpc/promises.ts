@@ -1,4 +1,4 @@
-/** Promises of workflows, and signals, from outside. */
+/** The gRPC methods with which clients complete or read workflow promises, and send signals. */
 import type { PromiseRequest } from "#runtime/partition/index";
 import { IngressError, invalidArgument, serviceNotFound } from "#runtime/submit/ingress-error";
 import { readProgress } from "../http/stage.ts";
@@ -32,7 +32,7 @@ const signalMessage = ingressMessage<{
   failure: string;
 }>("SendSignalRequest");
 
-/** Ends the wait for a promise; also of a workflow that has not begun. */
+/** Completes a promise, even of a workflow that has not started. */
 export async function completePromise(method: MethodRequest): Promise<UnaryAnswer> {
   const { promise, value, failure } = completionMessage.decode(method.received);
   const named = requestOf(promise, method);
@@ -43,7 +43,7 @@ export async function completePromise(method: MethodRequest): Promise<UnaryAnswe
   throw new IngressError("PROMISE_ALREADY_COMPLETED", "promise was already completed");
 }
 
-/** Tells what a promise was completed with. */
+/** Returns the result of a promise, or an empty message if it has none yet. */
 export async function peekPromise(method: MethodRequest): Promise<UnaryAnswer> {
   const named = requestOf(promiseMessage.decode(method.received), method);
   const reply = await ask(method, { kind: "peek-promise", ...named }, "read");
@@ -54,7 +54,7 @@ export async function peekPromise(method: MethodRequest): Promise<UnaryAnswer> {
     : answer(resultMessage, { failure: failureMessageOf(result.failure) });
 }
 
-/** @throws IngressError if no workflow, or no promise of it, is named */
+/** @throws IngressError if the request does not name a public workflow and a promise */
 function requestOf(
   promise: NamedPromise | undefined,
   { request, environment: { handlers } }: MethodRequest,
@@ -78,13 +78,13 @@ function requestOf(
   return { invocationId, instance: { service, key, scope }, promise: promise.name };
 }
 
-/** Gives a handler a signal that it waits for by name, now or later. */
+/** Sends a named signal to an invocation, whose handler may wait for it now or later. */
 export async function sendSignal(method: MethodRequest): Promise<UnaryAnswer> {
   const { invocation, name, value, failure } = signalMessage.decode(method.received);
   const invocationId = idOf(invocation, method.request);
   if (!name) throw invalidArgument("name the signal");
   const result = outcomeOf(value, failure, "signal");
-  // No handler would ever see a signal that comes before the journal has begun.
+  // A handler would never see a signal that arrives before its journal has begun.
   const progress = await readProgress(method.environment, invocationId);
   if (progress === undefined) throw unknownInvocation(invocationId);
   if (!progress.hasStarted) {

@@ -1,6 +1,6 @@
 /**
- * Reflection: clients without a `.proto` file ask here which services there are, and what their
- * methods take and give. Every registered service is one, with a method for each handler.
+ * gRPC reflection, with which clients without a `.proto` file discover the services and their
+ * messages. Each registered service appears as a gRPC service, with a method for each handler.
  */
 
 import type { Contract } from "#api/contracts/index";
@@ -38,7 +38,7 @@ const responseMessage = findMessage<ReflectionResponse>(
   "grpc.reflection.v1.ServerReflectionResponse",
 );
 
-/** By the names of `reflection.proto`, like the response. */
+/** Uses the field names of `reflection.proto`, as the response does. */
 interface ReflectionRequest {
   readonly host: string;
   readonly file_by_filename: string;
@@ -48,7 +48,10 @@ interface ReflectionRequest {
 
 type ReflectionResponse = { readonly [name: string]: unknown };
 
-/** Files of what is built in; the older package of reflection has the same messages. */
+/**
+ * Returns the descriptors of the built-in services. The v1alpha package of reflection has the same
+ * messages as v1.
+ */
 function builtInFiles(): readonly DescribedFile[] {
   const file = (name: string, pkg: string, json: ProtoNamespace, source = pkg): DescribedFile =>
     describeFile({
@@ -99,7 +102,7 @@ export class Reflection {
     });
   }
 
-  /** Files of contracts, unless the server has one of that name itself. */
+  /** Looks for the file in the contracts, unless a built-in file has that name. */
   #answerFromContracts({
     file_by_filename: fileByName = "",
     file_containing_symbol: fileBySymbol = "",
@@ -144,7 +147,7 @@ export class Reflection {
     return service === undefined ? undefined : this.#describe(service);
   }
 
-  /** A symbol may be a service, a message, or something inside of one. */
+  /** A symbol may name a service, a message, or a member of either. */
   #findBySymbol(symbol: string): DescribedFile | undefined {
     this.#builtIn ??= builtInFiles();
     const isPartOf = (name: string): boolean => symbol === name || symbol.startsWith(`${name}.`);

@@ -1,6 +1,6 @@
 /**
- * The stream in which integrations of Restate push records. It goes on where ours would refuse: a
- * record that is sent again runs again, and the first one that is at fault ends the stream.
+ * Implements the stream through which Restate's integrations push records. It differs from Stet's
+ * `Ingest`: a record that is sent again runs again, and the first invalid record ends the stream.
  */
 
 import type { ErrorCode } from "#core/errors/index";
@@ -18,14 +18,20 @@ import type { HandlerCall } from "./invoke-handler.ts";
 /** Path of its only method. */
 export const RESTATE_INGEST_PATH = "/dev.restate.ingress.ingestion.v1.IngestionSvc/Ingest";
 
-/** What a client may send before it hears of anything; told with the first answer. */
+/**
+ * Initial flow-control window: the bytes that a client may send unacknowledged. The first response
+ * grants it.
+ */
 const FIRST_WINDOW_BYTES = 98_304;
-/** Kinds of errors. */
+/** Values of the protocol's error kind. */
 const PROTOCOL_VIOLATION = 2;
 const TARGET_NOT_FOUND = 3;
 const BAD_REQUEST = 4;
 
-/** What is called, unless an invocation says otherwise; each message replaces the one before. */
+/**
+ * The default target for invocations that name none. Each `defaults` message replaces the previous
+ * defaults.
+ */
 type Defaults = Maybe<{
   scope: string;
   limitKey: string;
@@ -47,7 +53,7 @@ const requestMessage = fromClients(messageOf<Request>(`${PACKAGE}.IngestRequest`
 const invocationMessage = fromClients(messageOf<Invocation>(`${PACKAGE}.Invocation`));
 const responseMessage = messageOf<Response>(`${PACKAGE}.IngestResponse`);
 
-/** Takes records, and acknowledges what is durable. */
+/** Accepts records, and acknowledges them once they are durable. */
 export async function* ingestAsRestate(
   messages: AsyncGenerator<Uint8Array>,
   source: RecordSource,
@@ -70,16 +76,16 @@ export async function* ingestAsRestate(
   });
 }
 
-/** Reads what an integration sends, up to the first record that is at fault. */
+/** Reads the messages of an integration, up to the first invalid record. */
 class RecordReader {
-  /** What has ended the stream; all records before it are taken, and none behind it. */
+  /** The error that ended the stream. All records before it were accepted, and none after it. */
   problem: Problem | undefined;
   readonly #stream: RecordStream<never>;
   readonly #source: RecordSource;
   readonly #intake: RecordIntake;
-  /** The offsets of one stream say nothing about those of another. */
+  /** A random producer name, since the offsets of one stream are unrelated to those of another. */
   readonly #name: string;
-  /** Sizes of the records that are not acknowledged, in their order. */
+  /** Sizes of the unacknowledged records, in offset order. */
   readonly #sizes: { readonly offset: number; readonly bytes: number }[] = [];
   #isStarted = false;
   #defaults: Defaults | undefined;
@@ -104,7 +110,7 @@ class RecordReader {
     }
   }
 
-  /** Sizes of the records up to here, together. */
+  /** Drops the records up to the committed offset, and returns their total size. */
   forget(committedOffset = -1): number {
     let sum = 0;
     while (this.#sizes[0] !== undefined && this.#sizes[0].offset <= committedOffset) {
@@ -113,7 +119,10 @@ class RecordReader {
     return sum;
   }
 
-  /** Resolves with what is wrong, when there is room for the next record. */
+  /**
+   * Processes one message. Resolves when the stream can take the next record, with the error if
+   * this message is invalid.
+   */
   async #take({ start, defaults, invocation }: Request): Promise<Problem | undefined> {
     if (start !== undefined && this.#isStarted) return violation("Unexpected Start message");
     if (start === undefined && !this.#isStarted) return violation("Expecting Start message");
@@ -134,13 +143,13 @@ class RecordReader {
   }
 }
 
-/** The client does not keep to the order of messages. */
+/** Builds the error for a client that breaks the order of messages. */
 function violation(text: string): Problem {
   const message = `Protocol violation: ${text}`;
   return { kind: PROTOCOL_VIOLATION, message };
 }
 
-/** @throws IngressError in the words that integrations know */
+/** @throws IngressError with the message that Restate's integrations expect */
 function callOf(
   { idempotencyKey, payload = EMPTY_BODY, ...own }: Invocation,
   defaults: Defaults | undefined,

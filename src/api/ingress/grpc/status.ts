@@ -1,4 +1,4 @@
-/** What an invocation does, as a message. */
+/** The gRPC method `Status`, and its message. */
 import type { InvocationId } from "#core/model/index";
 import type { InvocationProgress, ProgressState } from "#runtime/partition/index";
 import { readProgress } from "../http/stage.ts";
@@ -49,7 +49,7 @@ export function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 
-/** Answers what an invocation does now. */
+/** Returns the current status of an invocation. */
 export async function status({
   request,
   received,

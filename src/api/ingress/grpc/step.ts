@@ -1,4 +1,4 @@
-/** Entries of a journal, as those who follow an invocation are told. */
+/** Converts journal entries to the `Step` messages that `Follow` streams. */
 import { describeEntry } from "#core/journal/index";
 import {
   entryTypeName,
@@ -9,7 +9,7 @@ import {
 import { toldOutcome } from "./outcome.ts";
 import { formatTime } from "./status.ts";
 
-/** Describes an entry, by the names of the message `Step`. */
+/** Describes a journal entry, with the field names of the message `Step`. */
 export function stepOf(id: InvocationId, index: number, entry: JournalEntry) {
   const { name, input, result, failure, untilMs, ...details } = describeEntry(id, entry);
   const value = result ?? input;

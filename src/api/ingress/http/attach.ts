@@ -1,4 +1,6 @@
-/** Attach and output: results of invocations that were started earlier. */
+/**
+ * The attach and output routes, which return the result of an invocation that was started earlier.
+ */
 
 import { type InvocationId, NOT_FOUND, parseInvocationId } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
@@ -11,10 +13,13 @@ import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
 import { DEFAULT_FORMAT, failureResponse, type ResultFormat, resultResponse } from "./responses.ts";
 import { answerWithStage } from "./stage.ts";
 
-/** Attach waits for the end of the invocation, output does not; status tells how far it is. */
+/**
+ * `attach` waits for the invocation to complete, `output` does not wait, and `status` returns its
+ * stage.
+ */
 export type ResultMode = "attach" | "output" | "status";
 
-/** An invocation whose result is asked for. */
+/** The invocation whose result a client requests. */
 export interface ResultSubject {
   readonly invocationId: InvocationId;
   /** Service and handler, if the request names them; they decide the content type. */
@@ -27,7 +32,10 @@ export function subjectOfId(text: string): ResultSubject {
   throw invalidArgument(`bad invocation id '${text}': ${parsed.error}`);
 }
 
-/** An invocation by what its caller knows of it; nothing need be registered. */
+/**
+ * Derives the invocation id from a workflow key or an idempotency key. The service need not be
+ * registered.
+ */
 export function subjectOf(named: CallSubject): ResultSubject {
   const handler = named.kind === "workflow" ? { service: named.workflow, handler: "run" } : named;
   return { invocationId: invocationIdOf(named), handler };
@@ -61,7 +69,7 @@ function answerOf(
     case "result":
       return resultResponse(reply, formatOf(targetOf(reply) ?? subject.handler, handlers));
     case "not-found":
-      // The two shapes differ in the original, and clients know them apart.
+      // Restate formats this error differently for attach and for output, and clients rely on that.
       if (mode === "attach") return failureResponse(subject.invocationId, NOT_FOUND, undefined);
       throw new IngressError("INVOCATION_NOT_FOUND", "invocation not found");
     case "not-completed":
@@ -74,7 +82,7 @@ function answerOf(
   }
 }
 
-/** What was invoked, where the partition says so. */
+/** Returns the service and handler that were invoked, if the partition's reply names them. */
 function targetOf(reply: PartitionReply): ResultSubject["handler"] {
   return reply.kind === "result" ? reply.target : undefined;
 }

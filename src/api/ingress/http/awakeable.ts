@@ -20,7 +20,7 @@ const SHAPE = "either /restate/awakeables/:id/resolve or /restate/awakeables/:id
 const REJECTED_CODE = 500;
 const lossyUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** `POST /restate/a/{id}/resolve` and `/reject`. */
+/** Handles `POST /restate/a/{id}/resolve` and `/reject`. */
 export function completeAwakeable(
   request: IngressRequest,
   environment: RouteEnvironment,
@@ -51,8 +51,8 @@ function complete(
   { partitions }: RouteEnvironment,
 ): RouteAnswer {
   const accepted = emptyResponse(202);
-  // Only invocations of protocol versions that are not spoken any more can wait for an old id, so
-  // there is nothing to complete; as with every unknown id the answer does not tell.
+  // Only invocations on protocol versions that are no longer supported can wait for a legacy id, so
+  // there is nothing to complete. As with every unknown id, the response does not reveal that.
   if (id.kind === "legacy") return accepted;
   const { invocationId, index } = id;
   return partitions

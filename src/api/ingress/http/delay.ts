@@ -7,12 +7,12 @@ import { invalidArgument } from "#runtime/submit/ingress-error";
 const NS_PER_MS = 1_000_000n;
 
 /**
- * Time at which a delayed send is due, in milliseconds since the Unix epoch. Never early: parts of
- * a millisecond are rounded up.
+ * Returns the time at which a delayed send is due, in milliseconds since the Unix epoch. Fractions
+ * of a millisecond are rounded up, so the send is never early.
  *
- * @param place where the delay was given, for the reason
+ * @param place the part of the request that held the delay, for the error message
  * @param delay ISO 8601 duration or "friendly" notation
- * @throws IngressError with the reason
+ * @throws IngressError if the delay is malformed or too long
  */
 export function parseExecutionTime(
   delay: string,
@@ -40,7 +40,7 @@ export function parseTime(text: string): number {
   const timeMs = RFC_3339.test(text)
     ? parseDateMs(text.toUpperCase().replace(" ", "T"))
     : Number.NaN;
-  // What has passed long ago begins at once, like what has just passed.
+  // A time before 1970 becomes 0, so the call starts immediately, as for any past time.
   if (!Number.isNaN(timeMs)) return Math.max(0, timeMs);
   throw invalidArgument(`bad time '${text}', must be like 2030-01-31T18:00:00Z`);
 }

@@ -21,11 +21,17 @@ import type { GatePartitions } from "#runtime/submit/record-gate";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import type { IngressRequest } from "./ingress-request.ts";
 
-/** Takes handlers that dial in, instead of being reached. */
+/**
+ * Accepts connections from handler processes that dial in to Stet, instead of Stet connecting to
+ * them.
+ */
 export interface DialInService {
-  /** Why a process may not; undefined if all is well. */
+  /** Returns the reason to refuse a process that dials in, or undefined if it is allowed. */
   findProblem(secret: string | undefined, connection: ConnectionFacts): string | undefined;
-  /** Carries one request over a stream of theirs: parts of the answer in, of the request out. */
+  /**
+   * Carries one request over a stream that the process opened. `answers` holds the parts of the
+   * response, and the result yields the parts of the request.
+   */
   carry(
     facts: {
       readonly name: string;
@@ -35,84 +41,100 @@ export interface DialInService {
     answers: AsyncIterator<Uint8Array>,
     signal: AbortSignal,
   ): AsyncIterable<Uint8Array>;
-  /** Takes a piece of an answer that comes in a request of its own. */
+  /** Receives a piece of a response that the process sends in a separate request. */
   takePiece(
     facts: { readonly stream: string; readonly number: number },
     parts: AsyncIterator<Uint8Array>,
   ): AsyncIterable<Uint8Array>;
-  /** The nodes there are, now and after every change. */
+  /** Streams the list of nodes: first the current list, then a new list after every change. */
   follow(signal: AbortSignal): AsyncIterable<Uint8Array>;
   readonly nodeId: number;
-  /** Called with the URL of the ingress for other machines, once it is open. */
+  /** Called once the ingress is listening, with the URL at which other machines reach it. */
   advertise(url: string): void;
-  /** No more processes are taken: those that wait go to other nodes. */
+  /** Stops accepting processes. Waiting processes reconnect to other nodes. */
   retire(): void;
 }
 
-/** Finds contracts by the protobuf service that they are for. */
+/** Finds contracts by the name of their protobuf service. */
 export type ContractSource = Pick<ContractRegistry, "find" | "all">;
 
-/** What the route of signed links needs besides the partitions. */
+/** Dependencies of the route for signed links, apart from the partitions. */
 export interface LinkServices {
   readonly keys: Pick<SigningKeys, "verify">;
-  /** Records refused links, also if it records no calls. */
+  /** Records refused links, even if calls are not audited. */
   readonly audit: Pick<Audit, "refuse">;
   inspect(request: LinkRequest): Promise<LinkFacts>;
   pause(durationMs: number): Promise<void>;
 }
 
+/**
+ * The dependencies and settings that the ingress passes to every route. For a request with a
+ * restricted token, `partitions` and `limits` are specific to that token.
+ */
 export interface RouteEnvironment {
   readonly handlers: HandlerCache;
-  /** Waits until `handlers` knows all that is registered; false if the node cannot find out. */
+  /**
+   * Waits until `handlers` has every registered service. Resolves to false if the node cannot
+   * confirm that.
+   */
   readonly catchUp?: (() => Promise<boolean>) | undefined;
   readonly partitions: PartitionClient;
-  /** Answers the questions of `RecordGate`, whatever the token may see. */
+  /** Answers the queries of `RecordGate`, without the restrictions of the token. */
   readonly leaders: GatePartitions;
-  /** Paces new calls; without it, all start at once. */
+  /** Paces new calls. Without it, every call starts immediately. */
   readonly admission?: Admission | undefined;
   readonly random: Random;
   readonly clock: Clock;
   readonly features: FlowFeatures;
-  /** Integrations of Restate may push records. */
+  /** True if Restate's integrations may push records. */
   readonly takesIngestion: boolean;
   readonly dialIns: DialInService | undefined;
   /** Loads the change feed. */
   readonly changeFeed?: (() => Promise<ChangeFeed>) | undefined;
-  /** Messages that users have given their services. */
+  /** The protobuf contracts that users have registered for their services. */
   readonly contracts: ContractSource | undefined;
   readonly links?: LinkServices | undefined;
   readonly objects?:
     | { readonly lists: Pick<ObjectLists, "list">; isPublic(service: string): boolean }
     | undefined;
-  /** Largest body, and what a packed one may become. */
+  /** Maximum size of a request body, before and after decompression. */
   readonly requestBytesMax: number;
-  /** What arrives, over all connections. */
+  /** The byte budget for request bodies that are being received, shared by all connections. */
   readonly bodies: ByteBudget;
-  /** Aborts when the node is about to stop: streams that would never end go elsewhere. */
+  /**
+   * Aborts when the node is about to stop, so that clients of endless streams reconnect to another
+   * node.
+   */
   readonly stopping: AbortSignal;
-  /** Asks for tokens; undefined: everyone may call. */
+  /** Checks the token of each request. If it is undefined, anyone may call. */
   readonly authorizer: Authorizer | undefined;
-  /** Undefined on nodes that know no identity provider. */
+  /** Undefined on nodes that have no identity provider. */
   readonly findProviderToken?: FindProviderToken | undefined;
-  /** Of the token of the request; `partitions` keeps to them. */
+  /** The restrictions of the request's token. `partitions` enforces them. */
   readonly limits: TokenRestrictions | undefined;
-  /** Told of requests outside of these limits. */
+  /** Called when a request violates the token's restrictions. */
   readonly onOutside?: (() => void) | undefined;
   /** Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
-  /** Why a scope takes no calls any more; undefined if it does. */
+  /**
+   * Returns the error for a scope that no longer accepts calls, or undefined if the scope accepts
+   * them.
+   */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
-  /** Records every request that is let in; undefined: only refusals are recorded. */
+  /** Records every authorized request. If it is undefined, only refusals are recorded. */
   readonly audit: Audit | undefined;
   /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: Audit | undefined;
 }
 
-/** A response that is complete, or made while it is sent. */
+/** A response that is either complete or streamed. */
 export type RouteResponse = IngressResponse | StreamedResponse;
 
-/** Response of a route, at once or later. Refusals are thrown, or rejected, as `IngressError`. */
+/**
+ * The response of a route, or a promise of it. To refuse a request, a route throws or rejects with
+ * an `IngressError`.
+ */
 export type RouteAnswer = RouteResponse | Promise<RouteResponse>;
 
-/** Answers the requests of one family of paths. */
+/** Handles the requests for one family of paths. */
 export type Route = (request: IngressRequest, environment: RouteEnvironment) => RouteAnswer;

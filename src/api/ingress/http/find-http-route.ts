@@ -7,14 +7,18 @@ import { parseShortInvokePath } from "./invoke-path.ts";
 import { LIST_OBJECTS } from "./list-objects.ts";
 import { findRestateRoute, type HttpRoute } from "./restate-routes.ts";
 
-/** `/{service}/{handler}` and its like. */
+/** The route for `/{service}/{handler}` and its variants with a key or `/send`. */
 const SHORT_CALL: HttpRoute = {
   operation: INGRESS_OPERATIONS.call,
   answer: (request, environment) =>
     invoke(request, parseShortInvokePath(request.segments, environment.handlers), environment),
 };
 
-/** Finds what answers a path over HTTP. @throws IngressError if nothing does */
+/**
+ * Finds the HTTP route for a path.
+ *
+ * @throws IngressError if no route matches
+ */
 export function findHttpRoute(segments: readonly string[], handlers?: HandlerCache): HttpRoute {
   switch (segments[0]) {
     case "restate":
@@ -22,7 +26,7 @@ export function findHttpRoute(segments: readonly string[], handlers?: HandlerCac
     case "openapi":
       throw notFound();
     case OBJECTS_SERVICE:
-      // An earlier release may have registered a service of this name.
+      // An earlier version may have registered a service with this name.
       return handlers?.service(OBJECTS_SERVICE) === undefined ? LIST_OBJECTS : SHORT_CALL;
     default:
       return SHORT_CALL;

@@ -7,28 +7,34 @@ import type { Identity } from "#security/auth/identity";
 import type { KnownCredentials } from "#security/auth/without-credentials";
 import type { RequestPath } from "./request-path.ts";
 
-/** Strangers and readers may ask for facts. Parsing more of them would hold up calls. */
+/**
+ * Maximum body size of a read-only request. Anonymous and read-only clients may send such requests,
+ * and parsing larger bodies would delay calls.
+ */
 export const READ_BYTES_MAX = 1024 * 1024;
 
-/** A request on its way through a route. */
+/** A request as the routes see it. */
 export interface IngressRequest extends RequestPath {
   readonly exchange: ServerExchange;
-  /** What it asks for; undefined until its route is found. */
+  /** The requested operation. It is undefined until the route is found. */
   operation: Operation | undefined;
-  /** Who asks, if the ingress wants to know. */
+  /** The authenticated caller, if the ingress requires tokens. */
   pass: Pass | undefined;
-  /** What the request is, for metrics; set by the route as soon as it is known. */
+  /** The metric labels of a call or send. The route sets them as soon as it has parsed the path. */
   call: CallFacts | undefined;
 }
 
-/** With what a request was let in. */
+/** The identity under which a request was authorized. */
 export interface Pass {
   readonly identity: Identity;
-  /** Passes on an answer that may take days, as long as the token is valid. */
+  /** Forwards a streamed response, which may last for days, for as long as the token is valid. */
   watch(answers: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>;
 }
 
-/** What the headers of a request have to lose before they are recorded. */
+/**
+ * Returns the credentials that must be removed from a request's headers before the headers are
+ * recorded.
+ */
 export function credentialsIn(
   { pass }: IngressRequest,
   { findProviderToken }: Partial<Pick<KnownCredentials, "findProviderToken">>,
@@ -43,7 +49,7 @@ export interface CallFacts {
 }
 
 /**
- * Reads the body and continues, without a detour if the body is already here.
+ * Reads the body and passes it to `next`, synchronously if the body has already arrived.
  *
  * @throws IngressError also as a rejection, if the body cannot be read
  */
@@ -57,9 +63,9 @@ export function withBody<T>(
 }
 
 /**
- * Reads a body that has a bound of its own, and refuses it as soon as it passes that.
+ * Reads a body that has a specific size limit, and refuses it as soon as it exceeds `bytesMax`.
  *
- * @param problem names the bound
+ * @param problem the error message, which names the limit
  * @throws IngressError also as a rejection
  */
 export function readBoundedBody(
@@ -72,7 +78,7 @@ export function readBoundedBody(
   const body = exchange.readBody(bytesMax);
   if (!(body instanceof Promise)) return body;
   return body.catch((error: unknown) => {
-    // A body that says it fits has passed the bound of the port.
+    // If Content-Length was within `bytesMax`, the body exceeded the port's limit instead.
     const isOver = error instanceof BodyError && error.reason === "too-large";
     if (!isOver || exchange.contentLength !== undefined) return refuseBody(error);
     throw new IngressError("PAYLOAD_TOO_LARGE", problem);
@@ -88,7 +94,7 @@ function refuseBody(error: unknown): never {
   throw error instanceof BodyError ? bodyRefusal(error) : error;
 }
 
-/** What a client is told of a body that cannot be read. */
+/** Returns the error that a client gets when its request body cannot be read. */
 export function bodyRefusal({ reason, message }: BodyError): IngressError {
   if (reason === "overloaded") return overloaded();
   if (reason !== "too-large") return unreadableBody(message);

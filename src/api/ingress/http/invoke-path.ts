@@ -5,16 +5,16 @@ import { decodeKey } from "./request-path.ts";
 
 const SHORT_SHAPE = "either /:service-name/:handler or /:object-name/:object-key/:handler";
 
-/** Shapes of the paths that begin with `/restate/call` and its like. */
+/** The valid long paths, such as `/restate/call/…`, as error messages list them. */
 export const LONG_SHAPE =
   "/restate/call/:service/:handler, /restate/send/:service/:handler, " +
   "/restate/scope/:scope/call/:service/:handler, /restate/attach/:invocation_id, " +
   "/restate/output/:invocation_id, or /restate/lookup";
 
 /**
- * Reads `/{service}[/{key}]/{handler}[/send]`.
+ * Parses `/{service}[/{key}]/{handler}[/send]`.
  *
- * @throws IngressError unknown services come before anything about the shape
+ * @throws IngressError an unknown service is reported before a malformed path
  */
 export function parseShortInvokePath(
   segments: readonly string[],
@@ -48,11 +48,7 @@ export function parseLongInvokePath(
   return { service, handler, key, scope, mode };
 }
 
-/**
- * Finds a service.
- *
- * @throws IngressError if it is not registered
- */
+/** @throws IngressError if the service is not registered */
 export function findService(name: string, handlers: HandlerCache): ServiceEntry {
   const service = handlers.service(name);
   if (service === undefined) throw serviceNotFound(name);

@@ -1,4 +1,4 @@
-/** Call and send: the checks, in the order in which the original makes them. */
+/** The call and send routes. They run their checks in the same order as Restate. */
 import type { Clock } from "#base/clock";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { HandlerEntry, ServiceEntry } from "#runtime/calls/handler-cache";
@@ -23,21 +23,21 @@ import { credentialsIn, type IngressRequest, withBody } from "./ingress-request.
 import { findQueryParameter } from "./query-parameters.ts";
 import { ingressErrorResponse, resultResponse, submissionResponse } from "./responses.ts";
 
-/** What a path says about a call or send. */
+/** The parsed path of a call or send. */
 export interface InvokePath {
   readonly service: ServiceEntry;
   readonly handler: string;
-  /** Decoded; undefined exactly for plain services. */
+  /** The decoded key. It is undefined if and only if the service is a plain service. */
   readonly key: string | undefined;
-  /** Decoded, not yet checked. */
+  /** The decoded scope, not yet validated. */
   readonly scope: string | undefined;
   readonly mode: "call" | "send";
 }
 
-/** Made once: under overload, half of all requests may get it. */
+/** This response is built once, because under overload half of all requests may get it. */
 const OVERLOADED = ingressErrorResponse(overloaded());
 
-/** Invokes a handler: waits for its result, or only for the durable accept. */
+/** Invokes a handler. A call waits for the result, a send only until the invocation is durable. */
 export function invoke(
   request: IngressRequest,
   path: InvokePath,
@@ -51,13 +51,13 @@ export function invoke(
   const idempotencyKey = findAsciiHeader(headers, "idempotency-key");
   const { key, scope } = path;
   const admitted = admitCall({ entry, key, scope, idempotencyKey }, environment);
-  // Not HEAD: its senders do not expect that something runs.
+  // HEAD is refused, because its senders do not expect a handler to run.
   if (method !== "POST" && method !== "GET") throw methodNotAllowed("GET, POST");
   if (environment.admission?.refuses("client")) return OVERLOADED;
   return withBody(request, (payload) => submit(request, { admitted, mode, payload }, environment));
 }
 
-/** Runs the checks that follow the body, then asks the partition. */
+/** Runs the checks that need the body, then submits the call to its partition. */
 function submit(
   request: IngressRequest,
   {

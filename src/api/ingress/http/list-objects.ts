@@ -22,7 +22,10 @@ import type { HttpRoute } from "./restate-routes.ts";
 
 const SHAPE = "either /stet.objects/:service or /stet.objects/@:scope/:service";
 
-/** No path covers all scopes, so nobody learns the names of tenants here. */
+/**
+ * Lists the objects of a service. No path covers all scopes, so a client cannot discover the names
+ * of tenants here.
+ */
 export const LIST_OBJECTS: HttpRoute = { operation: INGRESS_OPERATIONS.find_objects, answer };
 
 async function answer(
@@ -64,7 +67,10 @@ async function queryOf({ exchange, query }: IngressRequest): Promise<object> {
   return parseQuery(await readBoundedBody(exchange, QUERY_BYTES_MAX, problem));
 }
 
-/** Reads `status=open&touched.gte=5&sort=-touched&limit=20`. Names of fields have no dots. */
+/**
+ * Parses a query such as `status=open&touched.gte=5&sort=-touched&limit=20`. Field names contain no
+ * dots.
+ */
 function readParameters(query: string): object {
   const conditions: WrittenCondition[] = [];
   const others = new Map<string, string | number>();

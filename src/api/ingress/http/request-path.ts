@@ -2,11 +2,14 @@ import { badPath, IngressError } from "#runtime/submit/ingress-error";
 
 /** Path and query of a request, normalised. */
 export interface RequestPath {
-  /** Without trailing slashes, with one leading slash; UTF-8 decoded, not percent-decoded. */
+  /**
+   * The path, with one leading slash and no trailing slash. It is decoded as UTF-8, but not
+   * percent-decoded.
+   */
   readonly path: string;
-  /** Without the question mark; undefined if there is none. */
+  /** The query string without the question mark, or undefined if the request has no query. */
   readonly query: string | undefined;
-  /** What lies between the slashes of `path`; 2 to 7 of them. */
+  /** The 2 to 7 segments of `path`, split at its slashes. */
   readonly segments: readonly string[];
 }
 
@@ -37,7 +40,7 @@ export function parseRequestPath(target: string): RequestPath {
   return { path, query, segments };
 }
 
-/** Returns what follows each slash. `split` calls into V8's runtime, which takes longer. */
+/** Returns the text after each slash. `split` would be slower, since it calls into V8's runtime. */
 function segmentsOf(path: string): string[] {
   const segments: string[] = [];
   for (let slash = path.indexOf("/"); slash >= 0; ) {
@@ -65,9 +68,8 @@ function decodeTarget(target: string): string {
 }
 
 /**
- * Decodes an object key, workflow key or scope: the only segments that are percent-decoded.
- *
- * `+` is no space, and an invalid escape stays as it is.
+ * Decodes an object key, workflow key or scope: the only segments that are percent-decoded. `+`
+ * does not mean a space, and an invalid escape stays unchanged.
  *
  * @throws IngressError if the decoded bytes are not UTF-8
  */
@@ -103,7 +105,7 @@ export function percentDecode(text: string): Uint8Array {
   return bytes.subarray(0, length);
 }
 
-/** Where the bytes stop being UTF-8, in the words of the original. */
+/** Describes the first invalid UTF-8 sequence, in the wording of Restate's error message. */
 function describeUtf8Error(bytes: Uint8Array): string {
   let index = 0;
   for (;;) {
@@ -118,8 +120,8 @@ function describeUtf8Error(bytes: Uint8Array): string {
 }
 
 /**
- * Length of the UTF-8 sequence at `index`; 0 if the input ends inside it; otherwise the count of
- * its well-formed bytes, negative (at least one).
+ * Returns the length of the UTF-8 sequence at `index`, or 0 if the input ends inside it. For an
+ * invalid sequence, returns the negated count of its well-formed bytes (-1 or less).
  */
 function sequenceLength(bytes: Uint8Array, index: number): number {
   const first = bytes[index];

@@ -8,28 +8,34 @@ const STATUS_MIN = 200;
 const STATUS_MAX = 999;
 const CODE_MIN = 100;
 
-/** Content type of a result, and when it is set. */
+/** The content type of a result, and whether an empty result also gets it. */
 export interface ResultFormat {
-  /** Undefined sets none. */
+  /** If it is undefined, the response has no Content-Type header. */
   readonly contentType: string | undefined;
   readonly setContentTypeIfEmpty: boolean;
 }
 
-/** Format of results whose handler is not known any more: that of handlers without `output`. */
+/**
+ * The format of results whose handler is no longer registered. Handlers that declare no `output`
+ * have the same format.
+ */
 export const DEFAULT_FORMAT: ResultFormat = {
   contentType: JSON_TYPE,
   setContentTypeIfEmpty: false,
 };
 
-/** How an invocation ended, as a caller is told. */
+/** The outcome of an invocation, as reported to its caller. */
 export interface InvocationOutcome {
   readonly invocationId: InvocationId;
   readonly result: InvocationResult;
-  /** When a stored completion expires; undefined when the answer was waited for. */
+  /**
+   * The time at which the stored result expires. It is undefined if the caller waited for the
+   * result.
+   */
   readonly expiresAtMs: number | undefined;
 }
 
-/** Answer to call, attach and output once the result is known. */
+/** Builds the response to a call, attach or output request from the invocation's result. */
 export function resultResponse(outcome: InvocationOutcome, format: ResultFormat): IngressResponse {
   const { invocationId, result, expiresAtMs } = outcome;
   if (result.kind === "failure") return failureResponse(invocationId, result.failure, expiresAtMs);
@@ -42,7 +48,7 @@ export function resultResponse(outcome: InvocationOutcome, format: ResultFormat)
   return { status: 200, headers, body: result.value };
 }
 
-/** Answer to callers of an invocation that failed. */
+/** Builds the response for callers of a failed invocation. */
 export function failureResponse(
   invocationId: InvocationId,
   failure: Failure,
@@ -64,15 +70,15 @@ export function failureResponse(
 }
 
 /**
- * HTTP status of a failure code. Codes 100 to 199 are valid statuses but mean that an answer is
- * still to come; a client would wait for it, so they become 500 as well.
+ * Returns the HTTP status for a failure code. Invalid codes become 500. So do the codes 100 to 199:
+ * they are interim statuses, after which a client would keep waiting for the final response.
  */
 export function statusOf(code: number): number {
   const valid = Number.isInteger(code) && code >= CODE_MIN && code <= STATUS_MAX;
   return valid && code >= STATUS_MIN ? code : 500;
 }
 
-/** Answer to a request that the ingress refused. */
+/** Builds the response to a request that the ingress refused. */
 export function ingressErrorResponse(error: IngressError): IngressResponse {
   const body = { code: error.status, message: error.message, source: "ingress" };
   return {
@@ -82,14 +88,14 @@ export function ingressErrorResponse(error: IngressError): IngressResponse {
   };
 }
 
-/** What a sender is told of the invocation. */
+/** The result of a send, as reported to the client. */
 export interface Submission {
   readonly invocationId: InvocationId;
   readonly executionTimeMs: number | undefined;
   readonly status: "accepted" | "previously-accepted";
 }
 
-/** Answer to a send. */
+/** Builds the response to a send. */
 export function submissionResponse(submission: Submission): IngressResponse {
   const { invocationId, executionTimeMs, status } = submission;
   const time =
@@ -106,12 +112,11 @@ export function submissionResponse(submission: Submission): IngressResponse {
   };
 }
 
-/** Answer 200 with a JSON body. */
+/** Builds a 200 response with a JSON body. */
 export function jsonResponse(value: unknown): IngressResponse {
   return { status: 200, headers: ["content-type", JSON_TYPE], body: jsonBody(value) };
 }
 
-/** Answer without headers and body. */
 export function emptyResponse(status: number): IngressResponse {
   return { status, headers: [], body: EMPTY_BODY };
 }

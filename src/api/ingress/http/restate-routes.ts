@@ -1,4 +1,4 @@
-/** Everything under `/restate/`. */
+/** The routes under `/restate/`. */
 
 import type { Operation } from "#base/operation";
 import { badPathShape, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
@@ -24,13 +24,13 @@ const WORKFLOW_SHAPE =
   "either /restate/workflow/:workflow_name/:workflow_key/output or " +
   "/restate/workflow/:workflow_name/:workflow_key/attach";
 
-/** What answers an operation over HTTP. */
+/** An operation, and the function that handles it over HTTP. */
 export interface HttpRoute {
   readonly operation: Operation;
   readonly answer: Route;
 }
 
-/** The same by the last segment of the path. */
+/** The routes for attach, output and status, keyed by the last segment of the path. */
 type ResultRoutes = Readonly<Record<ResultMode, HttpRoute>>;
 
 const { attach, output, status } = INGRESS_OPERATIONS;
@@ -67,17 +67,25 @@ function resultRoutes(answer: Route): ResultRoutes {
   };
 }
 
-/** Finds what answers a path below `/restate/`. @throws IngressError if nothing does */
+/**
+ * Finds the route for a path under `/restate/`.
+ *
+ * @throws IngressError if no route matches
+ */
 export function findRestateRoute(segments: readonly string[]): HttpRoute {
   const found = RESTATE_ROUTES.get(segments[1] as string);
   if (found === undefined) throw notFound();
   if ("answer" in found) return found;
   const mode = segments.at(-1) as string;
-  // Any other word is refused there, together with the shape of the path.
+  // For any other last segment, the output route reports the error, along with its check of the
+  // path's shape.
   return isResultMode(mode) ? found[mode] : found.output;
 }
 
-/** Probes need no token. Services are listed for those who may also see them by reflection. */
+/**
+ * Health probes need no token. The response lists only the services that the caller could also see
+ * through gRPC reflection.
+ */
 function health(
   { exchange }: IngressRequest,
   { handlers, authorizer }: RouteEnvironment,
@@ -106,7 +114,10 @@ function invokeInScope(request: IngressRequest, environment: RouteEnvironment): 
   return invoke(request, path, environment);
 }
 
-/** `GET /restate/attach/{id}`, `POST /restate/attach` with a target body; output, status alike. */
+/**
+ * Handles `GET /restate/attach/{id}` and `POST /restate/attach` with the target in the body, and
+ * the same forms of output and status.
+ */
 function resultByIdOrBody(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
   const { segments, exchange } = request;
   const mode = segments[1] as ResultMode;
@@ -122,7 +133,9 @@ function resultByIdOrBody(request: IngressRequest, environment: RouteEnvironment
   );
 }
 
-/** `POST /restate/lookup`: computes an invocation id, whether or not anything has it. */
+/**
+ * Handles `POST /restate/lookup`: computes an invocation id, whether or not that invocation exists.
+ */
 function lookup(request: IngressRequest): RouteAnswer {
   if (request.segments.length > 2) throw badPathShape(LONG_SHAPE);
   requireMethod(request.exchange.method, "POST");

@@ -1,4 +1,4 @@
-/** Status: how far an invocation that was started earlier has come. */
+/** The status route, which reports the stage of an invocation that was started earlier. */
 
 import type { InvocationId } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
@@ -8,7 +8,10 @@ import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "./environment.ts";
 import { jsonResponse } from "./responses.ts";
 
-/** Asks the partition what an invocation does; undefined if there is none. */
+/**
+ * Queries the partition for an invocation's progress. Resolves to undefined if the invocation does
+ * not exist.
+ */
 export function readProgress(
   { partitions }: Pick<RouteEnvironment, "partitions">,
   invocationId: InvocationId,
@@ -18,7 +21,7 @@ export function readProgress(
     .catch((error: unknown) => refuseRoutingFailure(error, "read"));
 }
 
-/** Answers whether an invocation has begun, and has ended. */
+/** Responds with the stage of an invocation: created, started or completed. */
 export async function answerWithStage(
   id: InvocationId,
   environment: RouteEnvironment,

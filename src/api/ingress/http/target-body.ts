@@ -57,7 +57,7 @@ function invalid(reason: string): Error {
   return invalidArgument(`invalid request body: ${reason}`);
 }
 
-/** String fields of a JSON object. */
+/** Reads the string fields of a JSON object. */
 class Fields {
   readonly #object: Readonly<Record<string, unknown>>;
 

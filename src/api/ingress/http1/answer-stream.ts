@@ -7,14 +7,20 @@ import {
 import type { RequestHead } from "./request-head.ts";
 import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
 
-/** Writes to the connection; false if the client has to read before there is more. */
+/**
+ * Writes to the connection. Returns false if the caller must wait for the client to read before it
+ * writes more.
+ */
 export type Write = (part: string | Uint8Array) => boolean;
 
 /** Copying a part up to this size is cheaper than three writes. */
 const COPY_BYTES_MAX = 16_384;
 const LINE_END = Buffer.from("\r\n");
 
-/** A response that is made while it is sent: in chunks, or up to the end of the connection. */
+/**
+ * Sends a streamed response over HTTP/1: with chunked encoding, or for HTTP/1.0 by closing the
+ * connection at the end.
+ */
 export class AnswerStream implements PartSink {
   readonly #response: StreamedResponse;
   readonly #head: RequestHead;
@@ -32,17 +38,23 @@ export class AnswerStream implements PartSink {
     return this.#client.signal;
   }
 
-  /** Resolves when the response is out, or its client has left; rejects if it breaks off. */
+  /**
+   * Resolves when the response is fully written or the client has disconnected. Rejects if the
+   * response fails midway.
+   */
   get sent(): Promise<void> {
     return this.#sent.promise;
   }
 
-  /** True if only the end of the connection tells the end of the response. */
+  /** True if closing the connection is the only way to mark the end of the response. */
   get endsConnection(): boolean {
     return this.#head.minorVersion === 0;
   }
 
-  /** Sends everything; some bytes of its head may have left already. */
+  /**
+   * Starts sending the head and the body. Skips the first `earlyBytes` of the head, which were
+   * already sent as probes.
+   */
   start(
     write: Write,
     {
@@ -70,12 +82,12 @@ export class AnswerStream implements PartSink {
     });
   }
 
-  /** The client has read what was written. */
+  /** Called when the socket's write buffer has drained. */
   drained(): void {
     this.#onRoom?.();
   }
 
-  /** The client has left. */
+  /** Called when the client has disconnected. */
   abort(): void {
     this.#client.abort();
     this.#onRoom?.();

@@ -1,6 +1,6 @@
 import { ERRORS } from "#core/errors/index";
 
-/** Codes of requests that do not become one. */
+/** Error codes for input that cannot be parsed into a request. */
 type FramingErrorCode =
   | "REQUEST_MALFORMED"
   | "REQUEST_TIMED_OUT"
@@ -8,7 +8,10 @@ type FramingErrorCode =
   | "HEADERS_TOO_LARGE"
   | "NOT_SUPPORTED";
 
-/** A request head or body framing that is refused; the connection ends with its status. */
+/**
+ * An invalid request head or body framing. The connection responds with the error's status and
+ * closes.
+ */
 export class FramingError extends Error {
   override readonly name = "FramingError";
   readonly code: FramingErrorCode;

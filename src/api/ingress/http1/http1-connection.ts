@@ -1,21 +1,15 @@
 /**
- * One HTTP/1 connection: requests in, responses out in the same order, one write per turn.
+ * One HTTP/1 connection. Responses that are ready together are sent in one write.
  *
- *   open      -> requests are parsed and dispatched
- *   last      -> nothing more is parsed: the client or the server wants to close, or sent garbage
- *   lingering -> everything is written and our side is shut; what still arrives is discarded, so
- *                that a reset cannot overtake the response
- *   closed
+ * A client that closes its sending side may still be reading, as `nc -N` does, or may have
+ * disconnected. The two cases look the same until we send something. So `probe` sends the
+ * predictable start of the pending response early, one byte at a time. If the client has
+ * disconnected, its operating system resets the connection, and we free its resources. Once the
+ * predictable bytes are used up, only TCP keep-alive detects a disconnect.
  *
- * A client that closes its sending side may read on, as `nc -N` does, or be gone: on the wire both
- * look the same, until something is sent. So it is sent the response that it waits for, byte by
- * byte, as far as that is known before there is one (`probe`). The system of a client that has gone
- * resets the connection then, and everything that is held for it is given back. When all that is
- * known has left, TCP keep-alive goes on asking.
- *
- * Bounds: requests under way (`PIPELINE_MAX`), unparsed bytes (one read, since reading pauses),
- * unwritten bytes (no new request while the socket asks to drain), and time in every state that
- * waits for the client (`waitReason`).
+ * The connection bounds concurrent requests (`PIPELINE_MAX`), unparsed bytes (one read, since
+ * reading pauses), unwritten bytes (no new request while the socket needs to drain), and the time
+ * in every state that waits for the client (`waitReason`).
  */
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
@@ -39,32 +33,41 @@ export interface ConnectionHost {
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
   readonly date: DateHeader;
-  /** Counts the sweeps of the server; waits remember when they began. */
+  /** Returns the server's sweep count, which is the clock for all timeouts of a connection. */
   readonly now: () => number;
   readonly onClosed: (connection: Http1Connection) => void;
 }
 
-/** What a connection waits for from its client, if it waits. */
+/** The event that a connection is waiting for from its client. It selects the timeout. */
 export type WaitReason =
   | "request"
   | "head"
   | "body"
   | "drain"
   | "close"
-  /** The client waits for an answer, and we would not notice if it left. */
+  /** The client is waiting for a response, and we would not notice a disconnect without a probe. */
   | "presence";
 
-/** Requests of one connection that are under way at once; further ones wait unparsed. */
+/** Maximum number of concurrent requests on one connection. Further requests wait unparsed. */
 const PIPELINE_MAX = 32;
-/** The rest of a body up to this size is read and dropped; a longer rest costs the connection. */
+/**
+ * The unread rest of a body is read and discarded up to this size. If it is longer, the connection
+ * is closed.
+ */
 const UNREAD_BODY_BYTES_MAX = 65_536;
 /** Bodies up to this size are copied behind their head, which is cheaper than another write. */
 const COPY_BYTES_MAX = 16_384;
-/** The sweeps at which a client that may have left is sent the next byte of "HTTP/1.1 ". */
+/**
+ * The waiting times, in sweeps, at which a client that may have disconnected is sent the next byte
+ * of "HTTP/1.1 ".
+ */
 const PROBE_SWEEPS = [0, 1, 2, 4, 16, 64, 256, 1_024, 2_048];
-/** Within that time clients have read their last answer, in sweeps: a reset does no harm then. */
+/** After this many idle sweeps, a client has read its last response, so a reset does no harm. */
 const READING_SWEEPS = 5;
-/** How often the system is asked whether such a client has reset its connection, in sweeps. */
+/**
+ * The interval, in sweeps, at which we check with the operating system whether a probed client has
+ * reset its connection.
+ */
 const RESET_SWEEPS = 16;
 /** Methods whose pipelined requests may run side by side (RFC 9112, section 9.3.2). */
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
@@ -73,22 +76,32 @@ const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
 /** Gathers the responses of one write. All connections share it. */
 const output = new ByteWriter(2 * COPY_BYTES_MAX);
 
-/** Speaks HTTP/1 on a socket. */
+/**
+ * Serves HTTP/1 on one socket: parses pipelined requests, passes them to the routes, and writes the
+ * responses in request order.
+ *
+ * The states are:
+ * - `open`: requests are parsed and dispatched.
+ * - `last`: nothing more is parsed, because either side wants to close or the input was malformed.
+ * - `lingering`: everything is written and our side is shut down. Further input is discarded, so
+ *   that a reset cannot overtake the response.
+ * - `closed`.
+ */
 export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   readonly #socket: Socket;
   readonly #host: ConnectionHost;
   readonly #parser: RequestParser;
-  /** Requests in order of arrival whose responses are not written. */
+  /** The requests whose responses are not yet written, in order of arrival. */
   readonly #queue: Http1Exchange[] = [];
   /** The request whose body is arriving. */
   #receiving: Http1Exchange | undefined;
-  /** A request whose head was read and that no route has seen. */
+  /** A request whose head is parsed, but which has not yet been passed to a route. */
   #undispatched: Http1Exchange | undefined;
   #state: "open" | "last" | "lingering" | "closed" = "open";
-  /** The answer that is being made and sent; it is the first of the queue. */
+  /** The streamed response that is being sent. It belongs to the first request in the queue. */
   #stream: AnswerStream | undefined;
   #needsDrain = false;
-  /** Part of the budget of unread answers that this connection takes. */
+  /** This connection's share of the budget for responses that clients have not read yet. */
   #unreadBytes = 0;
   #isReadingPaused = false;
   /** The client has closed its sending side. */
@@ -107,7 +120,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#since = host.now();
     readDirectly(socket, (bytes) => this.receive(bytes));
     socket.on("end", () => this.#onEnd());
-    // The client may have closed its side while the node started. Its request is parsed first.
+    // The client may have closed its side while the node was starting. Parse its request before
+    // handling that.
     if (socket.readableEnded) queueMicrotask(() => this.#onEnd());
     socket.on("drain", () => this.#onDrain());
     socket.on("close", () => this.#onClose());
@@ -117,12 +131,15 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     return this.#host.facts;
   }
 
-  /** When the current wait began, in the counter of the host. */
+  /** The sweep count at which the current wait began. */
   get since(): number {
     return this.#since;
   }
 
-  /** What the connection waits for from its client; undefined while it is our turn. */
+  /**
+   * The event that the connection is waiting for from its client, or undefined if the server has to
+   * act next.
+   */
   get waitReason(): WaitReason | undefined {
     if (this.#socket.writableLength > 0) return "drain";
     if (this.#state === "lingering") return "close";
@@ -134,24 +151,32 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     return this.#parser.isIdle ? "request" : "head";
   }
 
-  /** Parses what arrived, and hands over the requests in it. */
+  /** Parses received bytes, and dispatches the requests in them. */
   receive(bytes: Buffer): void {
     if (this.#state === "lingering" || this.#state === "closed") return;
-    // Time counts from the first byte of a head, so that one byte at a time gains nothing.
+    // The timeout runs from the first byte of a head, so a client cannot extend it by sending
+    // single bytes.
     if (this.#parser.isIdle || this.#parser.isInBody) this.#since = this.#host.now();
     this.#parse(() => this.#parser.push(bytes));
   }
 
-  /** The server stops soon: close after the next response, or the ones under way. */
+  /**
+   * Closes the connection after the pending responses, or after the next response if it is idle.
+   * Called shortly before the server stops.
+   */
   retire(): void {
     if (this.#state === "open") this.#state = "last";
   }
 
-  /** The server stops: close now if idle, otherwise after the responses under way. */
+  /**
+   * Closes the connection now if it is idle, otherwise after the pending responses. Called when the
+   * server stops.
+   */
   drain(): void {
     if (this.#state === "lingering" || this.#state === "closed") return;
     if (this.#queue.length === 0 && this.#parser.isIdle) {
-      // Many clients do not notice the end before their next request: the node need not wait.
+      // Many clients notice the close only at their next request, so the node does not wait for
+      // them.
       if (this.#host.now() - this.#since > READING_SWEEPS) this.#socket.destroySoon();
       else this.#linger();
       return;
@@ -160,7 +185,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#state = "last";
   }
 
-  /** Closes an idle connection at once, since others need its place. */
+  /** Closes an idle connection immediately, to free its slot for a new connection. */
   yieldPlace(): void {
     this.#socket.destroySoon();
   }
@@ -171,7 +196,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     for (const exchange of [...this.#queue]) exchange.respond(response);
   }
 
-  /** The client took too long for what the connection waits for. */
+  /** Handles the timeout of a wait for the client. */
   expire(reason: WaitReason): void {
     if (reason === "head" || (reason === "body" && this.#receiving?.isAnswered !== true)) {
       this.#parser.stop();
@@ -184,7 +209,10 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     }
   }
 
-  /** Sends the next byte early, if a probe is due. A client that has left answers with a reset. */
+  /**
+   * Sends the next byte of the response early, if a probe is due. A disconnected client responds
+   * with a reset.
+   */
   probe(): void {
     const waitedSweeps = this.#host.now() - this.#since;
     if (waitedSweeps % RESET_SWEEPS === 0 && isReset(this.#socket)) {
@@ -195,7 +223,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     if (waitedSweeps < dueSweeps) return;
     this.#probeCount += 1;
     if (this.#stream !== undefined) {
-      // A zero in front of the size of the next chunk.
+      // The probe is a leading zero for the size of the next chunk.
       if (!this.#stream.endsConnection) this.#write("0");
       return;
     }
@@ -234,11 +262,12 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
       broken.body.fail("malformed");
       const index = this.#queue.indexOf(broken);
       if (broken.isAnswered) {
-        // Answered before the body was complete: that answer stands.
+        // The route responded before the body was complete, so keep that response.
         if (index < 0 && this.#queue.length === 0) this.#linger();
         return;
       }
-      // What the route answers now must not hide the status below.
+      // Drop the request, so that a late response from its route cannot hide the error status
+      // below.
       this.#queue.splice(index, 1);
     }
     const exchange = new Http1Exchange(GARBAGE, this.#host.bodies, this);
@@ -261,15 +290,16 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     else this.#scheduleFlush();
   }
 
-  /** True if it is better to close than to read what is left of the body. */
+  /** True if closing the connection is better than reading the rest of the body. */
   #isRestTooLong({ head }: Http1Exchange): boolean {
     const remaining = this.#parser.bodyBytesRemaining;
-    // A client that waits for `100 Continue` may or may not send the body now: that is unknown.
+    // A client that was waiting for `100 Continue` may or may not send the body, and we cannot tell
+    // which.
     if (head.expectsContinue) return true;
     return remaining === undefined || remaining > UNREAD_BODY_BYTES_MAX;
   }
 
-  /** Runs the parser; whatever is answered meanwhile leaves in one write. */
+  /** Runs the parser. All responses that become ready meanwhile are sent in one write. */
   #parse(run: () => void): void {
     this.#isParsing = true;
     run();
@@ -289,7 +319,10 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#host.onExchange(exchange);
   }
 
-  /** True if a request before this one has no answer yet, and one of both may change something. */
+  /**
+   * True if an earlier request has no response yet, and either of the two requests has an unsafe
+   * method.
+   */
   #hasToWait(exchange: Http1Exchange): boolean {
     const isSafe = SAFE_METHODS.has(exchange.method);
     for (const earlier of this.#queue) {
@@ -300,7 +333,10 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     return false;
   }
 
-  /** Responses keep the order of requests, and so does `100 Continue`. */
+  /**
+   * Sends `100 Continue` only for the first request in the queue, since responses must keep the
+   * order of requests.
+   */
   #sendContinue(): void {
     const first = this.#queue[0];
     if (first?.wantsContinue !== true || this.#state === "closed") return;
@@ -336,7 +372,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     else this.#afterFlush();
   }
 
-  /** Sends an answer that is still being made; those behind it wait. */
+  /** Starts sending a streamed response. Later responses wait until it ends. */
   #startStream(stream: AnswerStream): void {
     this.#stream = stream;
     if (stream.endsConnection) this.#state = "last";
@@ -349,7 +385,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     stream.start(write, { close, date: this.#host.date.text, earlyBytes });
     stream.sent.then(
       () => this.#finishStream(stream),
-      // The client must not take the beginning for the whole.
+      // Destroy the socket, so that the client cannot mistake a partial response for a complete
+      // one.
       () => this.#socket.destroy(),
     );
   }
@@ -383,7 +420,10 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#readOn();
   }
 
-  /** Reads again, unless there is a reason to wait. */
+  /**
+   * Resumes reading, unless the queue is full, the socket has to drain, or a request is waiting for
+   * an earlier request.
+   */
   #readOn(): void {
     const isFull = this.#queue.length >= PIPELINE_MAX || this.#needsDrain;
     if (isFull || (this.#undispatched && this.#hasToWait(this.#undispatched))) return;
@@ -419,7 +459,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     output.cutTo(0);
   }
 
-  /** False if the client has to read before there is more. */
+  /** Writes to the socket. Returns false if the socket has to drain before more is written. */
   #write(part: string | Uint8Array): boolean {
     return this.#noteFlow(
       typeof part === "string" ? this.#socket.write(part, "latin1") : this.#socket.write(part),
@@ -464,11 +504,15 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#stream?.drained();
   }
 
-  /** The client will send nothing more: it waits for responses, or has gone. */
+  /**
+   * Handles the end of the client's input. The client either still waits for responses, or has
+   * disconnected.
+   */
   #onEnd(): void {
     if (this.#state === "closed") return;
     this.#isHalfClosed = true;
-    // While reading pauses, requests that have arrived wait to be parsed: their turn comes.
+    // While reading is paused, received requests are still unparsed. `#resumeReading` parses them
+    // and calls this again.
     if (!this.#isReadingPaused) {
       this.#receiving?.body.fail("aborted");
       this.#parser.stop();
@@ -483,7 +527,9 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     if (this.waitReason === "presence") this.probe();
   }
 
-  /** Shuts our side; the socket closes when the client shuts its own, or when it expires. */
+  /**
+   * Shuts down our side. The socket closes when the client shuts down its side, or after a timeout.
+   */
   #linger(): void {
     this.#state = "lingering";
     this.#since = this.#host.now();
@@ -504,7 +550,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   }
 }
 
-/** Stands for a request that could not be parsed. */
+/** A stand-in head for a request that could not be parsed. */
 const GARBAGE: RequestHead = {
   method: "GET",
   target: "",
@@ -516,7 +562,10 @@ const GARBAGE: RequestHead = {
   expectsContinue: false,
 };
 
-/** True once the other side has reset the connection: a socket that is not read does not tell. */
+/**
+ * True once the peer has reset the connection. A socket that is not being read emits no event for
+ * that.
+ */
 function isReset(socket: Socket): boolean {
   const { _handle: handle } = socket as {
     readonly _handle?: { getpeername?(address: object): number };

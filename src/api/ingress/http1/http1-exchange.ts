@@ -12,7 +12,10 @@ import type { RequestHead } from "./request-head.ts";
 
 export interface ExchangeOwner {
   readonly facts: ConnectionFacts;
-  /** The body is wanted and has not arrived: a client that waits for it has to be told. */
+  /**
+   * Called when a route needs a body that has not arrived. The client may be waiting for `100
+   * Continue`.
+   */
   onBodyWanted(exchange: Http1Exchange): void;
   onResponse(exchange: Http1Exchange): void;
 }
@@ -59,7 +62,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
     return this.#response;
   }
 
-  /** The response, if it is sent while it is made. */
+  /** The response, if it is streamed. */
   get answerStream(): AnswerStream | undefined {
     return this.#stream;
   }
@@ -100,7 +103,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
     return this.#stream.sent;
   }
 
-  /** The client has left. */
+  /** Called when the client has disconnected. */
   leave(): void {
     if (this.isAnswered) this.#stream?.abort();
     else this.abandon();

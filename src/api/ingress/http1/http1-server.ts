@@ -9,23 +9,22 @@ import type { BodyLimits } from "../transport/body-collector.ts";
 import { DateHeader } from "../transport/date-header.ts";
 import { Http1Connection, type WaitReason } from "./http1-connection.ts";
 
-/** Options of the own HTTP/1 server. */
 export interface Http1ServerOptions {
   readonly onExchange: ExchangeHandler;
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
   readonly clock: Clock;
-  /** Time between two sweeps, in milliseconds; the unit of all waits. */
+  /** Milliseconds between two sweeps. All timeouts are counted in sweeps. */
   readonly sweepIntervalMs?: number;
 }
 
 const SWEEP_INTERVAL_MS = 1_000;
 
 /**
- * How long a client may keep a connection waiting, in sweeps.
+ * The timeout for each kind of wait for the client, in sweeps.
  *
- * Between requests it may wait long: closing an idle connection races with the next request on it,
- * and the original never does. Peers that are gone are found by TCP keep-alive.
+ * The timeout between requests is long, because closing an idle connection races with the next
+ * request on it, and Restate never closes idle connections. TCP keep-alive detects dead peers.
  */
 const SWEEPS_MAX: Readonly<Record<WaitReason, number>> = {
   request: 3_600,
@@ -33,10 +32,13 @@ const SWEEPS_MAX: Readonly<Record<WaitReason, number>> = {
   body: 60,
   drain: 300,
   close: 5,
-  // It is our turn, however long the answer takes.
+  // The client is waiting for us, so there is no timeout.
   presence: Number.POSITIVE_INFINITY,
 };
-/** The same for an answer that stands still, while all unread answers together take much. */
+/**
+ * The shorter timeout, in sweeps, for a client that stops reading while the budget for unread
+ * responses is tight.
+ */
 const STALLED_SWEEPS_MAX = 10;
 
 /**
@@ -110,7 +112,10 @@ export class Http1Server implements ConnectionServer {
     this.#sweeper = undefined;
   }
 
-  /** One timer for all connections; it only runs while there are any. */
+  /**
+   * Starts the single timer that checks the timeouts of all connections. It runs only while there
+   * are connections.
+   */
   #startSweeper(): NodeJS.Timeout {
     const intervalMs = this.#options.sweepIntervalMs ?? SWEEP_INTERVAL_MS;
     return setInterval(() => this.#sweep(), intervalMs).unref();

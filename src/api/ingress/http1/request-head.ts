@@ -8,13 +8,13 @@
 import { originForm } from "#platform/listener/origin-form";
 import { FramingError, malformed } from "./framing-error.ts";
 
-/** Headers of one request; more are refused with 431. */
+/** Maximum number of headers in a request. A request with more is refused with 431. */
 export const HEADERS_COUNT_MAX = 100;
 /** Longest request target; longer ones are refused with 414. */
 const TARGET_BYTES_MAX = 65_534;
-/** Content-Length has at most so many digits, so that it is a safe integer. */
+/** Maximum number of digits in Content-Length, so that it is a safe integer. */
 const LENGTH_DIGITS_MAX = 15;
-/** The longest head that a connection keeps while it is idle. */
+/** The longest head whose parsed header lines a connection caches for its next request. */
 const KEPT_BYTES_MAX = 2_048;
 
 export interface RequestHead {
@@ -32,19 +32,22 @@ export interface RequestHead {
   readonly expectsContinue: boolean;
 }
 
-/** The header lines of a request, and what they say. */
+/** The header lines of a request, as text and parsed. */
 interface HeaderLines {
   readonly text: string;
   readonly headers: readonly string[];
   readonly framing: Readonly<Framing>;
 }
 
-/** Most clients send the same lines again and again, so a connection remembers its last ones. */
+/**
+ * A connection's cache of its last header lines. Most clients send the same lines with every
+ * request.
+ */
 export interface LastLines {
   lines: HeaderLines | undefined;
 }
 
-/** Framing facts, gathered while the header lines are read. */
+/** Framing information, collected while the header lines are parsed. */
 interface Framing {
   contentLength: number | undefined;
   chunked: boolean;
@@ -55,7 +58,9 @@ interface Framing {
 }
 
 const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
-/** Name or address, which may be empty, and port (RFC 3986, section 3.2). */
+/**
+ * Matches a host name or address, which may be empty, and an optional port (RFC 3986, section 3.2).
+ */
 const HOST = /^(?:\[[0-9A-Za-z:.%\-_~]+\]|[0-9A-Za-z\-._~!$&'()*+,;=%]*)(?::[0-9]*)?$/;
 const DIGITS = /^[0-9]+$/;
 const CR = 0x0d;
@@ -168,7 +173,10 @@ function parseHeaderLines(text: string): HeaderLines {
 
 const NAMES_MAX = 512;
 const NAME_LENGTH_MAX = 64;
-/** Names as they were sent, to lower case; spares the check and the conversion of usual names. */
+/**
+ * Maps header names as sent to their lower-case form. This saves validating and converting common
+ * names.
+ */
 const knownNames = new Map<string, string>();
 
 function headerName(text: string): string {
@@ -220,7 +228,7 @@ function noteFraming(framing: Framing, name: string, value: string): void {
       framing.expectsContinue ||= value.toLowerCase() === "100-continue";
       return;
     case "host":
-      // None at all is fine: probes of HAProxy send HTTP/1.1 without it, unless told otherwise.
+      // A missing Host is accepted: by default, HAProxy's health checks send HTTP/1.1 without it.
       framing.hostCount += 1;
       if (framing.hostCount > 1) throw malformed("Repeated Host");
       if (!HOST.test(value)) throw malformed("Malformed Host");

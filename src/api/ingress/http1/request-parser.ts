@@ -11,21 +11,29 @@
 import { FramingError, malformed } from "./framing-error.ts";
 import { type LastLines, parseRequestHead, type RequestHead } from "./request-head.ts";
 
-/** Receives what the parser finds, in stream order. */
+/** Receives the parser's events, in the order of the input. */
 export interface RequestParserEvents {
-  /** The head of a request; its body follows. May pause or stop the parser. */
+  /**
+   * Called with the head of a request, before its body. The callback may pause or stop the parser.
+   */
   onHead(head: RequestHead): void;
-  /** A part of the body; never empty. May be kept: it is not written to. */
+  /**
+   * Called with a non-empty part of the body. The receiver may keep it, since the parser never
+   * overwrites it.
+   */
   onBody(part: Buffer): void;
-  /** The body is complete. May pause or stop the parser. */
+  /** Called when the body is complete. The callback may pause or stop the parser. */
   onBodyEnd(): void;
-  /** The stream is malformed; nothing follows. */
+  /** Called when the input is malformed. No further events follow. */
   onError(error: FramingError): void;
 }
 
-/** Request line and headers together, in bytes; more is refused with 431 (or 414). */
+/**
+ * Maximum size of the request line and headers together. A larger head is refused with 431 (or
+ * 414).
+ */
 export const HEAD_BYTES_MAX = 131_072;
-/** Size of a chunk and its extensions, in bytes. */
+/** Maximum length of the line that holds a chunk's size and extensions. */
 const CHUNK_LINE_BYTES_MAX = 256;
 const TRAILER_BYTES_MAX = 8_192;
 /** Empty lines that may precede a request; old clients send one after a body. */
@@ -36,7 +44,7 @@ const CRLF = Buffer.from("\r\n", "latin1");
 const HEAD_END = Buffer.from("\r\n\r\n", "latin1");
 const CR = 0x0d;
 const LF = 0x0a;
-/** Size in hexadecimal, then nothing or extensions. Eight digits are 4 GiB. */
+/** Matches a hexadecimal chunk size with optional extensions. Eight digits allow 4 GiB. */
 const CHUNK_LINE = /^([0-9a-fA-F]{1,8})(?:[\t ]*;[\t\x20-\x7e\x80-\xff]*)?$/;
 const TRAILER_LINE = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+:[\t\x20-\x7e\x80-\xff]*$/;
 
@@ -56,12 +64,17 @@ export class RequestParser {
   readonly #last: LastLines = { lines: undefined };
   #state: State = "head";
   #paused = false;
-  /** What was pushed and not yet consumed starts at `#offset`. */
+  /** Received bytes. The unparsed part starts at `#offset`. */
   #buffer: Buffer = EMPTY;
   #offset = 0;
-  /** `#buffer` is the start of a larger allocation of our own, of this many bytes; or 0. */
+  /**
+   * The size of the parser's own allocation, at whose start `#buffer` lies, or 0 if `#buffer` was
+   * passed in.
+   */
   #capacity = 0;
-  /** Bytes after `#offset` in which no end of the head or line was found. */
+  /**
+   * The number of bytes after `#offset` that were already searched for the end of the head or line.
+   */
   #searched = 0;
   /** Bytes of the fixed body or of the current chunk that are still to come. */
   #remaining = 0;
@@ -86,7 +99,7 @@ export class RequestParser {
     return this.#state !== "head" && this.#state !== "stopped";
   }
 
-  /** Bytes still to come of a body with Content-Length; of a chunked one it is not known. */
+  /** The remaining bytes of a body with Content-Length. It is undefined for a chunked body. */
   get bodyBytesRemaining(): number | undefined {
     return this.#state === "fixed-body" ? this.#remaining : undefined;
   }
@@ -104,26 +117,27 @@ export class RequestParser {
     this.#run();
   }
 
-  /** Stops after the current event; what was pushed is kept. */
+  /** Pauses after the current event. Unparsed bytes are kept. */
   pause(): void {
     this.#paused = true;
   }
 
-  /** Goes on after `pause`. */
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
     this.#run();
   }
 
-  /** Ignores everything from here on. */
+  /** Stops parsing for good, and discards all further input. */
   stop(): void {
     this.#state = "stopped";
     this.#buffer = EMPTY;
     this.#offset = 0;
   }
 
-  /** Joins what is left with new bytes, in amortised linear time however small the reads are. */
+  /**
+   * Appends new bytes to the unparsed bytes, in amortised linear time however small the reads are.
+   */
   #append(bytes: Buffer): void {
     const left = this.#buffer.length - this.#offset;
     const length = left + bytes.length;
@@ -134,7 +148,8 @@ export class RequestParser {
       return;
     }
     const capacity = Math.max(2 * length, GROWTH_BYTES_MIN);
-    // A slab of its own, so that the room behind the view is ours and stays unused by others.
+    // Allocate outside Node's shared pool, so that nothing else uses the spare space after the
+    // view.
     const slab = Buffer.allocUnsafeSlow(capacity);
     this.#buffer.copy(slab, 0, this.#offset);
     bytes.copy(slab, left);
@@ -157,7 +172,7 @@ export class RequestParser {
     this.#offset = 0;
   }
 
-  /** Parses one element; false if more bytes are needed. */
+  /** Parses one element. Returns false if more bytes are needed. */
   #step(): boolean {
     switch (this.#state) {
       case "head":
@@ -218,7 +233,10 @@ export class RequestParser {
     }
   }
 
-  /** Waiting for a CRLF that never comes would hold the connection: answer at once. */
+  /**
+   * Refuses a bare LF immediately. Waiting for a CRLF that never arrives would tie up the
+   * connection.
+   */
   #refuseBareLineFeed(from: number): void {
     const buffer = this.#buffer;
     for (let i = buffer.indexOf(LF, from); i >= 0; i = buffer.indexOf(LF, i + 1)) {
@@ -271,7 +289,7 @@ export class RequestParser {
     return true;
   }
 
-  /** Trailers are checked and dropped: nothing reads them. */
+  /** Validates and discards a trailer line. No route reads trailers. */
   #stepTrailer(): boolean {
     const line = this.#takeLine(TRAILER_BYTES_MAX);
     if (line === undefined) return false;
@@ -286,7 +304,7 @@ export class RequestParser {
     return true;
   }
 
-  /** A line without its CRLF; undefined if its end has not arrived. */
+  /** Returns the next line without its CRLF, or undefined if the line is still incomplete. */
   #takeLine(bytesMax: number): string | undefined {
     const start = this.#offset;
     const from = start + Math.max(0, this.#searched - 1);

@@ -2,7 +2,7 @@ import { STATUS_CODES } from "node:http";
 import type { ByteWriter } from "#base/byte-writer";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 
-/** What the connection knows about a response. */
+/** The connection's inputs to a response head, apart from the route's status and headers. */
 export interface ResponseFraming {
   readonly minorVersion: 0 | 1;
   readonly method: string;
@@ -10,7 +10,7 @@ export interface ResponseFraming {
   readonly close: boolean;
   /** Value of the `date` header. */
   readonly date: string;
-  /** Undefined if the length shows only at the end. */
+  /** Undefined for a streamed response, whose length is not known in advance. */
   readonly bodyLength: number | undefined;
 }
 
@@ -45,12 +45,15 @@ function writeField(writer: ByteWriter, name: string, value: string): void {
   writer.writeLatin1("\r\n");
 }
 
-/** True if a body follows the head, where there is one. */
+/** False if the status or the request method forbids a response body. */
 export function mayHaveBody(status: number, method: string): boolean {
   return method !== "HEAD" && status !== 204 && status !== 304;
 }
 
-/** At most 1,000 lines: statuses have three digits. */
+/**
+ * Returns the cached status line. Statuses have three digits, so the cache has at most 1,000
+ * entries.
+ */
 function statusLine(status: number): string {
   const known = statusLines.get(status);
   if (known !== undefined) return known;

@@ -1,31 +1,41 @@
-/** How the latest streams of a connection ended: frames that come late mean different things. */
+/**
+ * Remembers how the recent streams of a connection ended, since that decides how a late frame is
+ * handled.
+ */
 
-/** Streams that are remembered; a power of two. */
+/** The number of streams that are remembered. It must be a power of two. */
 const REMEMBERED = 256;
 
-/** How a stream can end. A place has the index in two bits, and zero if it is empty. */
+/**
+ * The ways in which a stream can end. A slot stores an index into this list in two bits, and 0
+ * means empty.
+ */
 const ENDS = [undefined, "ended", "cancelled", "reset"] as const;
 
 export type StreamEnd =
-  /** The client had said all. */
+  /** The client had sent its whole request. */
   | "ended"
-  /** The client had taken it back; Netty still sends what it had queued. */
+  /** The client reset the stream. Netty still sends the frames that it had queued. */
   | "cancelled"
-  /** Ended before the client had said all: what was under way is still coming. */
+  /**
+   * The server ended the stream before the request was complete, so frames in flight still arrive.
+   */
   | "reset";
 
-/** What is known of a stream that is not open. */
+/** The state of a stream that is not open. */
 export type ClosedStream =
   | StreamEnd
-  /** The client has skipped its number. */
+  /** The client skipped this stream id. */
   | "unused"
   | "forgotten";
 
-/** Remembers by number, in a place for each of the latest. */
+/** A ring of slots, indexed by stream id, that records how the most recent streams ended. */
 export class ClosedStreams {
   readonly #places = new Uint32Array(REMEMBERED);
 
-  /** One that was open for long does not take the place of a later one. */
+  /**
+   * Records how a stream ended. A long-lived stream does not overwrite the slot of a newer stream.
+   */
   add(streamId: number, how: StreamEnd): void {
     const place = placeOf(streamId);
     const base = baseOf(streamId);
@@ -46,7 +56,10 @@ function placeOf(streamId: number): number {
   return (streamId >>> 1) & (REMEMBERED - 1);
 }
 
-/** Numbers of clients are odd and have 31 bits, which leaves two. */
+/**
+ * Returns the stream id as a slot stores it. Client ids are odd and have 31 bits, which leaves two
+ * bits free.
+ */
 function baseOf(streamId: number): number {
   return (streamId - 1) * 2;
 }

@@ -1,34 +1,35 @@
 import { UINT31_MAX } from "#platform/http2/protocol";
 
-/** How long a client that has just connected may take for its first request, in milliseconds. */
+/** Milliseconds that a newly connected client has to send its first request. */
 const FIRST_REQUEST_MS = 500;
-/** How long a client may take to acknowledge a PING, in milliseconds. */
+/** Milliseconds that a client has to acknowledge a PING. */
 const PING_MS = 1_000;
 
 export interface GracefulCloseOwner {
-  /** True if a request is under way. */
+  /** True if a request is in progress. */
   readonly isWorking: boolean;
   sendPing(): void;
-  /** Says that the connection will end, by a GOAWAY that names no stream. */
+  /** Announces the shutdown with a GOAWAY that has the maximum stream id. */
   sendNotice(): void;
-  /** Refuses streams from now on, and closes the connection with the last one. */
+  /** Refuses new streams, and closes the connection when its last stream ends. */
   refuseStreams(): void;
 }
 
 /**
- * The end of a connection in two steps (RFC 9113, section 6.8), so that no request is lost:
+ * Closes a connection in two steps (RFC 9113, section 6.8), so that no request is lost:
  *
- * 1. A GOAWAY that names no stream says that the connection will end. What the client sent before
- *    it heard of that is still served.
- * 2. Once it has heard, a GOAWAY names the last stream, and others are refused.
+ * 1. A GOAWAY with the maximum stream id announces the shutdown. Requests that the client sent
+ *    before it received this frame are still served.
+ * 2. Once the client has received it, a second GOAWAY names the last stream, and later streams are
+ *    refused.
  *
- * httpx for Python fails if anything but a GOAWAY comes behind a GOAWAY, answers included. So a
- * client gets the first one right behind an answer, and earlier only if it sends a request beside
- * another. One that waits for no answer is asked by a PING whether it reads at all: if not, its
- * next request is served as before.
+ * Python's httpx fails if any other frame, even a response, follows a GOAWAY. So we send the first
+ * GOAWAY right after a response, and earlier only if the client sends concurrent requests. An idle
+ * client gets a PING, which tests whether it reads at all. If it does not, its next request is
+ * served as usual.
  *
- * A client that has just connected gets its first request served before: some would wait forever
- * for a connection that lasts, others would give up.
+ * A client that has just connected gets its first request served before the shutdown. Otherwise
+ * some clients would wait forever for a lasting connection, and others would give up.
  */
 export class GracefulClose {
   readonly #owner: GracefulCloseOwner;
@@ -41,7 +42,7 @@ export class GracefulClose {
     this.#owner = owner;
   }
 
-  /** Starts; without effect if it has started. */
+  /** Starts the shutdown, unless it has already started. */
   begin(hasServed: boolean): void {
     if (this.#step !== "none") return;
     this.#step = "answering";
@@ -50,7 +51,7 @@ export class GracefulClose {
     else this.#after(FIRST_REQUEST_MS, () => this.#ask());
   }
 
-  /** A request has come, perhaps while others are under way. */
+  /** Called when a request arrives. `isAlone` is false if other requests are in progress. */
   onRequest(isAlone: boolean): void {
     if (this.#step !== "answering" && this.#step !== "asked") return;
     clearTimeout(this.#timer);
@@ -58,12 +59,15 @@ export class GracefulClose {
     if (!isAlone) this.#sendNotice();
   }
 
-  /** The last answer has been written. */
+  /** Called when the last pending response has been written. */
   onIdle(): void {
     if (this.#step === "answering") this.#sendNotice();
   }
 
-  /** The client has read all that was sent before the PING. */
+  /**
+   * Called on a PING acknowledgement, which shows that the client has read everything before that
+   * PING.
+   */
   onPingAck(): void {
     this.#pingCount -= 1;
     if (this.#pingCount > 0) return;
@@ -71,13 +75,15 @@ export class GracefulClose {
     else if (this.#step === "noticed") this.#refuseStreams();
   }
 
-  /** Skips what is left: nothing more is expected, or the connection has ended. */
+  /**
+   * Skips the remaining steps, because no more requests are expected or the connection has closed.
+   */
   end(): void {
     this.#step = "final";
     clearTimeout(this.#timer);
   }
 
-  /** Which stream a GOAWAY may name: never a later one than the one before. */
+  /** Returns the last stream id for a GOAWAY. It must never exceed the id in an earlier GOAWAY. */
   nameLastStream(streamId: number): number {
     this.#lastStreamId = Math.min(this.#lastStreamId, streamId);
     return this.#lastStreamId;

@@ -1,14 +1,14 @@
 /**
- * One HTTP/2 connection of a client (RFC 9113): its streams, both windows, and its end.
+ * One HTTP/2 connection from a client (RFC 9113): its streams, flow control and shutdown.
  *
- * | state    | how it gets there                  | new streams                       |
- * |----------|------------------------------------|-----------------------------------|
- * | open     | created                            | up to the setting, others refused |
- * | draining | end of `GracefulClose`, client's GOAWAY | refused: safe to send elsewhere   |
- * | closed   | last stream, fault, socket         | no                                |
+ * | state    | entered on                              | new streams                      |
+ * |----------|-----------------------------------------|----------------------------------|
+ * | open     | creation                                | accepted up to the setting       |
+ * | draining | end of `GracefulClose`, client's GOAWAY | refused: safe to retry elsewhere |
+ * | closed   | last stream, fault, socket closed       | none                             |
  *
- * Requests are handed over when the chunk that brought them is parsed: their bodies are mostly in
- * it. Everything written within one turn of the event loop leaves in one write at its end.
+ * Requests are dispatched after the whole received chunk is parsed, since it usually contains their
+ * bodies too. All frames of one event loop iteration are sent in one write at its end.
  */
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
@@ -56,26 +56,34 @@ import { UnwantedUploads } from "./unwanted-uploads.ts";
 /** Bytes that a client may send on all streams of a connection together. */
 const CONNECTION_WINDOW_BYTES = 8_388_608;
 const HEADER_LIST_BYTES_MAX = 65_536;
-/** Behind one connection of a gateway are many callers: so many may leave in a second. */
+/**
+ * Unproductive frames allowed per second. It is high because many callers share a gateway's
+ * connection, and all may cancel.
+ */
 const IDLE_FRAMES_MAX = 20_000;
-/** Frames without use that an answer, and a frame of it, may legitimately bring. */
+/**
+ * Extra unproductive frames that a client is allowed for each response, and for each DATA frame.
+ */
 const FRAMES_PER_ANSWER = 8;
 const FRAMES_PER_DATA_FRAME = 4;
-/** The windows do not grow: a client far away has enough with the ones it gets. */
+/**
+ * Dummy path measurements. Our receive windows do not grow, since they are large enough even for
+ * distant clients.
+ */
 const NO_PATH = { heardAtMs: 0, roundTripMs: 0 };
 const PING_BYTES = 8;
-/** Within that time clients have read their last answer, in milliseconds. */
+/** After this idle time, a client has read its last response. */
 const READING_MS = 5_000;
 
-/** How long a client may keep the server waiting, in milliseconds. */
+/** Timeouts for waits on the client, in milliseconds. */
 export interface Http2Waits {
-  /** On a connection without streams; then it takes no more, and closes. */
+  /** A connection without streams is closed gracefully after this time. */
   readonly idleMs: number;
-  /** With a body that arrives; then the request is answered with 408. */
+  /** A request whose body stops arriving for this long gets a 408. */
   readonly bodyMs: number;
-  /** With reading its response; then the stream is reset. */
+  /** A stream is reset if the client reads none of its response for this long. */
   readonly drainMs: number;
-  /** The same while all unread responses together take much. */
+  /** Replaces `drainMs` while the budget for unread responses is tight. */
   readonly stallMs: number;
 }
 
@@ -91,7 +99,10 @@ export interface Http2Host {
   readonly onClosed: (connection: Http2Connection) => void;
 }
 
-/** Speaks HTTP/2 on a socket. */
+/**
+ * Serves HTTP/2 on one socket. It keeps an `Http2Exchange` for each open stream, passes received
+ * frames to it, and writes its frames within the connection's flow-control window.
+ */
 export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, GracefulCloseOwner {
   readonly facts: ConnectionFacts;
   readonly #host: Http2Host;
@@ -105,19 +116,22 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
   readonly #gracefulClose = new GracefulClose(this);
   readonly #receiveWindow = new ReceiveWindow(CONNECTION_WINDOW_BYTES, CONNECTION_WINDOW_BYTES);
   #state: "open" | "draining" | "closed" = "open";
-  /** Streams whose heads were read and that no route has seen. */
+  /** Streams whose heads are parsed, but which have not yet been passed to a route. */
   #arrived: Http2Exchange[] = [];
   readonly #waiting = new WaitingSenders();
   #lastStreamId = 0;
-  /** The first header block says that no table is kept, for clients that allow less than usual. */
+  /**
+   * The first header block declares that we use no dynamic HPACK table, for clients that allow a
+   * smaller table than the default.
+   */
   #hasSentFields = false;
-  /** What the client allows us to send over all streams. */
+  /** Bytes that the client allows us to send, over all streams. */
   #sendWindow = DEFAULT_WINDOW_BYTES;
   #peerWindowBytes = DEFAULT_WINDOW_BYTES;
   #idleSinceMs: number;
-  /** The connection ends long after its last answer: a reset does no harm. */
+  /** True if the connection closes long after its last response, so that a reset does no harm. */
   #isAllRead = false;
-  /** What had left at the last look, and since when nothing has. */
+  /** Bytes sent as of the last sweep, and the time since which sending has made no progress. */
   #sentBytes = 0;
   #stuckSinceMs: number;
 
@@ -136,7 +150,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     this.#parser = new FrameParser(this.#receiver, FRAME_PAYLOAD_BYTES_MAX);
     this.#writer = new SocketWriter(socket, this);
     socket.on("data", (bytes: Buffer) => this.receive(bytes));
-    // No client that still listens shuts its side.
+    // An HTTP/2 client that still reads does not shut down its sending side.
     socket.on("end", () => socket.destroy());
     socket.on("close", () => this.#onSocketClosed());
     this.#greet();
@@ -172,7 +186,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     this.receive(first.subarray(CONNECTION_PREFACE.length));
   }
 
-  /** Parses what arrived, and hands over the requests in it. */
+  /** Parses received bytes, and dispatches the requests in them. */
   receive(bytes: Buffer): void {
     if (this.#state === "closed") return;
     try {
@@ -185,12 +199,15 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     if (arrived.length === 0) return;
     this.#arrived = [];
     for (const exchange of arrived) {
-      // One that was cancelled at once has lost its body.
+      // Skip a request that was cancelled within the same chunk, since its body is gone.
       if (!exchange.isOver) this.#host.onExchange(exchange);
     }
   }
 
-  /** Ends with the last stream, and takes no more as soon as the client knows. */
+  /**
+   * Starts a graceful shutdown: refuses new streams once the client is notified, and closes after
+   * the last stream.
+   */
   drain(): void {
     if (this.#state === "open") this.#gracefulClose.begin(this.#lastStreamId > 0);
   }
@@ -214,23 +231,23 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     else this.#sendGoaway(HTTP2_ERROR.NO_ERROR);
   }
 
-  /** When the last stream ended; undefined while there are any. */
+  /** The time at which the last stream ended, or undefined while streams are open. */
   get idleSinceMs(): number | undefined {
     return this.#streams.size === 0 ? this.#idleSinceMs : undefined;
   }
 
-  /** Closes an idle connection at once, since others need its place. */
+  /** Closes an idle connection immediately, to free its slot for a new connection. */
   yieldPlace(): void {
     this.#close(HTTP2_ERROR.NO_ERROR);
     this.#socket.destroySoon();
   }
 
-  /** Answers what is under way with the same response. */
+  /** Answers all open requests with this response. */
   abandon(response: IngressResponse): void {
     for (const exchange of [...this.#streams.values()]) exchange.respond(response);
   }
 
-  /** Gives up what the client has kept waiting for too long. */
+  /** Enforces the timeouts of the connection and its streams. */
   sweep(nowMs: number): void {
     const { waits, answers } = this.#host;
     const drainMs = answers.isTight ? Math.min(waits.stallMs, waits.drainMs) : waits.drainMs;
@@ -275,7 +292,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     this.#sendFields(exchange, this.#host.fields.trailers(trailers));
   }
 
-  /** Lets a client send its body that has asked whether it is wanted. */
+  /** Sends `100 Continue` to a client that waits for it before sending the body. */
   sendContinue(exchange: Http2Exchange): void {
     this.#sendFields(exchange, this.#host.fields.interim(100));
   }
@@ -292,7 +309,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     return Math.min(this.#sendWindow, this.#writer.roomBytes);
   }
 
-  /** Writes one DATA frame; the exchange keeps to `sendRoomBytes` and its own window. */
+  /** Writes one DATA frame. The exchange must stay within `sendRoomBytes` and its own window. */
   sendData(exchange: Http2Exchange, range: ByteRange): void {
     const bytes = range.end - range.start;
     this.#sendWindow -= bytes;
@@ -302,7 +319,10 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     this.#writer.schedule();
   }
 
-  /** The response is complete; a request that still arrives is left out, and soon reset. */
+  /**
+   * Ends a stream whose response is complete. If the request is still arriving, its rest is ignored
+   * and the stream is reset shortly afterwards.
+   */
   endStream(exchange: Http2Exchange): void {
     this.#writer.output.endStream(exchange.id, exchange.lastFrame);
     this.#writer.schedule();
@@ -319,7 +339,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     for (const streamId of streamIds) this.#reset(streamId, HTTP2_ERROR.NO_ERROR);
   }
 
-  /** The exchange has something to send and waits for the connection's window or socket. */
+  /** Queues an exchange that has data to send until the connection's window or socket allows it. */
   park(exchange: Http2Exchange): void {
     this.#waiting.add(exchange);
   }
@@ -402,20 +422,21 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     if (increment > 0) this.sendWindowUpdate(0, increment);
   }
 
-  /** Something for a stream that is not open any more. */
+  /** Handles a frame for a stream that is no longer open. */
   #onLateFrame(streamId: number, endStream: boolean): void {
     switch (this.#closedStreams.find(streamId)) {
       case "ended":
         throw new ConnectionFault(HTTP2_ERROR.STREAM_CLOSED, "Frame behind the end of its stream");
       case "cancelled":
-        // Other calls of the connection go on.
+        // Reset only the stream, so that the other calls on the connection continue.
         this.#reset(streamId, HTTP2_ERROR.STREAM_CLOSED);
         this.#closedStreams.add(streamId, "reset");
         break;
       case "unused":
         throw new ConnectionFault(HTTP2_ERROR.PROTOCOL_ERROR, "Streams are opened out of order");
       default:
-        // Under way when the stream was reset. A large upload has many frames: they count as data.
+        // The frame was in flight when the stream was reset. A large upload has many such frames,
+        // so they count as data, not as a flood.
         if (endStream) this.#unwanted.delete(streamId);
     }
   }
@@ -440,7 +461,8 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
   }
 
   onSettingsAck(): void {
-    // Our settings only loosen limits: it makes no difference whether the client knows them yet.
+    // Our settings only loosen limits, so it does not matter whether the client has applied them
+    // yet.
   }
 
   onPing(payload: Buffer): void {
@@ -451,7 +473,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     this.#gracefulClose.onPingAck();
   }
 
-  /** A client that ends well still reads the answers to what it has asked. */
+  /** A client that shuts down without an error still reads the responses to its open requests. */
   onGoaway(_lastStreamId: number, http2Code: number): void {
     if (http2Code === HTTP2_ERROR.NO_ERROR) this.refuseStreams();
     else this.#close(HTTP2_ERROR.NO_ERROR);
@@ -502,7 +524,10 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     this.#socket.destroy();
   }
 
-  /** The last frames are written: a reset, for what still arrives, must not overtake them. */
+  /**
+   * Called when the last frames are written. Further input is discarded, so that it cannot cause a
+   * reset that overtakes them.
+   */
   onFinished(): void {
     if (this.#isAllRead) {
       this.#socket.destroySoon();
@@ -522,12 +547,12 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
     this.#sendControl(FRAME.GOAWAY, 0, goawayPayload(named, http2Code));
   }
 
-  /** Says why, then closes the socket. */
+  /** Sends a GOAWAY with the error code, then closes the socket. */
   #close(http2Code: number): void {
     if (this.#state === "closed") return;
     const isFault = http2Code !== HTTP2_ERROR.NO_ERROR;
     const idleMs = this.nowMs() - (this.idleSinceMs ?? Number.POSITIVE_INFINITY);
-    // Many clients do not notice the end before their next request: the node need not wait.
+    // Many clients notice the close only at their next request, so the node does not wait for them.
     this.#isAllRead = !isFault && idleMs > READING_MS;
     this.#sendGoaway(http2Code);
     this.#finish();

@@ -27,11 +27,16 @@ const NO_TRAILERS: readonly string[] = [];
 export class Http2Exchange extends Abandonable implements ServerExchange, PartSink {
   readonly httpVersion = 2;
   readonly id: number;
-  /** What the client lets us send on this stream; may be negative (RFC 9113, 6.9.2). */
+  /**
+   * Bytes that the client allows us to send on this stream. It may be negative (RFC 9113, 6.9.2).
+   */
   sendWindow: number;
   /** True while the connection has this stream on its list of waiting senders. */
   isParked = false;
-  /** Where the latest HEADERS or DATA frame lies, so that END_STREAM can ride on it. */
+  /**
+   * The position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set
+   * on it.
+   */
   readonly lastFrame: FramePlace = { block: undefined, offset: 0, epoch: -1 };
 
   readonly #owner: Http2Connection;
@@ -44,18 +49,20 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
   #receiveWindow = STREAM_WINDOW_BYTES;
   #isBodyWanted = false;
   #isRequestEnded = false;
-  /** The body is read in parts: the window is given back as they are taken. */
+  /**
+   * True if the route reads the body in parts. The window then reopens only as it consumes them.
+   */
   #isReadInParts = false;
-  /** When something last arrived, or left, while the client was waited for. */
+  /** The last time at which receiving or sending made progress. Timeouts count from it. */
   #movedAtMs: number;
 
-  /** What waits for a window, or for the socket. */
+  /** Response bytes that wait for a flow-control window or for the socket. */
   #waiting: Uint8Array = EMPTY_BODY;
   #waitingOffset = 0;
   #endsWithWaiting = false;
   #trailers: readonly string[] = NO_TRAILERS;
   #onRoom: (() => void) | undefined;
-  /** Part of the budget of unread answers that this one takes. */
+  /** This stream's share of the budget for responses that clients have not read yet. */
   #unreadBytes = 0;
   #client: AbortController | undefined;
 
@@ -92,7 +99,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     return this.#owner.facts;
   }
 
-  /** Nothing can be read or sent any more. */
+  /** True once the stream is closed in both directions. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -101,7 +108,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     return this.#isRequestEnded;
   }
 
-  /** Aborts when the client has left. */
+  /** Aborts when the stream closes, for example because the client disconnected. */
   get signal(): AbortSignal {
     this.#client ??= new AbortController();
     if (this.#isOver) this.#client.abort();
@@ -123,7 +130,9 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     return this.#body.parts(() => this.#returnWindow());
   }
 
-  /** Some clients ask before they send a large body, and wait a second for the answer. */
+  /**
+   * Some clients send `Expect: 100-continue` before a large body, and wait a second for the reply.
+   */
   #sendContinue(): void {
     if (this.#isRequestEnded || this.#receivedBytes > 0 || this.#isOver) return;
     if (expectsContinue(this.headers)) this.#owner.sendContinue(this);
@@ -159,7 +168,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     this.#owner.sendWindowUpdate(this.id, usedBytes);
   }
 
-  /** The client has said all. */
+  /** Called when the client has sent its whole request. */
   receiveEnd(): void {
     if (this.#isRequestEnded) {
       this.#owner.violate(this, HTTP2_ERROR.STREAM_CLOSED);
@@ -190,13 +199,16 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
       this.#trailers = response.trailers?.() ?? NO_TRAILERS;
       this.#end();
     } catch (error) {
-      // The client must not take the beginning for the whole.
+      // Reset the stream, so that the client cannot mistake a partial response for a complete one.
       if (!this.#isOver) this.#owner.violate(this, HTTP2_ERROR.INTERNAL_ERROR);
       throw error;
     }
   }
 
-  /** Resolves when the client has made room for it all, or has left. */
+  /**
+   * Sends a part. If flow control holds it back, returns a promise that resolves when it is sent or
+   * the client has gone.
+   */
   send(part: Uint8Array): Promise<void> | undefined {
     this.#write(part, false);
     if (this.#waiting.length === 0 || this.#isOver) return undefined;
@@ -205,7 +217,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     });
   }
 
-  /** Sends what waits, as far as windows and socket allow. */
+  /** Sends pending bytes, as far as the windows and the socket allow. */
   pump(): void {
     const waiting = this.#waiting;
     if (waiting.length === 0) return;
@@ -226,7 +238,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     this.#onRoom?.();
   }
 
-  /** The stream is over, by whatever end. */
+  /** Frees the stream's resources, however it ended. */
   close(): void {
     this.#isOver = true;
     this.#waiting = EMPTY_BODY;
@@ -237,7 +249,9 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     if (!this.#isAnswered) this.abandon();
   }
 
-  /** What the client has kept waiting since when, if anything. */
+  /**
+   * The stream's current wait for the client and its start time, or undefined if it is not waiting.
+   */
   get wait(): { readonly kind: "body" | "drain"; readonly sinceMs: number } | undefined {
     const sinceMs = this.#movedAtMs;
     if (this.#waiting.length > 0) return { kind: "drain", sinceMs };
@@ -270,7 +284,10 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     this.pump();
   }
 
-  /** With its own window open, the stream waits for the connection; else for WINDOW_UPDATE. */
+  /**
+   * Waits to send more: for the connection if the stream's window is open, otherwise for a
+   * WINDOW_UPDATE.
+   */
   #wait(): void {
     const restBytes = this.#waiting.length - this.#waitingOffset;
     if (restBytes !== this.#unreadBytes) this.#movedAtMs = this.#owner.nowMs();

@@ -10,7 +10,6 @@ import { DateHeader } from "../transport/date-header.ts";
 import { Http2Connection, type Http2Host, type Http2Waits } from "./http2-connection.ts";
 import { ResponseFields } from "./response-fields.ts";
 
-/** Options of the own HTTP/2 server. */
 export interface Http2ServerOptions {
   readonly onExchange: ExchangeHandler;
   readonly bodies: BodyLimits;
@@ -21,9 +20,9 @@ export interface Http2ServerOptions {
 }
 
 /**
- * How long a client may keep the server waiting; the same as `Http1Server` allows.
+ * The default timeouts, which match those of `Http1Server`.
  *
- * A connection without streams may wait long: closing it races with the next request on it.
+ * The idle timeout is long, because closing an idle connection races with the next request on it.
  */
 const WAITS: Http2Waits = { idleMs: 3_600_000, bodyMs: 60_000, drainMs: 300_000, stallMs: 10_000 };
 const SWEEP_INTERVAL_MS = 1_000;
@@ -68,7 +67,8 @@ export class Http2Server implements ConnectionServer {
   }
 
   retire(): void {
-    // GOAWAY names the last stream that is served, so clients know what to repeat elsewhere.
+    // GOAWAY names the last stream that is served, so clients can retry later streams on another
+    // node.
     this.drain();
   }
 
@@ -88,7 +88,10 @@ export class Http2Server implements ConnectionServer {
     this.#sweeper = undefined;
   }
 
-  /** One timer for all connections; it only runs while there are any. */
+  /**
+   * Starts the single timer that checks the timeouts of all connections. It runs only while there
+   * are connections.
+   */
   #startSweeper(): NodeJS.Timeout {
     const { waits, nowMs } = this.#host;
     const intervalMs = Math.min(SWEEP_INTERVAL_MS, ...Object.values(waits));

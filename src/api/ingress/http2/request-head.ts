@@ -1,4 +1,4 @@
-/** Request heads of HTTP/2, checked (RFC 9113, sections 8.2 and 8.3). */
+/** Decodes and validates HTTP/2 request heads (RFC 9113, sections 8.2 and 8.3). */
 
 import {
   CONNECTION_FIELDS,
@@ -8,7 +8,10 @@ import {
 } from "#platform/http2/head-decoder";
 import { tidyFields } from "../transport/request-fields.ts";
 
-/** A decoded block: the head of a request, or trailers. Requests with equal blocks share it. */
+/**
+ * A decoded header block: the head of a request, or trailers. Requests with equal blocks share one
+ * object.
+ */
 export interface RequestHead {
   /** Empty for trailers. */
   readonly method: string;
@@ -16,9 +19,12 @@ export interface RequestHead {
   /** Names in lower case, alternating with values. */
   readonly headers: readonly string[];
   readonly contentLength: number | undefined;
-  /** More than is taken; the fields are left out. */
+  /** True if the block exceeds the size limit. Its fields are then omitted. */
   readonly isTooLarge: boolean;
-  /** Why the block is malformed, which ends the stream; undefined if it is fine. */
+  /**
+   * The reason why the block is malformed, which resets the stream. It is undefined for a valid
+   * block.
+   */
   readonly fault: string | undefined;
 }
 
@@ -27,7 +33,7 @@ const VALID_METHOD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
 const VALID_TARGET = /^[\x21-\x7e\x80-\xff]+$/;
 const CONNECT = "CONNECT";
 
-/** The decoder of one connection. */
+/** Creates the header decoder for one connection. */
 export function requestHeadDecoder(headerListBytesMax: number): HeadDecoder<RequestHead> {
   return new HeadDecoder({ headerListBytesMax, toHead });
 }
@@ -61,7 +67,10 @@ interface PseudoFields {
   authority: string | undefined;
 }
 
-/** Returns where the other fields begin, or what is wrong. */
+/**
+ * Reads the pseudo-header fields. Returns the index of the first regular field, or an error
+ * message.
+ */
 function readPseudoFields(pairs: readonly string[], pseudo: PseudoFields): number | string {
   let index = 0;
   for (; pairs[index]?.startsWith(":") === true; index += 2) {
@@ -94,7 +103,7 @@ function faultOf(headers: readonly string[]): string | undefined {
   return undefined;
 }
 
-/** The announced length of the body, or what is wrong with it. */
+/** Returns the Content-Length, if any, or an error message if it is invalid. */
 function lengthOf(headers: readonly string[]): number | string | undefined {
   let length: string | undefined;
   for (let i = 0; i + 1 < headers.length; i += 2) {

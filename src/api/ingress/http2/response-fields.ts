@@ -1,6 +1,6 @@
 import { FieldWriter } from "#platform/http2/field-writer";
 
-/** Places in the static table (RFC 7541, appendix A). */
+/** Indexes into the HPACK static table (RFC 7541, appendix A). */
 const STATUS_NAME = 8;
 const STATUS_PLACES: ReadonlyMap<number, number> = new Map([
   [200, 8],
@@ -12,14 +12,14 @@ const STATUS_PLACES: ReadonlyMap<number, number> = new Map([
   [500, 14],
 ]);
 
-/** What a response head says beside the status and the headers of its route. */
+/** The parts of a response head that the server adds to the route's status and headers. */
 export interface ResponseFraming {
   readonly date: string;
-  /** Undefined if the length shows only at the end. */
+  /** Undefined if the response has no Content-Length, as when it is streamed. */
   readonly bodyLength: number | undefined;
 }
 
-/** Encodes the heads and trailers of responses; one for all connections. */
+/** Encodes the heads and trailers of responses. All connections share one instance. */
 export class ResponseFields {
   readonly #writer = new FieldWriter();
 
@@ -36,7 +36,7 @@ export class ResponseFields {
     return writer.bytes;
   }
 
-  /** Returns a head that another one follows; valid until the next call. */
+  /** Returns an interim (1xx) head. The buffer is valid until the next call. */
   interim(status: number): Buffer {
     this.#start(status);
     return this.#writer.bytes;

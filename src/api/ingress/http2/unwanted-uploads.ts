@@ -1,11 +1,11 @@
 /**
- * Uploads whose response is complete, and which still arrive.
+ * Tracks streams whose response is complete while the client is still uploading the request.
  *
- * A reset tells their clients to stop. It comes a moment later than the response: curl 7 and nginx
- * drop a response if both arrive together.
+ * A reset tells such a client to stop. We send it a moment after the response, because curl 7 and
+ * nginx drop a response that arrives together with a reset.
  */
 
-/** How long a client may read its response before the stream is reset, in milliseconds. */
+/** Milliseconds that a client has to read its response before the stream is reset. */
 const READING_MS = 500;
 
 export class UnwantedUploads {
@@ -15,12 +15,15 @@ export class UnwantedUploads {
     this.#sinceMs.set(streamId, nowMs);
   }
 
-  /** The client has ended the stream. */
+  /** Forgets a stream that the client has ended. */
   delete(streamId: number): void {
     this.#sinceMs.delete(streamId);
   }
 
-  /** Takes the streams that are to be reset now: old ones, and more than there may be. */
+  /**
+   * Removes and returns the streams to reset now: those whose delay is over, and the oldest beyond
+   * `countMax`.
+   */
   take(nowMs: number, countMax: number): readonly number[] {
     const taken: number[] = [];
     for (const [streamId, sinceMs] of this.#sinceMs) {

@@ -1,4 +1,7 @@
-/** `/stet.links/{token}/{action}`. The token is the only proof. Only a POST changes anything. */
+/**
+ * The route `/stet.links/{token}/{action}`. The signed token is the only credential. Only a POST
+ * changes anything.
+ */
 import { assert } from "#base/assert";
 import type { Operation } from "#base/operation";
 import { ServerError } from "#core/errors/index";
@@ -25,13 +28,17 @@ import { readLinkBody } from "./link-body.ts";
 
 /** The code of the failure that the handler sees, as for any awakeable that is rejected. */
 const REJECTED_CODE = 500;
-/** The clocks of the node that has made a link and of the partition's leader may differ so much. */
+/** The allowed clock skew between the node that created a link and the partition's leader. */
 const SKEW_MS = 60_000;
-/** A POST waits for 3 seconds in all for a handler that has stopped waiting. */
+/**
+ * Pauses between checks, 3 seconds in total, while a POST gives the handler time to wait on the
+ * link again.
+ */
 const PAUSES_MS = [100, 400, 1_000, 1_500];
-/** No token of a caller can have this name. */
+/** The identity of a link's holder in the audit log. No caller's token can have this name. */
 const HOLDER = { name: "a signed link", proof: "token", roles: [] } as const;
 
+/** One request for a link whose token has been verified. */
 interface Use {
   readonly request: IngressRequest;
   readonly environment: RouteEnvironment;
@@ -48,7 +55,9 @@ export function isLinkRequest({ segments }: IngressRequest): boolean {
   return segments[0] === LINKS_SERVICE;
 }
 
-/** The route of signed links. It asks for no token of a caller, so a public port can serve it. */
+/**
+ * Handles a request for a signed link. It needs no caller's token, so a public port can serve it.
+ */
 export function answerLink(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
   const { headers, method } = request.exchange;
   const wantsPage = findHeader(headers, "accept")?.includes("text/html") === true;
@@ -107,10 +116,13 @@ async function requireGrant(request: IngressRequest, links: LinkServices): Promi
   }
 }
 
-/** A short link has only the id of its workflow, so the names come from the partition. */
+/**
+ * Returns the link's target for the audit log. A short link has only its workflow's id, so the
+ * partition supplies the names.
+ */
 async function nameOfTarget({ links, grant: { target }, subject }: Use): Promise<string> {
   if (!("invocationId" in target && target.isWorkflow)) return nameOfLink(target);
-  // The use itself meets the same failure, and reports it.
+  // Ignore a failure here: handling the request hits the same failure, and reports it.
   const found = await links.inspect(subject).catch(() => undefined);
   if (found?.service === undefined || found.key === undefined) return nameOfLink(target);
   const { service: workflow, key, scope } = found;
@@ -162,14 +174,18 @@ async function complete(use: Use): Promise<IngressResponse> {
     throw new IngressError("HANDLER_BUSY", text, ["retry-after", "5"]);
   }
   const reply = await submit(use, facts, result);
-  // Of two uses at the same time, the partition takes the first. The other may bring the same.
+  // If two requests race, the partition accepts the first. The second also succeeds if it has the
+  // same result.
   if (reply.kind === "done" || (await inspect(use, { digest })).isRepeat) {
     return doneAnswer(grant, use.wantsPage);
   }
   throw reply.kind === "already-completed" ? answered() : ended();
 }
 
-/** A handler that sends a reminder after a timeout waits again a moment later. */
+/**
+ * Inspects the link, and retries briefly if the handler is not waiting on it. A handler that sends
+ * a reminder after a timeout waits again a moment later.
+ */
 async function inspectPatiently(use: Use, digest: string): Promise<LinkFacts> {
   const asked = { madeAtMs: use.grant.madeAtMs, digest };
   for (const pauseMs of PAUSES_MS) {

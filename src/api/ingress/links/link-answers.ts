@@ -1,4 +1,4 @@
-/** What a link answers: a page for a browser, and JSON for a program. */
+/** Builds the responses of links: an HTML page for a browser, and JSON for a program. */
 import type { ErrorCode } from "#core/errors/index";
 import { hideSignedTokens, type InvocationResult } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
@@ -8,12 +8,12 @@ import { jsonResponse, statusOf } from "../http/responses.ts";
 import { PRIVATE_HEADERS, pageResponse } from "./link-page.ts";
 
 const INERT_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
-/** A browser shows these, and runs nothing in them. */
+/** Content types that a browser displays without running any code. */
 const INERT_TYPE = /^(?:application\/json|text\/plain)\s*(?:;|$)/i;
 const REFRESH_SECONDS = "5";
 
 const NOTHING_CHANGED = "Opening this link has changed nothing.";
-/** The readers of these pages know nothing of invocations. */
+/** Refusals in plain words, for people who are not familiar with invocations. */
 const REFUSALS: Partial<Record<ErrorCode, readonly [heading: string, text: string]>> = {
   SIGNED_TOKEN_INVALID: [
     "This link is not valid",

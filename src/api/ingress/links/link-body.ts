@@ -1,4 +1,4 @@
-/** Reads the body of a callback, which may be packed. */
+/** Reads the body of a callback to a link, which may be compressed. */
 import { isUtf8 } from "node:buffer";
 import { gunzipSync, inflateSync } from "node:zlib";
 import { isJson } from "#base/json-text";
@@ -8,13 +8,15 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import type { LinkGrant } from "#security/signing/grant";
 import { readBoundedBody } from "../http/ingress-request.ts";
 
-/** They stop at the link's bound, which is at most 1 MiB, so they need no other thread. */
+/** Decompression stops at the link's size limit of at most 1 MiB, so it can run synchronously. */
 const UNPACKERS = new Map([
   ["gzip", gunzipSync],
   ["x-gzip", gunzipSync],
   ["deflate", inflateSync],
 ]);
-/** Packing makes short and random bodies longer. */
+/**
+ * Extra bytes allowed for a compressed body, since compression makes short or random bodies longer.
+ */
 const PACKING_BYTES_MAX = 1024;
 
 /** @throws IngressError as a rejection */

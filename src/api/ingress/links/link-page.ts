@@ -10,7 +10,7 @@ export interface Page {
   readonly note?: string;
 }
 
-/** The address of each answer is a secret. */
+/** Headers for every response of a link, whose URL is a secret. */
 export const PRIVATE_HEADERS = Object.entries({
   "cache-control": "no-store",
   "referrer-policy": "no-referrer",

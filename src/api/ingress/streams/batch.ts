@@ -6,7 +6,7 @@ import type { StreamPage } from "#runtime/streams/stream-service";
 const [OPEN, COMMA, CLOSE] = [Buffer.from("["), Buffer.from(","), Buffer.from("]")];
 const DATA_EVENT = Buffer.from("event: data\ndata:");
 
-/** Follows the offset in the id of the event that says that a stream is closed. */
+/** The suffix after the offset in the id of the event that reports a closed stream. */
 export const CLOSED_MARK = "_closed";
 
 /** Whether server-sent events carry the messages of a stream as base64. */
@@ -14,7 +14,10 @@ export function isBinary(contentType: string): boolean {
   return !isJsonStream(contentType) && !isTextStream(contentType);
 }
 
-/** A page of a stream as it goes to readers. It is encoded once, however many get it. */
+/**
+ * A page of a stream, encoded for readers. It is encoded only once, however many readers receive
+ * it.
+ */
 export class Batch {
   readonly page: StreamPage;
   #body: Buffer | undefined;
@@ -25,13 +28,16 @@ export class Batch {
     this.page = page;
   }
 
-  /** The messages, as a JSON array or one after the other. */
+  /** The messages, as a JSON array for a JSON stream, and otherwise concatenated. */
   get body(): Buffer {
     this.#body ??= Buffer.concat(this.#parts());
     return this.#body;
   }
 
-  /** A data event if there are messages, and a control event. Both say where to resume. */
+  /**
+   * Encodes the page as server-sent events: a data event if it has messages, and a control event.
+   * Both carry the offset at which to resume.
+   */
   events(cursor: number): Buffer {
     if (this.#events !== undefined && cursor === this.#cursor) return this.#events;
     const { chunks, next, isUpToDate, isAtEnd } = this.page;
@@ -50,7 +56,9 @@ export class Batch {
     return this.#events;
   }
 
-  /** What of it follows an offset; undefined if that is none of its own. */
+  /**
+   * Returns the part of the batch after an offset, or undefined if the offset is not in this batch.
+   */
   after(from: StreamOffset): Batch | undefined {
     const { page } = this;
     if (from.position === page.from.position) return this;
@@ -63,7 +71,9 @@ export class Batch {
     return new Batch({ ...page, from, lead, chunks: page.chunks.slice(start) });
   }
 
-  /** The beginning of a character that the first `count` appends leave unfinished. */
+  /**
+   * Returns the leading bytes of a UTF-8 character that the first `count` appends leave incomplete.
+   */
   #unfinishedAt(count: number): Uint8Array {
     const { lead = EMPTY_BODY, chunks } = this.page;
     return unfinishedCharacter([lead, ...chunks.slice(0, count).map(({ data }) => data)]);
@@ -81,12 +91,16 @@ export class Batch {
     return parts;
   }
 
-  /** Stored JSON has no line breaks. In text, each line gets a field of its own. */
+  /**
+   * Returns the content of the data event. Stored JSON has no line breaks. In text, each line gets
+   * a separate `data:` field.
+   */
   #data(): Uint8Array[] {
     const { contentType, chunks, lead = EMPTY_BODY, isAtEnd } = this.page;
     if (isJsonStream(contentType)) return this.#parts();
     if (isBinary(contentType)) return [Buffer.from(this.body.toString("base64"), "latin1")];
-    // Readers decode each event by itself, so a character goes with the append that finishes it.
+    // Readers decode each event separately, so a split character is sent with the append that
+    // completes it.
     const text = Buffer.concat([lead, this.body]);
     const end = text.length - (isAtEnd ? 0 : this.#unfinishedAt(chunks.length).length);
     const lines = text.toString("latin1", 0, end).split(/\r\n|\r|\n/);

@@ -5,40 +5,58 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import { Batch } from "./batch.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
-/** One life of a stream, in one view. */
+/**
+ * Identifies what a feed follows: one incarnation of a stream (`born` is the log index of its
+ * creation), in one view.
+ */
 export interface Followed extends Pick<StreamRead, "address" | "view"> {
   readonly born: number;
   readonly ttlMs: number | undefined;
 }
 
-/** A reader that has read all there is. The feed calls one of the three, once. */
+/**
+ * A reader that is up to date and waits for an append. The feed calls exactly one of its methods,
+ * once.
+ */
 export interface Waiter {
   readonly offset: StreamOffset;
   take(batch: Batch): void;
   fail(error: unknown): void;
-  /** It has to read from the store by itself. */
+  /** Makes the reader read from the store instead of the feed. */
   catchUp(): void;
 }
 
-/** What a reader that follows a stream gets at once, and so the most that it can leave unread. */
+/**
+ * The size of a batch for a live reader, which is also the most that the reader can leave unread.
+ */
 export const BATCH_BYTES = 32 * 1024;
-/** A replica that is cut off hears of nothing. After this time, the feed asks the leader. */
+/** An isolated replica receives no appends, so after this wait the feed queries the leader. */
 const WAIT_MS = 10_000;
-/** A write to a socket costs 20 µs, so one stream takes at most 0.4 of a core. */
+/**
+ * The pause after a batch, per reader. A socket write costs 20 µs, so one stream uses at most 0.4
+ * of a core.
+ */
 const PAUSE_MS_PER_READER = 0.05;
 const PAUSE_MS_MIN = 2;
-/** Calls get their turn after so many readers. */
+/** The feed yields the event loop after this many readers, so that calls are not delayed. */
 const READERS_PER_TURN = 250;
 
-/** Follows a stream for all its readers on this node. It reads only while one of them waits. */
+/**
+ * Tails one stream for all its up-to-date readers on this node, so that each append is read and
+ * encoded only once.
+ *
+ * The feed reads only while a reader is waiting. It hands each batch to the waiting readers and
+ * does not keep it, so a reader that misses a batch catches up from the store. With many readers,
+ * the feed pauses after a batch to bound its CPU use.
+ */
 export class Feed {
-  /** The readers that use it, whether they wait or not. */
+  /** The number of readers that use the feed, whether or not they are waiting. */
   members = 0;
   readonly #options: Pick<StreamOptions, "service" | "scheduler">;
   readonly #followed: Followed;
   readonly #closed = new AbortController();
   #waiters = new Set<Waiter>();
-  /** Where the next batch begins; undefined while the feed rests. */
+  /** The offset at which the next batch begins, or undefined while the feed is idle. */
   #offset: StreamOffset | undefined;
 
   constructor(options: Pick<StreamOptions, "service" | "scheduler">, followed: Followed) {
@@ -79,7 +97,8 @@ export class Feed {
       }
       this.#offset = undefined;
     } catch (error) {
-      // What is refused at the feed's offset may be there at a later one.
+      // A read that was refused at the feed's offset may succeed at a later offset, so readers that
+      // are ahead try the store.
       const lastRefused = error instanceof IngressError ? this.#offset?.position : undefined;
       this.#offset = undefined;
       for (const waiter of this.#takeWaiters()) {
@@ -100,7 +119,8 @@ export class Feed {
     const { next, isAtEnd } = batch.page;
     let count = 0;
     for (const waiter of this.#takeWaiters()) {
-      // A first read asks the leader, which can be ahead of this node.
+      // A reader can be ahead of the feed: its first read went to the leader, which can be ahead of
+      // this node.
       if (waiter.offset.position >= next.position && !isAtEnd) this.#waiters.add(waiter);
       else waiter.take(batch);
       if (++count % READERS_PER_TURN === 0) await sleep(this.#options.scheduler, 0);

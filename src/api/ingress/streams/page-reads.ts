@@ -7,7 +7,7 @@ import type { StreamOptions } from "./stream-options.ts";
 
 export type PageRead = Omit<StreamRead, "waitMs">;
 
-/** Reads of one partition that run at a time. It bounds the pages that are being loaded. */
+/** Maximum number of concurrent reads per partition. It bounds the pages that are being loaded. */
 const RUNNING_MAX = 4;
 
 interface Queue {
@@ -16,9 +16,10 @@ interface Queue {
 }
 
 /**
- * The reads that do not wait for an append: first reads, and those of readers that are behind.
- * Equal ones that wait for their turn become one. None joins a read that has begun, since that may
- * miss what the reader has just written.
+ * Runs the reads that do not wait for an append: first reads, and reads of readers that are behind.
+ *
+ * Identical queued reads are merged. A read never joins another that has already started, since
+ * that read may miss what the reader has just written.
  */
 export class PageReads {
   readonly #service: StreamOptions["service"];
@@ -47,7 +48,7 @@ export class PageReads {
       if (page.kind === "refused") throw new IngressError(page.code, page.message);
       return new Batch(page);
     } catch (error) {
-      // Each of the others would wait as long again.
+      // Fail the queued reads too, since each would otherwise wait for the same timeout.
       if (hasCode(error, "PARTITION_UNAVAILABLE")) {
         for (const { reject } of queue.waiting.values()) reject(error);
         queue.waiting.clear();

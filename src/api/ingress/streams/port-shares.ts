@@ -6,20 +6,26 @@ import { type ShareOwner, Shares } from "./shares.ts";
 
 export interface PortCapacity {
   readonly connectionsMax: number;
-  /** The answers that the clients of the port have not read. */
+  /** The budget for responses that the port's clients have not read yet. */
   readonly answers: ByteBudget;
   readonly answersBytesMax: number;
 }
 
-/** Readers leave the other connections to links, appends, calls and new readers. */
+/**
+ * Readers may use this share of a port's connections. The rest stay free for links, appends, calls
+ * and new readers.
+ */
 const CONNECTIONS_SHARE = 0.95;
-/** Pages that nobody counts can fill half of the budget before it is tight. This comes on top. */
+/**
+ * The share of the budget that counted unread bytes may use. Uncounted pages can fill another half
+ * before the budget is tight.
+ */
 const UNREAD_SHARE = 0.25;
 
 /** Keeps the readers of one port from taking all its connections and all its buffers. */
 export class PortShares {
   readonly #capacity: PortCapacity;
-  /** A connection counts for the owner of its first reader. */
+  /** Each connection is charged to the owner of its first reader. */
   readonly #connections = new Shares<ConnectionFacts>();
   readonly #readers = new Map<ConnectionFacts, Set<Reader>>();
   readonly #unread = new Shares<() => void>();
@@ -28,12 +34,17 @@ export class PortShares {
     this.#capacity = capacity;
   }
 
-  /** While it is true, every answer with contents has to be counted with `holdUnread`. */
+  /** While this is true, every response with a body must be counted with `holdUnread`. */
   get isTight(): boolean {
     return this.#capacity.answers.isTight;
   }
 
-  /** Ends the readers of another connection if need be. @throws IngressError beyond the share */
+  /**
+   * Ensures that a connection may have readers. At the limit, ends the readers of another
+   * connection.
+   *
+   * @throws IngressError if the port is full and the owner already has its share
+   */
   makeRoom(connection: ConnectionFacts, owner: ShareOwner): void {
     const countMax = Math.max(1, Math.floor(this.#capacity.connectionsMax * CONNECTIONS_SHARE));
     if (this.#readers.size < countMax || this.#readers.has(connection)) return;
@@ -63,10 +74,10 @@ export class PortShares {
   }
 
   /**
-   * Counts bytes that a client has not read. When the port is short of memory, it cuts responses of
-   * those who leave the most unread, before the port would refuse everybody.
+   * Counts bytes that a client has not read. When the port is short of memory, aborts responses of
+   * the owners with the most unread bytes, so that the port need not refuse all clients.
    *
-   * @returns a function that releases the bytes
+   * @returns a function that stops counting the bytes
    */
   holdUnread(owner: ShareOwner, bytes: number, cut: () => void): () => void {
     const unread = this.#unread;

@@ -1,4 +1,4 @@
-/** Reads what a `GET` asks for. */
+/** Parses the query of a `GET` for a stream. */
 import { parseOffset } from "#core/model/index";
 import type { StreamRead } from "#runtime/streams/stream-service";
 import { findHeader } from "#runtime/submit/header-fields";
@@ -9,9 +9,11 @@ import { findParameter } from "./stream-target.ts";
 
 export interface ReadQuery extends Pick<StreamRead, "address" | "from" | "view"> {
   readonly live: "long-poll" | "sse" | undefined;
-  /** An `EventSource` connects again after the event that said that the stream is closed. */
+  /**
+   * True if an `EventSource` is reconnecting after it received the event that the stream is closed.
+   */
   readonly knowsClose: boolean;
-  /** From the client's last answer; 0 without one. */
+  /** The cursor from the client's previous response, or 0 if it sent no cursor. */
   readonly cursor: number;
 }
 
@@ -30,7 +32,7 @@ export function readQuery({ exchange, target: { address, query } }: StreamAsked)
   const lastId = (live === "sse" && findHeader(exchange.headers, "last-event-id")) || undefined;
   const offset = lastId ?? findParameter(query, "offset") ?? (live ? undefined : "-1");
   if (offset === undefined) throw invalidArgument('a live read needs an "offset"; the start is -1');
-  // Pages also pass the id of their last event as the offset.
+  // Web pages also pass the id of their last event as the offset.
   const isMarked = offset.endsWith(CLOSED_MARK);
   const bare = isMarked ? offset.slice(0, -CLOSED_MARK.length) : offset;
   const from = offset === "-1" ? "start" : offset === "now" ? offset : parseOffset(bare);
@@ -43,7 +45,10 @@ export function readQuery({ exchange, target: { address, query } }: StreamAsked)
   return { address, from, view, live, knowsClose, cursor: /^\d{1,15}$/.test(cursor) ? +cursor : 0 };
 }
 
-/** Clients put the cursor into their next URL. It always grows, so no cache answers them twice. */
+/**
+ * Returns the cursor that a client puts into its next URL. It always increases, so a cache never
+ * serves that client the same response twice.
+ */
 export function nextCursor(nowMs: number, last = 0): number {
   return Math.max(Math.floor(nowMs / CURSOR_MS), last + 1);
 }

@@ -8,35 +8,37 @@ import type { PageRead, PageReads } from "./page-reads.ts";
 import type { PortShares } from "./port-shares.ts";
 import type { ShareOwner } from "./shares.ts";
 
-/** What the readers of a node share. */
+/** The services that all readers of a node share. */
 export interface ReaderHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pages: PageReads;
   join(followed: Followed): Feed;
-  /** The reader has ended, and is no member of that feed any more. */
+  /** Called when a reader has ended. Removes it from the node and from its feed. */
   leave(reader: Reader, followed: Followed | undefined): void;
 }
 
-/** Who reads, and over what. */
+/** The client behind a reader: its owner, port and connection. */
 export interface ReaderClient {
   readonly owner: ShareOwner;
   readonly port: PortShares;
   readonly connection: ConnectionFacts;
-  /** When its signed token expires; undefined if it has none. */
+  /** The time at which the client's signed token expires, or undefined if it has no such token. */
   readonly expiresAtMs: number | undefined;
 }
 
-/** Thrown to cut the connection of a client that does not read its response. */
+/** Thrown to close the connection of a client that does not read its response. */
 export class ReaderStalled extends Error {}
 
 const RETRY_MS = 250;
-/** A response that has to end gives its client this long to read what is under way. */
+/** When a reader ends, its client has this long to read the part that is being sent. */
 const LAST_READ_MS = 250;
 
 /**
- * One client that reads a stream. It has an offset and no queue: what it misses while its client
- * does not read, it gets from the store.
+ * One client that reads a stream. It keeps only an offset and buffers nothing.
+ *
+ * An up-to-date reader waits on the stream's shared `Feed`. If its client reads slowly and it
+ * misses a batch, it reads pages from the store until it has caught up.
  */
 export class Reader implements Waiter {
   offset: StreamOffset = FIRST_OFFSET;
@@ -45,7 +47,7 @@ export class Reader implements Waiter {
   #followed: Followed | undefined;
   #feed: Feed | undefined;
   #isUpToDate = false;
-  /** It waits for the feed or the store. */
+  /** True while the reader waits for the feed or the store. */
   #isAsking = false;
   #isEnded = false;
   #next: PromiseWithResolvers<Batch | undefined> | undefined;
@@ -61,7 +63,7 @@ export class Reader implements Waiter {
     return this.#isEnded;
   }
 
-  /** Asks the leader, so that a writer finds its own append. */
+  /** Reads the first page from the leader, so that a writer sees its own append. */
   async first(read: PageRead): Promise<Batch> {
     const batch = await this.#host.pages.read(read);
     const { born, ttlMs, next, isUpToDate } = batch.page;
@@ -71,7 +73,10 @@ export class Reader implements Waiter {
     return batch;
   }
 
-  /** Has `next` return without a batch at this interval. Also ends the reader with its token. */
+  /**
+   * Makes `next` resolve without a batch at this interval. Also ends the reader when its token
+   * expires.
+   */
   wakeEvery(intervalMs: number): void {
     if (this.#isEnded) return;
     const delayMs = Math.min(intervalMs, this.#leftMs());
@@ -83,8 +88,9 @@ export class Reader implements Waiter {
   }
 
   /**
-   * What follows the offset; undefined if the reader is woken, or has ended. It outlasts a time
-   * without a leader, and rejects if the stream or the offset is gone.
+   * Resolves to the batch after the offset, or to undefined if the reader is woken or has ended. It
+   * keeps waiting while the partition has no leader, and rejects if the stream or the offset is
+   * gone.
    */
   next(): Promise<Batch | undefined> {
     if (this.#isEnded) return Promise.resolve(undefined);
@@ -104,7 +110,7 @@ export class Reader implements Waiter {
       return;
     }
     this.offset = batch.page.next;
-    // The feed may be behind the stream as well, and is then the cheaper way to catch up.
+    // Stay on the feed even if it is behind the stream: it is then the cheaper way to catch up.
     this.#isUpToDate ||= batch.page.isUpToDate;
     this.#settle()?.resolve(batch);
   }
@@ -163,7 +169,7 @@ export class Reader implements Waiter {
       (batch) => {
         const { from, next, isAtEnd, isUpToDate } = batch.page;
         if (next.position > from.position || isAtEnd) return this.take(batch);
-        // A new leader has not applied yet what the feed has seen.
+        // A new leader has not yet applied the appends that the feed has seen.
         this.#isUpToDate = isUpToDate;
         return this.#askLater();
       },

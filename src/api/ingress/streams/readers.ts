@@ -7,7 +7,7 @@ import { Reader, type ReaderClient, type ReaderHost } from "./reader.ts";
 import { Shares } from "./shares.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
-/** The readers of a node, and the feeds that they share. */
+/** The stream readers of a node, and the feeds that they share. Enforces `streams.max-readers`. */
 export class Readers implements ReaderHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -33,9 +33,10 @@ export class Readers implements ReaderHost {
   }
 
   /**
-   * The caller has to end the reader. A full node ends one of whoever has the most.
+   * Opens a reader, which the caller must end. If the node is full, evicts a reader of the owner
+   * that has the most.
    *
-   * @throws IngressError if the node is full, and the client has its share
+   * @throws IngressError if the node is full, and the client already has its share
    */
   open(client: ReaderClient): Reader {
     const { readersMax, metrics } = this.#options;
@@ -52,7 +53,7 @@ export class Readers implements ReaderHost {
     this.#shares.add(reader, owner);
     port.add(reader);
     metrics.onReaders(1);
-    // It still gets its first page.
+    // The node is stopping, but the reader still gets its first page.
     if (this.#isClosed) reader.end();
     return reader;
   }

@@ -1,4 +1,7 @@
-/** Whose a reader is. Neither more tokens nor more streams give a tenant a larger share. */
+/**
+ * The owner to which a reader's resources are charged. A tenant cannot enlarge its share with more
+ * tokens or streams.
+ */
 export interface ShareOwner {
   /** A scope, or the token of a caller that is not limited to one. */
   readonly tenant: string;
@@ -8,7 +11,7 @@ export interface ShareOwner {
 
 interface Holder<Item> {
   total: number;
-  /** The oldest comes first. */
+  /** The amount of each item, oldest item first. */
   readonly amounts: Map<Item, number>;
 }
 
@@ -18,8 +21,9 @@ interface Tenant<Item> {
 }
 
 /**
- * Counts how much of one resource each tenant and each holder uses, and says who has to give some
- * up when it runs out. It reserves nothing, so one token can use all that nobody else needs.
+ * Counts how much of one resource each tenant and each holder uses, and chooses the item to evict
+ * when the resource runs out. It reserves nothing, so one token can use all capacity that is
+ * otherwise idle.
  */
 export class Shares<Item> {
   readonly #tenants = new Map<string, Tenant<Item>>();
@@ -60,8 +64,9 @@ export class Shares<Item> {
   }
 
   /**
-   * The item that has to make room for one more of this owner; undefined if the owner has its
-   * share. Whoever gives way keeps at least as much as the owner then has, so no two take turns.
+   * Returns the item to evict so that this owner can add an item, or undefined if the owner already
+   * has its share. The victim keeps at least as much as the owner then has, so two owners never
+   * keep evicting each other.
    */
   findVictimFor(owner: ShareOwner): Item | undefined {
     const own = this.#tenants.get(owner.tenant);

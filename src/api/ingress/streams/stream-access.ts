@@ -1,4 +1,4 @@
-/** Decides who may use a stream: by a signed token, or as a caller of the ingress. */
+/** Authorizes requests for streams, by a signed token or by a caller's token. */
 import type { Operation } from "#base/operation";
 import { ServerError } from "#core/errors/index";
 import type { StreamAddress } from "#core/model/index";
@@ -25,11 +25,16 @@ export interface StreamAsked {
   readonly port: PortShares;
   readonly target: StreamTarget;
   readonly operation: Operation;
-  /** Set by a read. It ends with the request, however that ends. */
+  /**
+   * The reader that a read request has opened. It is ended when the request ends, for any reason.
+   */
   reader: Reader | undefined;
 }
 
-/** With what a request was let in; an open port asks for neither. */
+/**
+ * The credentials that authorized a request: a signed token or a caller's token. An open port needs
+ * neither.
+ */
 export interface StreamPass {
   readonly grant?: Grant;
   readonly caller?: Identity | undefined;
@@ -39,7 +44,7 @@ export interface StreamPass {
 
 type Answer = (pass: StreamPass) => RouteAnswer;
 
-/** How the audit log names the holder of a signed token. No token of a caller has this name. */
+/** The identity of a signed token's holder in the audit log. No caller's token has this name. */
 const HOLDER: Identity = { name: "a signed token", proof: "token", roles: [] };
 const BEARER = /^bearer +/i;
 
@@ -114,7 +119,7 @@ export class StreamAccess {
     });
   }
 
-  /** Tells the audit log of a refusal, and returns it. */
+  /** Records a refusal in the audit log, and returns the error. */
   #told(asked: StreamAsked, identity: Identity | undefined, error: IngressError): IngressError {
     const { exchange, target, operation } = asked;
     const credentials = { headers: {}, connection: exchange.connection, target: target.path };
@@ -123,19 +128,26 @@ export class StreamAccess {
   }
 }
 
-/** All signed tokens for one stream or prefix count as one, since handlers sign them freely. */
+/**
+ * Returns the owner to which a reader is charged. All signed tokens for one stream or prefix count
+ * as one holder, since handlers can sign any number of them.
+ */
 export function ownerOf({ address }: StreamTarget, { grant, caller }: StreamPass): ShareOwner {
   if (caller === undefined) {
     const { name } = grant !== undefined && "name" in grant ? grant : address;
     return { tenant: `@${address.scope ?? ""}`, holder: `/${name}` };
   }
-  // A caller that may choose among scopes would get a share for each.
+  // A caller with access to several scopes is its own tenant. Otherwise it would get a share in
+  // each scope.
   const holder = `${caller.proof} ${caller.name}`;
   const scopes = scopesWithin(caller.limits);
   return { tenant: scopes?.length === 1 ? `@${scopes[0]}` : holder, holder };
 }
 
-/** Whatever is in the query counts as a signed token: those of callers do not belong in URLs. */
+/**
+ * Returns the request's signed token, if any. A token in the query is always treated as signed,
+ * because callers' tokens do not belong in URLs.
+ */
 function findSignedToken({ exchange, target }: StreamAsked): string | undefined {
   const inQuery = findParameter(target.query, "token");
   if (inQuery !== undefined) return inQuery;

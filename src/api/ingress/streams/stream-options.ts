@@ -4,11 +4,14 @@ import type { StreamService } from "#runtime/streams/stream-service";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { SigningKeys } from "#security/signing/signing-keys";
 
-/** What the ingress needs to serve streams. */
+/** The dependencies and limits with which the ingress serves streams. */
 export interface StreamOptions {
   readonly service: Pick<StreamService, "read" | "write" | "partitionOf">;
   readonly signingKeys: Pick<SigningKeys, "sign" | "verify" | "generation" | "onRotation">;
-  /** Checks the tokens of callers where a port asks for one, and hears of all refusals. */
+  /**
+   * Checks callers' tokens on ports that require them, and is notified of all authorization
+   * refusals.
+   */
   readonly authorizer: Authorizer;
   readonly scheduler: Scheduler;
   readonly appendBytesMax: number;
@@ -20,7 +23,7 @@ export interface StreamOptions {
 export interface StreamMetrics {
   onAppended(bytes: number): void;
   onRefused(code: ErrorCode): void;
-  /** Both are told 1 or -1. */
+  /** `onReaders` and `onFeeds` are called with 1 or -1. */
   onReaders(change: number): void;
   onFeeds(change: number): void;
 }

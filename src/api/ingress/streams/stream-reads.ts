@@ -1,4 +1,4 @@
-/** Answers `GET` and `HEAD`. */
+/** Handles `GET` and `HEAD` for streams: pages, long polls and server-sent events. */
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import { formatOffset } from "#core/model/index";
@@ -19,16 +19,19 @@ import type { Reader } from "./reader.ts";
 import type { Readers } from "./readers.ts";
 import { ownerOf, type StreamAsked, type StreamPass } from "./stream-access.ts";
 
-/** An answer that is not live ends with the append that reaches this size. */
+/** A page that is not sent as events ends with the append that reaches this size. */
 const PAGE_BYTES = 1024 * 1024;
-/** Proxies cut a response that is silent for long. */
+/** The interval of keep-alive comments. Proxies close a response that is silent for too long. */
 const COMMENT_MS = 15_000;
 const COMMENT = Buffer.from(":\n\n");
-/** Browsers would wait three seconds before they connect again. */
+/** Shortens the reconnection delay, which is three seconds by default in browsers. */
 const RETRY = Buffer.from("retry:500\n\n");
 const NOT_STORED = ["cache-control", "private, no-store"];
 
-/** Its methods reject with `IngressError`, and with `ServerError` as `StreamService` does. */
+/**
+ * Serves reads of streams. Its methods reject with `IngressError`, or with the `ServerError`s of
+ * `StreamService`.
+ */
 export class StreamReads {
   readonly #readers: Readers;
   readonly #clock: Clock;
@@ -105,7 +108,7 @@ export class StreamReads {
     if (query.from === "now") {
       return { status: 200, headers: [...headers, ...NOT_STORED], body: batch.body };
     }
-    // A browser has to ask each time: the token may have expired, or the stream may be gone.
+    // A browser must revalidate each time: the token may have expired, or the stream may be gone.
     const tag = tagOf(page);
     headers.push("etag", tag, "cache-control", "private, no-cache");
     if (known?.includes(tag)) return { status: 304, headers, body: EMPTY_BODY };
@@ -130,13 +133,19 @@ export class StreamReads {
   }
 }
 
-/** A body that came with a long poll would take the memory of other requests while it waits. */
+/**
+ * Discards the body of a long poll, which would hold memory that other requests need while the poll
+ * waits.
+ */
 function dropBody(exchange: ServerExchange): void {
   const body = exchange.readBody(0);
   if (body instanceof Promise) body.catch(() => undefined);
 }
 
-/** Only a streamed response tells when its client has read it, and can be cut. */
+/**
+ * Sends a page as a streamed response, since only that kind reports when the client has read it,
+ * and can be aborted.
+ */
 function countedPage({ status, headers, body }: IngressResponse, reader: Reader): StreamedResponse {
   return {
     status,
@@ -148,7 +157,10 @@ function countedPage({ status, headers, body }: IngressResponse, reader: Reader)
   };
 }
 
-/** A function of its own, so that the response keeps no page alive. */
+/**
+ * Builds the response for server-sent events. It is a separate function so that its closures keep
+ * no page alive.
+ */
 function eventResponse(
   headers: readonly string[],
   reader: Reader,
@@ -175,7 +187,10 @@ interface Following {
 
 const DONE = { done: true, value: undefined } as const;
 
-/** The parts of a response. Unlike a generator, it holds nothing of a part that has left. */
+/**
+ * Iterates over the parts of an event response. Unlike a generator, it keeps no reference to a part
+ * that was sent.
+ */
 class Events implements AsyncIterableIterator<Uint8Array> {
   /** The size of the last part. */
   lastBytes = 0;

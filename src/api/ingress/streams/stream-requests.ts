@@ -36,14 +36,17 @@ const PROTECTION = [
   ...["cross-origin-resource-policy", "same-origin"],
 ];
 
-/** Clients ask for the content type before they append. A draft learns nothing else. */
+/**
+ * The response to `HEAD` with a draft's token. Clients request the content type before they append,
+ * and a draft may see nothing else.
+ */
 const DRAFT_HEAD: IngressResponse = {
   status: 200,
   headers: ["content-type", JSON_STREAM_TYPE, "cache-control", "no-store"],
   body: EMPTY_BODY,
 };
 
-/** Answers the requests for streams. They are no calls, and have bounds of their own. */
+/** Handles all requests for streams. They are not calls, and have separate limits. */
 export class StreamRequests {
   readonly readers: Readers;
   readonly #options: StreamOptions;
@@ -111,7 +114,7 @@ export class StreamRequests {
     else this.#logger.error("Request failed inside the ingress", { ...facts, error });
     this.#options.metrics.onRefused(code);
     const response = ingressErrorResponse(refusal);
-    // Caches may keep a 404 or a 410 without being told to.
+    // Caches may store a 404 or a 410 by default.
     return { ...response, headers: [...response.headers, "cache-control", "no-store"] };
   }
 }
@@ -138,7 +141,7 @@ function asRefusal(error: unknown): IngressError {
   return new IngressError(error.code, error.message, headers);
 }
 
-/** For the log, which never gets the query: it may have a token. */
+/** Returns the fields to log for a request. The query is omitted, since it may contain a token. */
 function factsOf({ method, target }: ServerExchange) {
   return { method, target: target.split("?", 1)[0] };
 }

@@ -5,7 +5,7 @@ import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 export const STREAMS_PATH = `/${STREAMS_SERVICE}/`;
 
 export interface StreamTarget {
-  /** Without the query, which may have a token. */
+  /** The path without the query, which may contain a token. */
   readonly path: string;
   readonly address: StreamAddress;
   readonly query: string;
@@ -27,12 +27,19 @@ export function parseStreamTarget(target: string): StreamTarget {
   return { path, address, query: mark < 0 ? "" : target.slice(mark + 1) };
 }
 
-/** Clients of the protocol would repeat a request forever that gets 501, so this is a 400. */
+/**
+ * Returns the error for an unsupported feature. It is a 400, since the protocol's clients retry a
+ * 501 forever.
+ */
 export function unsupported(feature: string, advice: string): IngressError {
   return invalidArgument(`Stet does not have the ${feature} of Durable Streams: ${advice}`);
 }
 
-/** The value of a parameter. @throws IngressError if the query has it twice */
+/**
+ * Returns the value of a query parameter.
+ *
+ * @throws IngressError if the query has the parameter twice
+ */
 export function findParameter(query: string, name: string): string | undefined {
   let found: string | undefined;
   for (const pair of query.split("&")) {

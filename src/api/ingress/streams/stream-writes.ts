@@ -1,4 +1,4 @@
-/** Answers `PUT`, `POST` and `DELETE`. */
+/** Handles `PUT`, `POST` and `DELETE` for streams. */
 import {
   formatOffset,
   isJsonStream,
@@ -34,12 +34,15 @@ import {
 
 const HOST = /^[\w.:[\]-]{1,260}$/;
 /**
- * A producer that claims its epoch by itself answers a 403 with the next epoch, without end. There
- * is none after this one, so it gets a 400 and stops.
+ * A producer that claims epochs automatically retries every 403 with the next epoch, forever. No
+ * epoch follows this maximum, so its retry gets a 400 and it stops.
  */
 const LAST_EPOCH = ["producer-epoch", `${Number.MAX_SAFE_INTEGER}`];
 
-/** Its methods reject with `IngressError`, and with `ServerError` as `StreamService` does. */
+/**
+ * Serves writes to streams. Its methods reject with `IngressError`, or with the `ServerError`s of
+ * `StreamService`.
+ */
 export class StreamWrites {
   readonly #options: StreamOptions;
 
@@ -129,7 +132,7 @@ function requireContentType(headers: readonly string[], draft: string | undefine
   const type = readContentType(headers);
   if (type === undefined) throw invalidArgument("an append needs the Content-Type of its stream");
   if (draft === undefined || isJsonStream(type)) return type;
-  // A producer would take the usual 409 for a gap in its sequence.
+  // Use 400, because a producer would mistake the usual 409 for a gap in its sequence numbers.
   throw invalidArgument(`a draft takes only the Content-Type ${JSON_STREAM_TYPE}`);
 }
 
@@ -157,7 +160,10 @@ function refusalHeaders(refusal: StreamRefusal, producer: StreamProducer | undef
   return ["producer-expected-seq", `${expected}`, "producer-received-seq", `${producer.sequence}`];
 }
 
-/** The whole URL where the request names its host; over HTTP/2, only the path. */
+/**
+ * Returns the stream's full URL if the request has a Host header, and otherwise (as over HTTP/2)
+ * only the path.
+ */
 function locationOf({ exchange: { headers, connection }, target }: StreamAsked): string {
   const [path, host = ""] = [streamPathOf(target.address), findHeader(headers, "host")];
   if (!HOST.test(host)) return path;

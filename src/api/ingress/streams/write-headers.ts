@@ -8,14 +8,17 @@ import { unsupported } from "./stream-target.ts";
 
 type Headers = readonly string[];
 
-/** The head of a stream keeps these texts, and is written with every append. */
+/**
+ * These strings are limited because they are stored in the stream's head row, which every append
+ * rewrites.
+ */
 const LABEL_LENGTH_MAX = 128;
 const CONTENT_TYPE_LENGTH_MAX = 256;
 const CONTENT_TYPE = /^[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+[ \t]*(?:;[\t\x20-\x7e]*)?$/;
 const WHOLE_NUMBER = /^(?:0|[1-9]\d*)$/;
 const FORK_HEADERS = ["stream-forked-from", "stream-fork-offset", "stream-fork-sub-offset"];
 
-// All of these throw `IngressError`.
+// @throws IngressError for an invalid header, as do the other functions in this file
 
 export function readContentType(headers: Headers): string | undefined {
   const type = findHeader(headers, "content-type");

@@ -1,9 +1,9 @@
 import type { IngressResponse } from "#platform/listener/server-exchange";
 
 /**
- * The `content-length` of a response over HTTP/2; undefined if it has none.
+ * Returns the `content-length` for an HTTP/2 response, or undefined if the header must be omitted.
  *
- * One with trailers has none: nginx drops the trailers of a response that has a length of 0, and
+ * Responses with trailers omit it: nginx drops the trailers of a response whose length is 0, and
  * with them the status of a gRPC call.
  */
 export function announcedLength({ status, body, trailers }: IngressResponse): number | undefined {

@@ -5,7 +5,10 @@ import { BodyError, type BodyErrorReason } from "#platform/listener/server-excha
 export interface BodyLimits {
   /** Largest request body; a larger one is refused while it is read. */
   readonly requestBytesMax: number;
-  /** All bodies that are arriving; what does not fit is refused as overload. */
+  /**
+   * The budget for all bodies that are being received. A body that does not fit is refused as
+   * overload.
+   */
   readonly budget: ByteBudget;
 }
 
@@ -21,9 +24,12 @@ export class BodyCollector {
   #complete = false;
   #failure: BodyErrorReason | undefined;
   #waiter: PromiseWithResolvers<Uint8Array> | undefined;
-  /** Then the window of the client bounds what is here, and the body may have any length. */
+  /**
+   * True if the body is read in parts. Flow control then bounds the buffered bytes, so the body may
+   * have any length.
+   */
   #isReadInParts = false;
-  /** The reader of the body in parts waits for more. */
+  /** Wakes the consumer of `parts` that is waiting for more data. */
   #onPart: (() => void) | undefined;
 
   constructor(limits: BodyLimits) {
@@ -31,7 +37,7 @@ export class BodyCollector {
     this.#bytesMax = limits.requestBytesMax;
   }
 
-  /** True once nothing more is expected. */
+  /** True once the body is complete or has failed. */
   get settled(): boolean {
     return this.#complete || this.#failure !== undefined;
   }
@@ -60,7 +66,7 @@ export class BodyCollector {
     this.#onPart?.();
   }
 
-  /** The body will never be complete; a later failure changes nothing. */
+  /** Marks the body as failed. Has no effect if it is already complete or has failed. */
   fail(reason: BodyErrorReason): void {
     if (this.settled) return;
     this.#failure = reason;
@@ -69,13 +75,13 @@ export class BodyCollector {
     this.#onPart?.();
   }
 
-  /** The body will not be read: what is here is dropped, and so is what still comes. */
+  /** Drops the buffered bytes and all later chunks, because the body will not be read. */
   discard(): void {
     if (this.settled) this.#release();
     else this.fail("aborted");
   }
 
-  /** The body, at once if it is complete; to be called once. */
+  /** Returns the body, synchronously if it is complete. Call it only once. */
   read(bytesMax = this.#bytesMax): Uint8Array | Promise<Uint8Array> {
     this.#bytesMax = Math.min(this.#bytesMax, bytesMax);
     if (this.#gathered.byteCount > bytesMax) {
@@ -89,9 +95,9 @@ export class BodyCollector {
   }
 
   /**
-   * The body as it arrives, in place of `read`.
+   * Yields the body in parts as it arrives. Use it instead of `read`.
    *
-   * @param onTaken called whenever nothing is left here, so that more may come
+   * @param onTaken called whenever the buffer has been emptied, so that more data may be sent
    */
   parts(onTaken: () => void): AsyncGenerator<Uint8Array> {
     this.#isReadInParts = true;

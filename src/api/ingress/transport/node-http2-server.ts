@@ -35,29 +35,31 @@ const STREAM_WINDOW_BYTES = 1_048_576;
 const CONNECTION_WINDOW_BYTES = 8_388_608;
 const HEADER_LIST_BYTES_MAX = 65_536;
 /**
- * How long a client may keep the server waiting; the same as `Http1Server` allows.
+ * The default timeouts, which match those of `Http1Server`.
  *
- * A connection without streams may wait long: closing it races with the next request on it.
+ * The idle timeout is long, because closing an idle connection races with the next request on it.
  */
 const WAITS: Http2Waits = { idleMs: 3_600_000, bodyMs: 60_000, drainMs: 300_000, stallMs: 10_000 };
-/** Part of a body that is handed to the session at once. */
+/** Bytes of a body that are passed to the session in one write. */
 const PART_BYTES = 262_144;
 /** First status that `node:http2` cannot send. */
 const STATUS_END = 600;
 
-/** Limits of silence, in milliseconds. */
+/** Inactivity timeouts, in milliseconds. */
 export interface Http2Waits {
-  /** Of a connection; then it takes no more streams, and closes with its last one. */
+  /**
+   * A connection that is silent for this long accepts no more streams, and closes after its last
+   * stream.
+   */
   readonly idleMs: number;
-  /** Of a body that arrives; then the request is answered with 408. */
+  /** A request whose body stops arriving for this long gets a 408. */
   readonly bodyMs: number;
-  /** Of a client that does not read its response; then the stream is reset. */
+  /** A stream is reset if the client reads none of its response for this long. */
   readonly drainMs: number;
-  /** The same while all unread responses together take much. */
+  /** Replaces `drainMs` while the budget for unread responses is tight. */
   readonly stallMs: number;
 }
 
-/** Options of the HTTP/2 server. */
 export interface NodeHttp2ServerOptions {
   readonly onExchange: ExchangeHandler;
   readonly bodies: BodyLimits;
@@ -70,7 +72,7 @@ export interface NodeHttp2ServerOptions {
 export class NodeHttp2Server implements ConnectionServer {
   readonly #server: Http2Server;
   readonly #sessions = new Set<ServerHttp2Session>();
-  /** Of the connection whose session is being made. */
+  /** The connection whose session is being created. `accept` sets it for the `session` event. */
   #facts: ConnectionFacts | undefined;
   readonly #exchanges = new Set<Http2Exchange>();
 
@@ -92,7 +94,8 @@ export class NodeHttp2Server implements ConnectionServer {
       session.on("error", () => session.destroy());
       session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
       onStandstill(session, waits.idleMs, () => session.close());
-      // Asked later, a stream that was reset at once would not know its session.
+      // Listen on the session, because a stream that was reset immediately no longer refers to its
+      // session.
       session.on("stream", (stream, fields, _flags, rawHeaders: readonly string[]) => {
         stream.on("error", () => {});
         const exchange = new Http2Exchange(stream, {
@@ -115,7 +118,7 @@ export class NodeHttp2Server implements ConnectionServer {
     return this.#sessions.size;
   }
 
-  /** Node does not tell which are. */
+  /** Returns no connections, since Node does not report which are idle. */
   idle(): readonly [] {
     return [];
   }
@@ -126,7 +129,8 @@ export class NodeHttp2Server implements ConnectionServer {
   }
 
   retire(): void {
-    // GOAWAY names the last stream that is served, so clients know what to repeat elsewhere.
+    // GOAWAY names the last stream that is served, so clients can retry later streams on another
+    // node.
     this.drain();
   }
 
@@ -181,7 +185,7 @@ class Http2Exchange implements ServerExchange {
     this.#sendContinue();
     const collector = new BodyCollector(this.#bodies);
     stream.on("data", (chunk: Buffer) => collector.add(chunk));
-    // A body that is broken off ends as well, behind this event.
+    // An aborted body also emits `end`, after this event.
     stream.on("aborted", () => collector.fail("aborted"));
     stream.on("end", () => {
       stream.setTimeout(0);
@@ -258,7 +262,8 @@ class Http2Exchange implements ServerExchange {
       });
       stream.end();
     } catch (error) {
-      // The client must not take the beginning for the whole: `close` would end the body first.
+      // Destroy the stream: `close` would end the body first, and the client would mistake it for
+      // complete.
       stream.destroy(error as Error);
       throw error;
     }
@@ -268,7 +273,7 @@ class Http2Exchange implements ServerExchange {
     return status !== 204 && status !== 304 && this.method !== "HEAD";
   }
 
-  /** Resolves when the client has made room, or has left. */
+  /** Sends a part. Resolves when it has been written, or the client has disconnected. */
   #sendPart(part: Uint8Array): Promise<void> {
     const stream = this.#stream;
     const watch = this.#watchReader();
@@ -286,8 +291,8 @@ class Http2Exchange implements ServerExchange {
   }
 
   /**
-   * Sends a body as fast as the client reads it. One that stands still is given up after a while,
-   * and soon when memory is short.
+   * Sends a body as fast as the client reads it. A stalled stream is reset after a timeout, which
+   * is shorter when memory is short.
    */
   #send(body: Uint8Array): void {
     const stream = this.#stream;
@@ -305,7 +310,10 @@ class Http2Exchange implements ServerExchange {
     sendNext();
   }
 
-  /** Ends the stream when its client reads nothing for long; soon, when memory is short. */
+  /**
+   * Resets the stream if its client reads nothing for `drainMs`, or for `stallMs` when memory is
+   * short.
+   */
   #watchReader(): { readonly onRead: () => void; readonly stop: () => void } {
     const stream = this.#stream;
     const { drainMs, stallMs } = this.#waits;
@@ -321,7 +329,7 @@ class Http2Exchange implements ServerExchange {
       onRead() {
         stalledMs = 0;
       },
-      // Node removes the listener only if it is named.
+      // Node removes the listener only if it is passed here.
       stop: () => stream.setTimeout(0, onSilence),
     };
   }

@@ -1,7 +1,7 @@
 /** Header fields of requests over HTTP/2: names in lower case, alternating with values. */
 import { findHeader } from "#runtime/submit/header-fields";
 
-/** Gives the fields the form that they have over HTTP/1.1. */
+/** Normalises the fields to their HTTP/1.1 form: trims the values, and joins the cookies. */
 export function tidyFields(fields: readonly string[]): string[] {
   const tidy: string[] = [];
   let cookieAt = -1;
@@ -9,7 +9,7 @@ export function tidyFields(fields: readonly string[]): string[] {
     const name = fields[i] as string;
     const value = withoutSpaces(fields[i + 1] as string);
     if (name === "cookie" && cookieAt >= 0) {
-      // Clients send each cookie in a field of its own (RFC 9113, section 8.2.3).
+      // Clients send each cookie in a separate field (RFC 9113, section 8.2.3).
       tidy[cookieAt] = `${tidy[cookieAt]}; ${value}`;
       continue;
     }
@@ -19,7 +19,7 @@ export function tidyFields(fields: readonly string[]): string[] {
   return tidy;
 }
 
-/** Spaces around a value do not belong to it. */
+/** Trims spaces and tabs, which are not part of a value. */
 function withoutSpaces(value: string): string {
   let start = 0;
   let end = value.length;
@@ -32,7 +32,7 @@ function isSpace(code: number): boolean {
   return code === 0x20 || code === 0x09;
 }
 
-/** True if the client waits with the body until it hears that it is wanted. */
+/** True if the client waits for `100 Continue` before it sends the body. */
 export function expectsContinue(headers: readonly string[]): boolean {
   return findHeader(headers, "expect")?.toLowerCase() === "100-continue";
 }

@@ -1,9 +1,9 @@
 import { executionError, notImplemented } from "../query-error.ts";
 
-/** Unit of a time or of a length of time. */
+/** The unit of a time, timestamp or duration. */
 export type TimeUnit = "s" | "ms" | "µs" | "ns";
 
-/** What values of a type have in common. */
+/** The family to which a type belongs. */
 export type TypeKind =
   | "null"
   | "boolean"
@@ -18,25 +18,25 @@ export type TypeKind =
   | "duration"
   | "interval"
   | "list"
-  /** What `->` gives: any value that JSON has. */
+  /** The result of `->`: any JSON value. */
   | "json";
 
-/** A type as clients see it. Two are the same if their names are. */
+/** A type as clients see it. Two types are equal if their names are equal. */
 export interface ArrowType {
   /** As `arrow_typeof` prints it. */
   readonly name: string;
   readonly kind: TypeKind;
-  /** What the engine keeps its values in. */
+  /** The DuckDB type that holds its values. */
   readonly engine: string;
-  /** Bits of numbers. */
+  /** The width of an integer or float. */
   readonly bits?: number;
   readonly isSigned?: boolean;
-  /** Digits of decimals, and how many of them are behind the point. */
+  /** The total digits of a decimal, and its digits after the point. */
   readonly precision?: number;
   readonly scale?: number;
   readonly unit?: TimeUnit;
   readonly zone?: string;
-  /** Of lists. */
+  /** The element type of a list. */
   readonly item?: ArrowType;
 }
 
@@ -178,7 +178,7 @@ const SQL_TYPES = new Map(
 
 const TIMESTAMP_UNITS: Readonly<Record<string, TimeUnit>> = { 0: "s", 3: "ms", 6: "µs", 9: "ns" };
 
-/** Reads a type as CAST has it. */
+/** Parses a type name as it is written in CAST. */
 export function parseSqlType(text: string): ArrowType {
   if (text.endsWith("[]")) return listOf(parseSqlType(text.slice(0, -2)));
   const [, name = text, size = "", rest = ""] = /^([^(]+)\(([^)]*)\)(.*)$/.exec(text) ?? [];

@@ -12,7 +12,7 @@ type Translate = (expression: Expression, scope: Scope) => Typed;
 const PRINTED_WITH_BRACKETS = new Set(["array_element", "array_slice"]);
 const UNBOUNDED = "UNBOUNDED PRECEDING";
 
-/** Translates a function with its parameters and all that stands around them. */
+/** Translates a function call with its arguments and its clauses, such as FILTER and OVER. */
 export function translateCall(call: Call, scope: Scope, translate: Translate): Typed {
   const name = firstNameOf(call.name);
   const over = call.over === undefined ? undefined : windowOf(call.over, scope);
@@ -23,7 +23,7 @@ export function translateCall(call: Call, scope: Scope, translate: Translate): T
       const [subject, ...places] = parameters.map((parameter) => parameter.print(style));
       return `${subject}[${places.join(":")}]`;
     }
-    // The parameters of a function that was called by its second name are printed in full.
+    // If a function is called by an alias, its arguments are printed in full.
     const inner = name === call.name ? style : "full";
     const list = parameters.map((parameter) => parameter.print(inner));
     const separator = style === "full" ? ", " : ",";
@@ -53,7 +53,10 @@ export function translateCall(call: Call, scope: Scope, translate: Translate): T
   return { sql: around.apply(found.sql), type: found.type, print };
 }
 
-/** The least that a value takes whose length a statement names; 0 if it names none. */
+/**
+ * Returns a lower bound on the size of a value whose length is a constant, as in `repeat` or
+ * `range`, and otherwise 0.
+ */
 function bytesMadeBy(name: string, parameters: readonly Typed[]): number {
   const [first = 0, count = 0, step = 1] = parameters.map(({ isNumber, sql }) =>
     isNumber === true ? Number(sql) : Number.NaN,
@@ -80,7 +83,7 @@ function unknownFunction(name: string): Error {
   return planningError(`Invalid function '${name}'.`);
 }
 
-/** A window with what it takes from the named one. */
+/** Resolves a window that refers to a named window. */
 function windowOf(window: Window, scope: Scope): Window {
   if (window.name === undefined) return window;
   const named = scope.windows.get(window.name);
@@ -100,7 +103,7 @@ interface TranslatedOrder extends Order {
   readonly value: Typed;
 }
 
-/** What stands around the parameters: ORDER BY, FILTER, OVER. */
+/** The clauses of a function call apart from its arguments: ORDER BY, FILTER and OVER. */
 class Surroundings {
   readonly #call: Call;
   readonly #orders: readonly TranslatedOrder[];
@@ -118,7 +121,7 @@ class Surroundings {
     this.#windowOrders = translateOrders(call.over?.orderBy ?? []);
   }
 
-  /** What WITHIN GROUP orders, which is what the function looks at. */
+  /** Returns the expression by which WITHIN GROUP orders, which is the function's input. */
   ordered(): readonly Typed[] {
     const [order] = this.#orders;
     if (order === undefined || order.isDescending || this.#orders.length > 1) {
@@ -127,7 +130,7 @@ class Surroundings {
     return [order.value];
   }
 
-  /** Puts everything around the call that is marked with `@`. */
+  /** Adds the clauses to the call that is marked with `@` in the template. */
   apply(template: string): string {
     const start = template.indexOf("@");
     if (start < 0) return template;
@@ -171,7 +174,8 @@ class Surroundings {
     if (over === undefined) return `${filter}${order}`;
     const partitions = this.#partitions.map((each) => each.print(style)).join(", ");
     const windowOrders = printOrders(this.#windowOrders, style);
-    // Without an order a row sees all others; with one, those up to itself.
+    // The default frame is the whole partition without ORDER BY, and otherwise ends at the current
+    // row.
     const { unit, start, end } = over.frame ?? {
       unit: windowOrders === "" ? "ROWS" : "RANGE",
       start: UNBOUNDED,
@@ -186,7 +190,10 @@ class Surroundings {
   }
 }
 
-/** The parenthesis that belongs to an opening one; texts may contain others. */
+/**
+ * Returns the index of the parenthesis that matches the opening parenthesis at `open`, skipping
+ * quoted text.
+ */
 function closingOf(sql: string, open: number): number {
   let depth = 0;
   let quote = "";
@@ -208,9 +215,12 @@ function directionOf({ isDescending, isNullsFirst }: Order): string {
   return `${isDescending ? "DESC" : "ASC"} NULLS ${isNullsFirst ? "FIRST" : "LAST"}`;
 }
 
-/** ORDER BY with everything said, whatever the engine would do otherwise. */
+/**
+ * Returns an ORDER BY with explicit direction and null order, so that the engine's defaults do not
+ * apply.
+ */
 export function orderSql(orders: readonly (Order & { readonly value: Typed })[]): string {
-  // A bare number would be the place of a column.
+  // A bare number would mean the position of a column.
   const sqlOf = ({ value }: { readonly value: Typed }): string =>
     value.isNumber === true ? exactSql(value) : value.sql;
   return `ORDER BY ${orders.map((order) => `${sqlOf(order)} ${directionOf(order)}`).join(", ")}`;

@@ -28,7 +28,10 @@ export function isNumeric({ kind }: ArrowType): boolean {
   return NUMBERS.has(kind);
 }
 
-/** The type in which numbers of both types fit, or that the original takes for it. */
+/**
+ * Returns the common type of two numeric types: a type that holds both, or else the type that
+ * Restate chooses.
+ */
 export function commonNumber(left: ArrowType, right: ArrowType): ArrowType {
   if (left.name === right.name) return left;
   const floats = [left, right].filter(({ kind }) => kind === "float");
@@ -49,7 +52,10 @@ export function commonNumber(left: ArrowType, right: ArrowType): ArrowType {
   return parseArrowType(`Int${2 * bits}`);
 }
 
-/** Whole numbers as decimals, in which the original calculates if they do not fit together. */
+/**
+ * Returns the decimal type in which Restate calculates with integers that have no common integer
+ * type.
+ */
 export function asDecimal(type: ArrowType): ArrowType {
   return type.kind === "decimal" ? type : decimal(DIGITS_OF_64_BITS, 0);
 }
@@ -65,7 +71,7 @@ function finerUnit(left: ArrowType, right: ArrowType): TimeUnit {
   return FINENESS[Math.max(unitOf(left), unitOf(right))] ?? "ns";
 }
 
-/** The form of text in which others are kept, too. */
+/** Returns the string type to which all the given string types are converted. */
 export function commonText(types: readonly ArrowType[]): ArrowType {
   const names = new Set(types.map(({ name }) => name));
   if (names.has(UTF8_VIEW.name)) return UTF8_VIEW;
@@ -73,9 +79,10 @@ export function commonText(types: readonly ArrowType[]): ArrowType {
 }
 
 /**
- * The type that values of both become where one is needed; undefined if there is none.
+ * Returns the common type to which values of both types convert, or undefined if they have no
+ * common type.
  *
- * @param textWins numbers become text, as in CASE; elsewhere the text has to be a number
+ * @param textWins true converts numbers to text, as in CASE; otherwise the text has to be a number
  */
 export function commonType(
   left: ArrowType,
@@ -120,10 +127,10 @@ function commonWithText(
 }
 
 /**
- * Converts values to the type that they have in common.
+ * Converts values to their common type.
  *
- * @param what the expression, for the message
- * @throws QueryError if they have none
+ * @param what the expression, for the error message
+ * @throws QueryError if they have no common type
  */
 export function unify(values: readonly Typed[], what: string, textWins = false): readonly Typed[] {
   let type: ArrowType = NULL;
@@ -145,8 +152,8 @@ function convertedTo(value: Typed, type: ArrowType): Typed {
 }
 
 /**
- * Both sides of a comparison, as the engine compares them like the original. Columns stay as they
- * are wherever possible, so that the engine can skip what does not match.
+ * Converts both sides of a comparison so that the engine compares them as Restate does. Columns
+ * stay unconverted wherever possible, so that the engine can skip data that does not match.
  */
 export function alignForComparison(
   left: Typed,
@@ -180,7 +187,10 @@ function isSameEngine(left: ArrowType, right: ArrowType): boolean {
   return left.engine === right.engine;
 }
 
-/** A value of a document has any type; where it is another one, it is not equal. */
+/**
+ * Converts a JSON value for a comparison with `type`. A JSON value that does not convert becomes
+ * null, so it is not equal.
+ */
 function jsonAs(value: Typed, type: ArrowType): string {
   if (type.kind === "text" || type.kind === "json") return `(${value.sql} ->> '$')`;
   return convert(value, isNumeric(type) ? FLOAT64 : type, { isTry: true }).sql;
@@ -189,7 +199,7 @@ function jsonAs(value: Typed, type: ArrowType): string {
 function comparedAs(left: ArrowType, right: ArrowType): ArrowType | undefined {
   const kinds = [left.kind, right.kind];
   if (kinds.includes("interval") && kinds.includes("duration")) return INTERVAL;
-  // Days are compared by their number.
+  // A date is compared with an integer as its number of days since 1970.
   if (kinds.includes("date") && kinds.includes("integer")) return INT64;
   const common = commonType(left, right);
   const zone = left.zone ?? right.zone;

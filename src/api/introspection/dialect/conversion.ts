@@ -3,24 +3,22 @@ import { type ArrowType, FLOAT64, type TimeUnit, type TypeKind, UTF8 } from "./a
 import { intervalSql, timestampText } from "./time-text.ts";
 import { exact, exactSql, quoteText, type Typed } from "./typed.ts";
 
-/** What a second has of each unit. */
+/** Units per second. */
 const PER_SECOND: Readonly<Record<TimeUnit, number>> = { s: 1, ms: 1e3, µs: 1e6, ns: 1e9 };
 const MICROS_PER_SECOND = 1_000_000;
 const ISO = "%Y-%m-%dT%H:%M:%S";
 
-/** How a conversion was asked for. */
 export interface ConversionOptions {
-  /** Null instead of an error. */
+  /** True to yield null instead of an error, as TRY_CAST does. */
   readonly isTry?: boolean;
-  /** Whole numbers are seconds, and not of the unit of the time that they become. */
+  /** True if an integer counts seconds, instead of the unit of the target timestamp. */
   readonly countsSeconds?: boolean;
 }
 
 /**
- * Converts a value as the original does.
+ * Converts a value to a type as Restate does.
  *
- * @throws QueryError for types between which there is no conversion, and for constants that have
- *   none
+ * @throws QueryError if the types have no conversion, or if a constant does not convert
  */
 export function convert(value: Typed, type: ArrowType, options: ConversionOptions = {}): Typed {
   if (value.type.name === type.name) return value;
@@ -42,7 +40,7 @@ export function convert(value: Typed, type: ArrowType, options: ConversionOption
   }
 }
 
-/** A constant that has no value of a type. */
+/** Thrown when a constant cannot be converted to a type. */
 class ConstantError extends QueryError {}
 
 function noConversion(from: ArrowType, to: ArrowType): Error {
@@ -57,11 +55,11 @@ function failed(value: string, type: ArrowType): Error {
 type Conversion = (value: Typed, type: ArrowType, options: ConversionOptions) => string;
 
 const asItIs: Conversion = ({ sql }) => sql;
-/** What the engine makes of the value itself. */
+/** Uses the engine's own CAST. */
 const cast: Conversion = ({ sql }, type) => castTo(sql, type);
 const castExactly: Conversion = (value, type) => castTo(exactSql(value), type);
 
-/** How values of one kind become those of another, by the kind that they become. */
+/** The conversions between kinds of types, keyed by the target kind and then by the source kind. */
 const CONVERSIONS: Readonly<
   Record<Exclude<TypeKind, "list">, Readonly<Partial<Record<TypeKind, Conversion>>>>
 > = {
@@ -73,7 +71,7 @@ const CONVERSIONS: Readonly<
     boolean: castExactly,
     date: castExactly,
     time: castExactly,
-    // 1e+20 and 1e-07 here, 1e20 and 1e-7 there.
+    // The engine prints 1e+20 and 1e-07, where Restate prints 1e20 and 1e-7.
     float: (value) => `regexp_replace(CAST(${exactSql(value)} AS VARCHAR), 'e\\+?(-?)0*', 'e\\1')`,
     bytes: (value) => `decode(${exactSql(value)})`,
     timestamp: timestampAsText,
@@ -119,7 +117,7 @@ const CONVERSIONS: Readonly<
       return `make_timestamp(CAST(${scaled(sql, countsSeconds ? "s" : unit)} AS BIGINT))`;
     }),
     float: cutToUnit(({ sql }) => `make_timestamp(CAST(${sql} * ${MICROS_PER_SECOND} AS BIGINT))`),
-    // Without a zone it is in UTC, which is that of the session.
+    // A timestamp without a zone is in UTC, the session's time zone.
     text: cutToUnit(({ sql, constant }) =>
       constant === undefined
         ? `CAST(${sql} AS TIMESTAMPTZ)`
@@ -152,7 +150,7 @@ function listAsText(value: Typed, type: ArrowType): string {
   return `('[' || array_to_string(${texts}, ', ') || ']')`;
 }
 
-/** As many digits behind the second as it takes: none, three or six. */
+/** Formats a timestamp with as many fractional digits as it needs: zero, three or six. */
 function timestampAsText(value: Typed): string {
   const sql = `CAST(${exactSql(value)} AS TIMESTAMP)`;
   const zone = value.type.zone === undefined ? "" : "Z";
@@ -173,7 +171,7 @@ function durationAsText(value: Typed): string {
   );
 }
 
-/** Number of units since 1970, or in a length of time. */
+/** Returns the SQL for the number of time units since 1970, or in a duration. */
 function countOf(value: Typed): string {
   const { unit = "ms" } = value.type;
   const micros = `epoch_us(${exactSql(value)})`;
@@ -182,7 +180,9 @@ function countOf(value: Typed): string {
     : `(${micros} // ${MICROS_PER_SECOND / PER_SECOND[unit]})`;
 }
 
-/** The engine would round `5.7`. */
+/**
+ * Converts text to an integer. It checks the format first, because the engine would round `5.7`.
+ */
 function integerOfText(
   { sql, constant }: Typed,
   type: ArrowType,
@@ -230,7 +230,10 @@ function dateOfText({ sql, constant }: Typed, type: ArrowType): string {
   return castTo(`'${year}-${month}-${day}'`, type);
 }
 
-/** Days, and times of the same or a longer unit, have nothing to cut off. */
+/**
+ * Wraps a conversion so that it truncates to the target's unit. Dates, and timestamps with the same
+ * or a coarser unit, need no truncation.
+ */
 function cutToUnit(instantOf: Conversion): Conversion {
   return (value, type, options) => {
     const sql = instantOf(value, type, options);
@@ -241,13 +244,13 @@ function cutToUnit(instantOf: Conversion): Conversion {
   };
 }
 
-/** Microseconds from a number of units. */
+/** Returns the SQL that converts a number of units to microseconds. */
 function scaled(sql: string, unit: TimeUnit): string {
   if (unit === "ns") return `(${sql} // 1000)`;
   return `(CAST(${sql} AS BIGINT) * ${MICROS_PER_SECOND / PER_SECOND[unit]})`;
 }
 
-/** A list, or a value as the only one of a list. */
+/** Converts the items of a list, or wraps a single value in a list. */
 function listOfItems(value: Typed, type: ArrowType): string | undefined {
   const { item: from } = value.type;
   const { item: to } = type;
@@ -259,12 +262,12 @@ function listOfItems(value: Typed, type: ArrowType): string | undefined {
   return `list_transform(${exactSql(value)}, lambda item: ${exactSql(convert(variable, to))})`;
 }
 
-/** A value of any type that has a text, as `||` and `concat` take it. */
+/** Converts a value to text, for `||` and `concat`. */
 export function asText(value: Typed): Typed {
   return value.type.kind === "text" ? value : { ...convert(value, UTF8), print: value.print };
 }
 
-/** A number as functions of mathematics take it. */
+/** Converts a number to Float64, for mathematical functions. */
 export function asFloat(value: Typed): Typed {
   return exact(convert(value, FLOAT64));
 }

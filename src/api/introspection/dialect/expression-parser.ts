@@ -2,7 +2,7 @@ import { executionError, notImplemented, sqlError } from "../query-error.ts";
 import type { StatementReader } from "./statement-reader.ts";
 import type { Call, Expression, Frame, Order, Window } from "./syntax.ts";
 
-/** How tightly operators bind; those of PostgreSQL. */
+/** The precedence of operators, as in PostgreSQL. A higher number binds more tightly. */
 const STRENGTH = {
   or: 10,
   and: 20,
@@ -38,7 +38,7 @@ const OPERATORS: ReadonlyMap<string, number> = new Map([
   ["^", STRENGTH.power],
 ]);
 
-/** Operators of the same kind in a row; each puts the ones before it deeper into the tree. */
+/** Maximum number of chained operators. Each makes the syntax tree one level deeper. */
 const CHAIN_MAX = 250;
 
 /** Functions that are called without parentheses. */
@@ -57,7 +57,7 @@ export function readExpression(reader: StatementReader, strength = 0): Expressio
   });
 }
 
-/** Reads what rows are ordered by; ORDER BY was read. */
+/** Reads the sort keys that follow ORDER BY. */
 export function readOrders(reader: StatementReader): readonly Order[] {
   return reader.list(() => {
     const expression = readExpression(reader);
@@ -69,7 +69,7 @@ export function readOrders(reader: StatementReader): readonly Order[] {
   });
 }
 
-/** Reads what stands between the parentheses after OVER. */
+/** Reads the parenthesized window definition after OVER. */
 export function readWindow(reader: StatementReader): Window {
   return reader.within(() => {
     const isNamed = !["partition", "order", "rows", "range", "groups", ")"].some((text) =>
@@ -134,7 +134,7 @@ function readParentheses(reader: StatementReader): Expression {
   return items.length === 1 && first !== undefined ? first : callOf("struct", items);
 }
 
-/** Items of a list, whose opening bracket was read. */
+/** Reads the items of a list, after its opening bracket. */
 function readItems(reader: StatementReader): readonly Expression[] {
   if (reader.take("]")) return [];
   const items = reader.list(() => readExpression(reader));
@@ -186,7 +186,7 @@ function readInterval(reader: StatementReader): Expression {
 
 function readColumn(reader: StatementReader): Expression {
   const names = [reader.name()];
-  // Behind a dot, every word is a name.
+  // After a dot, every word is a name, even a keyword.
   while (reader.isNext(".") && reader.peek(1).text !== "*") {
     reader.next();
     names.push(reader.next().text);
@@ -230,7 +230,7 @@ function readCall(reader: StatementReader): Expression {
   return readBehindCall(reader, call);
 }
 
-/** Parameters with their closing parenthesis. */
+/** Reads a call's arguments and the closing parenthesis. */
 function readParameters(reader: StatementReader, name: string): Call {
   const call = callOf(name, []);
   if (reader.take("*", ")")) return { ...call, isStar: true };
@@ -268,7 +268,9 @@ function readOver(reader: StatementReader): Window {
   return { name: reader.name(), partitionBy: [], orderBy: [], frame: undefined };
 }
 
-/** Functions whose parameters stand between words; each reads them as those of a plain one. */
+/**
+ * Parsers for functions whose arguments are separated by keywords. Each returns an ordinary call.
+ */
 const SPECIAL_CALLS: Readonly<Record<string, (reader: StatementReader) => Expression>> = {
   position: (reader) => {
     const part = readExpression(reader, STRENGTH.like);
@@ -309,7 +311,7 @@ const SPECIAL_CALLS: Readonly<Record<string, (reader: StatementReader) => Expres
   },
 };
 
-/** Words of a type, such as `double precision`, `decimal(10,2)` or `int[]`. */
+/** Reads a type name, such as `double precision`, `decimal(10,2)` or `int[]`. */
 function readType(reader: StatementReader): string {
   let type = reader.name();
   while (reader.peek().kind === "word") type += ` ${reader.next().text}`;
@@ -323,7 +325,10 @@ function readType(reader: StatementReader): string {
   return type;
 }
 
-/** Reads an operator and what is right of it; undefined if none comes that binds tightly enough. */
+/**
+ * Reads an operator and its right operand. Returns undefined if no operator follows that binds
+ * tightly enough.
+ */
 function readInfix(
   reader: StatementReader,
   left: Expression,
@@ -347,7 +352,7 @@ function readInfix(
   return { kind: "binary", operator, left, right: readExpression(reader, own) };
 }
 
-/** A type behind `::` ends where an alias or another word begins. */
+/** Reads the type after `::`, which ends where an alias or another word begins. */
 function readShortType(reader: StatementReader): string {
   let type = reader.name();
   if (type === "double" && reader.take("precision")) type += " precision";
@@ -423,7 +428,7 @@ function readWordInfix(
   return { kind: "like", operator, isNegated, operand: left, pattern };
 }
 
-/** Operands in a row become one list, however many there are. */
+/** Reads a chain of AND or of OR into one flat list of operands, however long it is. */
 function readLogic(reader: StatementReader, left: Expression, kind: "and" | "or"): Expression {
   const operands = [left];
   while (reader.take(kind)) operands.push(readExpression(reader, STRENGTH[kind]));

@@ -25,7 +25,7 @@ import {
   textValue,
 } from "./typed.ts";
 
-/** Translates an expression to the language of the engine. */
+/** Translates an expression into the engine's SQL. */
 export function translate(expression: Expression, scope: Scope): Typed {
   const translateKind = TRANSLATORS[expression.kind] as (from: Expression, scope: Scope) => Typed;
   return translateKind(expression, scope);
@@ -91,7 +91,7 @@ const TRANSLATORS: {
   zone: translateZone,
 };
 
-/** Something that is true, false or null. */
+/** Builds a boolean expression. */
 function truth(sql: string, print: Typed["print"]): Typed {
   return { sql, type: BOOLEAN, print, isExact: true };
 }
@@ -100,7 +100,7 @@ function translateInner(query: Query, scope: Scope): TranslatedQuery {
   return scope.context.translateQuery(query, scope.context, scope);
 }
 
-/** A query that stands for values. */
+/** Translates a subquery that must have exactly one column. */
 function translateColumn(query: Query, scope: Scope, what: string) {
   const { sql, columns } = translateInner(query, scope);
   const [column, ...others] = columns;
@@ -120,7 +120,7 @@ function negate(operand: Typed): Typed {
   return { sql: `(- ${exactSql(operand)})`, type, print };
 }
 
-/** @throws QueryError for what is neither true nor false */
+/** @throws QueryError if the value is neither boolean nor null */
 export function condition(value: Typed, what: string): Typed {
   if (value.type.kind === "boolean") return value;
   if (value.type.kind === "null") return { ...value, sql: "CAST(NULL AS BOOLEAN)" };
@@ -167,7 +167,8 @@ function translateIn({ operand, values, isNegated }: InList, scope: Scope): Type
     return `${subject.print(style)} ${words} ${style === "name" ? list : `([${list}])`}`;
   };
   const pairs = items.map((item) => alignForComparison(subject, item, "IN"));
-  // If some of the values need another form of the operand, all get the one that fits them.
+  // If the values need different conversions of the operand, convert all of them to one common
+  // type.
   const isSame = pairs.every(([left]) => left === pairs[0]?.[0]);
   const [left, list] = isSame ? [pairs[0]?.[0] ?? subject.sql, pairs.map(([, x]) => x)] : unified();
   return truth(`(${left} ${words} (${list.join(", ")}))`, print);
@@ -186,7 +187,7 @@ function translateInQuery(expression: InQuery, scope: Scope): Typed {
   const operator =
     comparison === undefined ? words : `${comparison.operator} ${comparison.isAll ? "ALL" : "ANY"}`;
   const item: Typed = { sql: "", type: column.type, print: () => column.name, isExact: true };
-  // For the message, if they cannot be compared at all.
+  // This call only throws the right error if the types cannot be compared.
   alignForComparison(operand, item, "IN");
   return truth(`(${operand.sql} ${operator} (${sql}))`, (s) => `${operand.print(s)} ${operator}`);
 }
@@ -216,7 +217,7 @@ function translateCase({ operand, branches, otherwise }: Case, scope: Scope): Ty
   return { sql: `CASE ${cases.join(" ")}${end} END`, type, print, isExact: true };
 }
 
-/** Numbers are conditions there: all but 0 are true. */
+/** CASE WHEN accepts numbers as conditions: every number but 0 is true. */
 function whenSql(value: Typed): string {
   return isNumeric(value.type) ? `(${value.sql} <> 0)` : condition(value, "CASE WHEN").sql;
 }

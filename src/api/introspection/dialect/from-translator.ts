@@ -14,15 +14,15 @@ import {
 import type { Join, TableAlias, TableReference } from "./syntax.ts";
 import { quoteName } from "./typed.ts";
 
-/** Tables of a FROM clause, and what they have. */
+/** The translated tables of a FROM clause, and their columns. */
 export interface TranslatedTables {
   readonly sql: string;
   readonly columns: readonly ScopeColumn[];
-  /** Set if it is a single table and nothing else. */
+  /** Set only if the clause is a single stored table. */
   readonly reading?: TableReading | undefined;
 }
 
-/** Gives columns names that the engine can tell apart, which does not look at their case. */
+/** Gives each column a name that is unique in the engine, which ignores case. */
 export function engineNames<Column extends Pick<OutputColumn, "name">>(
   columns: readonly Column[],
 ): readonly (Column & { readonly engineName: string })[] {
@@ -37,7 +37,7 @@ export function engineNames<Column extends Pick<OutputColumn, "name">>(
   });
 }
 
-/** Columns under the names that were written behind the name of their table. */
+/** Renames columns to the aliases that follow their table's alias, as in `t(a, b)`. */
 export function aliasColumns<Column extends Pick<OutputColumn, "name">>(
   columns: readonly Column[],
   names: readonly string[],
@@ -52,7 +52,7 @@ export function aliasColumns<Column extends Pick<OutputColumn, "name">>(
   return columns.map((column, index) => ({ ...column, name: names[index] ?? column.name }));
 }
 
-/** Translates a table, or several that are joined. */
+/** Translates a table reference, which may be a join. */
 export function translateTable(
   reference: TableReference,
   context: StatementContext,
@@ -103,7 +103,10 @@ function namedTable(
   return { sql, columns, reading };
 }
 
-/** Without a name, its columns go on belonging to the tables that they come from. */
+/**
+ * Translates a subquery in FROM. Without an alias, its columns keep the qualifiers of their source
+ * tables.
+ */
 function derivedTable(
   sql: string,
   columns: readonly OutputColumn[],
@@ -148,7 +151,7 @@ function tableOfFunction(
   const column = isList ? `UNNEST(${values[0]?.print("name")})` : "value";
   const type = list.type.item ?? listOf(NULL);
   const engineName = "value";
-  // Series are made row by row, whatever their length.
+  // A series is generated row by row, so its length does not affect memory.
   const rows = isList
     ? `(SELECT unnest(${list.sql}) AS ${engineName})`
     : `(SELECT * FROM ${list.sql} AS series(${engineName}))`;

@@ -1,7 +1,8 @@
 /**
- * The SQL that clients write, which is that of the original, in the language of the engine.
+ * Translates the SQL that clients write, which is Restate's dialect, into the SQL of the engine
+ * (DuckDB).
  *
- * Knows tables only by their names and columns; runs nothing.
+ * This module needs only the names and columns of tables, and runs nothing.
  */
 export type { ArrowType, TimeUnit } from "./arrow-type.ts";
 export { parseArrowType } from "./arrow-type.ts";

@@ -14,8 +14,8 @@ import { quoteText, type Typed } from "./typed.ts";
 type Value = Omit<Typed, "print">;
 
 /**
- * A path of the engine from keys and places. What is no document has no members, also where the
- * engine would fail.
+ * Returns the SQL that extracts a JSON member by a path of keys and indexes. Invalid JSON yields
+ * null, where the engine would otherwise fail.
  */
 function member(document: Typed, path: readonly Typed[], operator: "->" | "->>"): string {
   if (!["text", "json", "null"].includes(document.type.kind)) {
@@ -30,7 +30,7 @@ function member(document: Typed, path: readonly Typed[], operator: "->" | "->>")
   return `TRY(${document.sql} ${operator} ${text})`;
 }
 
-/** A step whose value is known; empty for others. */
+/** Returns the JSON path step for a constant key or index, or "" if the value is not constant. */
 function stepOf({ constant, sql, isNumber, type }: Typed): string {
   if (constant !== undefined) return `."${escaped(constant)}"`;
   if (isNumber === true && type.kind === "integer")
@@ -50,7 +50,7 @@ function stepSql({ sql, type }: Typed, known: string): string {
   throw planningError(`Unexpected argument type: ${detail}`);
 }
 
-/** A member as it stands in the document. */
+/** Extracts a member as JSON, as `->` does. */
 export function jsonMember(document: Typed, path: readonly Typed[]): Value {
   return {
     sql: `CAST(${member(document, path, "->")} AS VARCHAR)`,
@@ -59,7 +59,7 @@ export function jsonMember(document: Typed, path: readonly Typed[]): Value {
   };
 }
 
-/** A member as text, without quotes if it is one. */
+/** Extracts a member as text, as `->>` does. A string loses its quotes. */
 export function jsonText(document: Typed, path: readonly Typed[]): Value {
   return { sql: member(document, path, "->>"), type: UTF8, isExact: true };
 }
@@ -70,7 +70,10 @@ export function hasJsonKey(document: Typed, path: readonly Typed[]): Value {
   return { sql: known, type: BOOLEAN, isExact: true };
 }
 
-/** The member of one kind; null if it is of another. */
+/**
+ * Returns a function that extracts a member with one of the given JSON types, and yields null for
+ * other types.
+ */
 function memberOf(kinds: string, type: ArrowType): (d: Typed, path: readonly Typed[]) => Value {
   return (document, path) => {
     const value = member(document, path, "->");
@@ -102,7 +105,7 @@ function itemsOf(document: Typed, path: readonly Typed[]): Value {
 
 const NUMBERS = "'BIGINT', 'UBIGINT', 'HUGEINT'";
 
-/** Functions on documents: each takes one, and a path of keys and places. */
+/** The JSON functions. Each takes a document, and a path of keys and indexes. */
 export const JSON_FUNCTIONS: ReadonlyMap<
   string,
   (document: Typed, path: readonly Typed[]) => Value

@@ -28,7 +28,7 @@ import { exactSql, quoteText, type Typed } from "./typed.ts";
 
 const COMPARISONS = new Set(["=", "!=", "<", ">", "<=", ">="]);
 const DISTINCTIONS = new Set(["IS DISTINCT FROM", "IS NOT DISTINCT FROM"]);
-/** Regular expressions: with a star they ignore case. */
+/** The operators for regular expressions. Those with a star ignore case. */
 const REGULAR = new Set(["~", "!~", "~*", "!~*"]);
 const PATTERNS: ReadonlyMap<string, "LIKE" | "ILIKE"> = new Map([
   ["~~", "LIKE"],
@@ -37,10 +37,10 @@ const PATTERNS: ReadonlyMap<string, "LIKE" | "ILIKE"> = new Map([
   ["!~~*", "ILIKE"],
 ]);
 const BITS: Readonly<Record<string, string>> = { "&": "&", "|": "|", "<<": "<<", ">>": ">>" };
-/** Digits that a division adds behind the point. */
+/** The number of fractional digits that a decimal division adds. */
 const DIGITS_OF_DIVISION = 4;
 
-/** An operator between two values. */
+/** Translates a binary operator. */
 export function operate(written: string, left: Typed, right: Typed): Typed {
   const operator = written === "==" ? "=" : written === "<>" ? "!=" : written;
   const print = (style: "name" | "full"): string =>
@@ -93,7 +93,7 @@ function calculateNumbers(operator: string, left: Typed, right: Typed): Value {
   return { sql: `(${leftSql} ${operator === "/" ? "//" : "%"} ${divisor})`, type };
 }
 
-/** The engine answers null where the original fails. */
+/** Makes a division by zero fail as in Restate. The engine would return null. */
 function notZero(sql: string): string {
   const failure = "error('Arrow error: Divide by zero error')";
   return `(CASE WHEN ${sql} = 0 THEN ${failure} ELSE ${sql} END)`;
@@ -111,7 +111,7 @@ function calculateDecimals(operator: string, left: Typed, right: Typed): Value {
       return { sql: `(${leftSql} * ${rightSql})`, type };
     }
     case "/": {
-      // Digits beyond those that are shown are cut off and not rounded.
+      // Digits beyond the result's scale are truncated, not rounded.
       const scale = leftScale + DIGITS_OF_DIVISION;
       const type = decimal(leftDigits - leftScale + rightScale + scale, scale);
       const raised = (sql = "", by = 0): string => `CAST(${sql} * ${10 ** by} AS HUGEINT)`;
@@ -130,12 +130,15 @@ function calculateDecimals(operator: string, left: Typed, right: Typed): Value {
   }
 }
 
-/** The engine has longer whole numbers, which never overflow here. */
+/** Casts an integer operand to the engine's 128-bit HUGEINT, which never overflows here. */
 function decimalSql(value: Typed): string {
   return value.type.kind === "decimal" ? exactSql(value) : `CAST(${value.sql} AS HUGEINT)`;
 }
 
-/** What comes of a time, a date or a length of time and another one. */
+/**
+ * Translates `+` and `-` on timestamps, dates, times and intervals. Returns undefined for an
+ * unsupported combination.
+ */
 function calculateTimes(operator: string, left: Typed, right: Typed): Value | undefined {
   if (operator !== "+" && operator !== "-") return undefined;
   const [one, other] = [left.type, right.type];
@@ -160,7 +163,7 @@ function calculateTimes(operator: string, left: Typed, right: Typed): Value | un
   return difference(left, right);
 }
 
-/** Less than a day does not change a date. */
+/** Adds an interval to a date, or subtracts it. Any part of less than a day is ignored. */
 function shiftDate(operator: string, date: Typed, length: Typed): Value {
   const days =
     length.constant === undefined
@@ -178,7 +181,8 @@ function difference(left: Typed, right: Typed): Value | undefined {
     value.type.engine === type.engine ? exactSql(value) : exactSql(convert(value, type)),
   );
   const unit = isSame ? (left.type.unit ?? "ns") : "ns";
-  // As a number of microseconds: the engine would make days of it, which are shown as such.
+  // Subtract microseconds: the engine's own subtraction yields days, which would be printed as
+  // days.
   const micros = `(epoch_us(${leftSql}) - epoch_us(${rightSql}))`;
   return { sql: `to_microseconds(${micros})`, type: duration(unit), isExact: true };
 }
@@ -239,7 +243,9 @@ function matchRegular(value: Typed, pattern: Typed, operator: string): Value {
   return { sql: operator.startsWith("!") ? `(NOT ${sql})` : sql, type: BOOLEAN, isExact: true };
 }
 
-/** LIKE and ILIKE, in which a backslash takes the meaning of the next character. */
+/**
+ * Translates LIKE, ILIKE and SIMILAR TO. In the first two, a backslash escapes the next character.
+ */
 export function matchPattern(
   value: Typed,
   pattern: Typed,
@@ -251,7 +257,7 @@ export function matchPattern(
   let patternSql = textOrRefuse(pattern, value, operator);
   let ending = " ESCAPE '\\'";
   if (pattern.constant !== undefined) {
-    // The last character has nothing behind it whose meaning it could take.
+    // A trailing backslash has no character to escape, so it matches itself.
     const text = pattern.constant.replace(/(?<!\\)((?:\\\\)*)\\$/, "$1\\\\");
     const regular = regularOf(text, operator);
     if (regular !== undefined) {
@@ -260,7 +266,7 @@ export function matchPattern(
       return { sql: isNegated ? `(NOT ${sql})` : sql, type: BOOLEAN, isExact: true };
     }
     patternSql = quoteText(text);
-    // Without an escape the engine has faster ways.
+    // The engine matches faster without an ESCAPE clause.
     if (!text.includes("\\")) ending = "";
   }
   const not = isNegated ? "NOT " : "";
@@ -269,8 +275,8 @@ export function matchPattern(
 }
 
 /**
- * A pattern as a regular expression, which takes linear time, if the engine would try every way to
- * place its parts: each further `%` multiplies that work.
+ * Converts a LIKE pattern into a regular expression, which runs in linear time, if the engine would
+ * backtrack on it: each further `%` multiplies that work. Otherwise returns undefined.
  */
 function regularOf(pattern: string, operator: "LIKE" | "ILIKE"): string | undefined {
   const isSimple = operator === "LIKE" && !/[_\\]/.test(pattern);
@@ -303,7 +309,7 @@ function operateOnBits(
   return { sql, type: INT64, print };
 }
 
-/** Operators on lists and on documents. */
+/** Translates the operators on lists and on JSON. */
 function operateOnParts(operator: string, left: Typed, right: Typed): Typed {
   const isContained = operator === "<@";
   if (isContained || operator === "@>") {
@@ -320,7 +326,10 @@ function operateOnParts(operator: string, left: Typed, right: Typed): Typed {
   throw notImplemented(`Unsupported binary operator: ${operator}`);
 }
 
-/** Names of columns stand without their table there, and constants as they were written. */
+/**
+ * Prints an operand of a JSON operator for a result column's name: columns without their table, and
+ * constants as written.
+ */
 function bareName(value: Typed): string {
   if (value.constant !== undefined) return quoteText(value.constant);
   if (value.isNumber === true) return value.sql;

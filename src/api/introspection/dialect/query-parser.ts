@@ -17,9 +17,9 @@ import type {
 } from "./syntax.ts";
 
 /**
- * Reads a statement that begins with SELECT, WITH, VALUES or a parenthesis.
+ * Parses a statement that begins with SELECT, WITH, VALUES or a parenthesis.
  *
- * @throws QueryError `QUERY_INVALID` with the place where something else was expected
+ * @throws QueryError `QUERY_INVALID`, with the position of the syntax error
  */
 export function parseQuery(sql: string): Query {
   const reader = new StatementReader(sql, readQuery);

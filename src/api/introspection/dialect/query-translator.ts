@@ -17,9 +17,9 @@ import type { CommonTable, Expression, Order, Query, QueryBody } from "./syntax.
 import { exactSql, quoteName, type Typed } from "./typed.ts";
 
 /**
- * Translates a query to the language of the engine.
+ * Translates a query into the engine's SQL.
  *
- * @param outer the place in a statement where the query stands, if it is inside of another one
+ * @param outer the enclosing scope, if this is a subquery
  */
 export function translateQuery(
   query: Query,
@@ -57,7 +57,7 @@ function translateCommonTable(
   const refersToItself = isRecursive && body.kind === "set";
   let inner = context;
   if (refersToItself) {
-    // Its types are those of the part that does not refer to it.
+    // A recursive table takes its column types from its non-recursive part.
     const aside = { ...context, reading: { tables: [], valueBytes: 0 } };
     const start = translateQuery({ ...query, body: body.left }, aside, new Scope(aside, []));
     inner = {
@@ -69,7 +69,7 @@ function translateCommonTable(
   return { table: tableOf(translated), sql: `${quoteName(engineName)} AS (${translated.sql})` };
 }
 
-/** The rows of a query in their order. */
+/** Translates the body of a query together with its ORDER BY. */
 function translateBody(query: Query, context: StatementContext, outer?: Scope): TranslatedQuery {
   const { body, orderBy } = query;
   if (body.kind === "select") return translateSelect(body, query, context, outer);
@@ -132,7 +132,7 @@ function typeOfBoth(left: OutputColumn, right: OutputColumn): OutputColumn["type
   );
 }
 
-/** The same rows with columns of the given types. */
+/** Returns the query's SQL with its columns converted to the given types. */
 function withTypes(
   query: TranslatedQuery,
   columns: readonly OutputColumn[],
@@ -179,7 +179,7 @@ function translateValues(
   };
 }
 
-/** LIMIT and OFFSET: numbers, which may be calculated. */
+/** Translates LIMIT and OFFSET, which may be integer expressions. */
 function limitsOf({ limit, offset }: Query, context: StatementContext): string {
   const numberOf = (expression: Expression | undefined, word: string): string => {
     if (expression === undefined) return "";

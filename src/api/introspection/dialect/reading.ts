@@ -1,34 +1,37 @@
 import type { Scope, ScopeColumn } from "./scope.ts";
 import type { Expression, Query, Select } from "./syntax.ts";
 
-/** What a statement has to read. It is noted while the statement is translated. */
+/**
+ * The tables, columns and rows that a statement needs. They are recorded during translation, and
+ * determine the scans.
+ */
 export interface Reading {
-  /** One for each place where a table is named; common table expressions are none. */
+  /** An entry for each reference to a table. Common table expressions have no entry. */
   readonly tables: TableReading[];
-  /** Bytes of the largest value that it is known to make, as by `repeat`. */
+  /** The size of the largest value that the statement is known to build, as with `repeat`. */
   valueBytes: number;
 }
 
-/** What is needed of a table at one place. */
+/** The columns and rows that one reference to a table needs. */
 export interface TableReading {
   readonly table: string;
-  /** Those that the statement names, or that a star stands for. */
+  /** The columns that the statement names, or to which a star expands. */
   readonly columns: Set<string>;
-  /** Rows that fail one of these are in no answer. */
+  /** Rows that fail any of these equalities cannot affect the result. */
   readonly equalities: Equality[];
-  /** Neither are rows outside of one of these. */
+  /** Rows outside any of these ranges cannot affect the result. */
   readonly ranges: NumberRange[];
-  /** Rows after which reading may stop. */
+  /** The number of rows after which the scan may stop. */
   rowsMax: number | undefined;
 }
 
-/** A column that has to have one of these texts. */
+/** A condition that a column equals one of these strings. */
 export interface Equality {
   readonly column: string;
   readonly values: readonly string[];
 }
 
-/** A column of whole numbers that has to be within two of them. */
+/** A condition that an integer column is between `min` and `max`, inclusive. */
 export interface NumberRange {
   readonly column: string;
   readonly min: number;
@@ -36,8 +39,8 @@ export interface NumberRange {
 }
 
 /**
- * Notes what WHERE demands of columns. Safe below any join: a row that fails one, or that is
- * absent, never passes WHERE.
+ * Records the equalities and ranges of WHERE for pushdown to the scans. This is safe below any
+ * join: a row that fails such a condition, or is absent, never passes WHERE.
  */
 export function noteEqualities(where: Expression | undefined, scope: Scope): void {
   for (const condition of conjuncts(where)) {
@@ -50,7 +53,7 @@ export function noteEqualities(where: Expression | undefined, scope: Scope): voi
   }
 }
 
-/** What `column OPERATOR number` leaves. */
+/** The range of values that satisfies `column OPERATOR number`, by operator. */
 const RANGES = new Map<string, (value: number) => readonly [min: number, max: number]>([
   ["=", (value) => [value, value]],
   ["<", (value) => [-Infinity, value - 1]],
@@ -69,13 +72,16 @@ function noteRange(condition: Expression, scope: Scope): void {
   column.source?.table.ranges.push({ column: column.source.name, min, max });
 }
 
-/** Conditions that all have to be met. */
+/** Splits a condition at its ANDs. */
 export function conjuncts(condition: Expression | undefined): readonly Expression[] {
   if (condition === undefined) return [];
   return condition.kind === "and" ? condition.operands.flatMap(conjuncts) : [condition];
 }
 
-/** The column that an expression names, if it belongs to the tables of this very place. */
+/**
+ * Returns the column that an expression names, if it belongs to this scope and not to an outer
+ * scope.
+ */
 function ownColumn(expression: Expression | undefined, scope: Scope): ScopeColumn | undefined {
   return expression?.kind === "column" ? scope.ownColumn(expression.names) : undefined;
 }
@@ -96,13 +102,13 @@ function isEquality(
   return condition.kind === "binary" && ["=", "=="].includes(condition.operator);
 }
 
-/** A whole number as it was written; undefined for all that has to be calculated. */
+/** Returns the value of a non-negative integer literal, or undefined for any other expression. */
 export function wholeNumber(expression: Expression | undefined): number | undefined {
   const isWhole = expression?.kind === "number" && /^\d{1,15}$/.test(expression.text);
   return isWhole ? Number(expression.text) : undefined;
 }
 
-/** Whether each row of the tables that meets WHERE is one of the answer. */
+/** True if the SELECT has no DISTINCT, GROUP BY, HAVING, QUALIFY or WINDOW clause. */
 export function isPlain(select: Select): boolean {
   return (
     select.distinct === undefined &&

@@ -6,43 +6,43 @@ import type { Typed } from "./typed.ts";
 
 /** A column that expressions can name. */
 export interface ScopeColumn {
-  /** Table that it belongs to, as it was named; with its schema, if that was written. */
+  /** The column's table as the statement names it, including the schema if that was written. */
   readonly qualifier?: string | undefined;
   readonly name: string;
   readonly type: ArrowType;
-  /** Its value in the language of the engine. */
+  /** The column's value in the engine's SQL. */
   readonly sql: string;
-  /** Where it is read, if it is one of a table. */
+  /** The table reference from which the column is read, if it belongs to a stored table. */
   readonly source?: { readonly table: TableReading; readonly name: string };
   readonly isWithheld?: boolean | undefined;
-  /** Found only with its table: another one stands for both. */
+  /** True for the right column of a USING or NATURAL pair, which only a qualified name finds. */
   readonly isHidden?: boolean;
-  /** Its bare name means another column of that name, if there is one. */
+  /** True if the unqualified name prefers another column of the same name. */
   readonly yields?: boolean | undefined;
 }
 
-/** The value of a column, which is read from now on. */
+/** Returns the value of a column, and records that the column has to be read. */
 export function columnValue(column: ScopeColumn): Typed {
   const { sql, type, source, isWithheld = false } = column;
   source?.table.columns.add(source.name);
   return { sql, type, isExact: true, isWithheld, print: () => nameOf(column) };
 }
 
-/** A query in the language of the engine. */
+/** A query in the engine's SQL. */
 export interface TranslatedQuery {
   readonly sql: string;
   readonly columns: readonly OutputColumn[];
 }
 
-/** A column of a query. */
+/** A result column of a query. */
 export interface OutputColumn {
   readonly name: string;
   readonly type: ArrowType;
-  /** Name in the engine: no two columns of a query have the same. */
+  /** The name in the engine, which is unique within the query. */
   readonly engineName: string;
-  /** Of a column that is handed on as it is. */
+  /** The source table, for a column that is selected unchanged. */
   readonly qualifier?: string | undefined;
-  /** Who asks may not see it: it is always null, and never read. */
+  /** True if the caller may not see the column. It is then always null, and never read. */
   readonly isWithheld?: boolean | undefined;
 }
 
@@ -52,24 +52,24 @@ type KnownColumn = Pick<OutputColumn, "name" | "engineName" | "type" | "isWithhe
 
 /** A table that a query can name. */
 export interface KnownTable {
-  /** Its name as it is printed, with its schema if that was written. */
+  /** The table's name as it is printed, including the schema if that was written. */
   readonly qualifier: string;
   readonly engineName: string;
   readonly columns: readonly KnownColumn[];
 }
 
-/** What expressions of a statement share. */
+/** State that is shared while one statement is translated. */
 export interface StatementContext {
   /** Common table expressions, by name. */
   readonly commonTables: ReadonlyMap<string, KnownTable>;
-  /** @throws QueryError if there is none of this name */
+  /** @throws QueryError if no table has this name */
   readonly findTable: (names: readonly string[]) => KnownTable;
-  /** A name that nothing else in the statement has. */
+  /** Generates a name that is unique within the statement. */
   readonly newName: (kind: string) => string;
   readonly reading: Reading;
-  /** The same moment for every `now()`. */
+  /** The time that every `now()` in the statement returns. */
   readonly nowMs: number;
-  /** @param outer the place where the query stands */
+  /** @param outer the scope that encloses the query */
   readonly translateQuery: (
     query: Query,
     context: StatementContext,
@@ -77,7 +77,7 @@ export interface StatementContext {
   ) => TranslatedQuery;
 }
 
-/** Names of result columns, and whether they hide columns of the tables. */
+/** The aliases of result columns, and whether they take precedence over the tables' columns. */
 export interface Aliases {
   readonly values: ReadonlyMap<string, Typed>;
   readonly comeFirst: boolean;
@@ -85,7 +85,10 @@ export interface Aliases {
 
 const NO_ALIASES: Aliases = { values: new Map(), comeFirst: false };
 
-/** What expressions can name at one place of a statement. */
+/**
+ * Resolves the names that expressions can use in one part of a statement: the columns of its
+ * tables, result aliases, and then the columns of enclosing queries.
+ */
 export class Scope {
   readonly context: StatementContext;
   readonly columns: readonly ScopeColumn[];
@@ -107,12 +110,12 @@ export class Scope {
     this.#aliases = aliases;
   }
 
-  /** The same place, where names of result columns can be used as well. */
+  /** Returns a copy of this scope that also resolves the aliases of result columns. */
   withAliases(aliases: Aliases): Scope {
     return new Scope(this.context, this.columns, this.#outer, this.windows, aliases);
   }
 
-  /** @throws QueryError for names that nothing has, or more than one thing */
+  /** @throws QueryError if the name is unknown or ambiguous */
   resolve(names: readonly string[]): Typed {
     const { values, comeFirst } = this.#aliases;
     const alias = names.length === 1 ? values.get(names[0] ?? "") : undefined;
@@ -125,7 +128,10 @@ export class Scope {
     throw sqlError("QUERY_FAILED", `Schema error: No field named ${name}.${hint}`);
   }
 
-  /** The same for a query inside of this one, which names its own columns when nothing is found. */
+  /**
+   * Resolves a name for a subquery. Returns undefined if it is unknown, so that the error lists the
+   * subquery's columns.
+   */
   resolveInner(names: readonly string[]): Typed | undefined {
     return this.#find(names) ?? this.#outer?.resolveInner(names);
   }
@@ -135,7 +141,11 @@ export class Scope {
     return column && columnValue(column);
   }
 
-  /** @throws QueryError for a name that several have */
+  /**
+   * Finds a column in this scope, ignoring outer scopes.
+   *
+   * @throws QueryError if the name is ambiguous
+   */
   ownColumn(names: readonly string[]): ScopeColumn | undefined {
     const name = names.at(-1);
     const table = names.slice(0, -1).join(".");
@@ -153,7 +163,7 @@ export class Scope {
   }
 }
 
-/** Either may say the schema, and the other not. */
+/** Compares two table names, either of which may include the schema. */
 export function isSameTable(one: string, other: string): boolean {
   return one === other || one.endsWith(`.${other}`) || other.endsWith(`.${one}`);
 }

@@ -16,16 +16,17 @@ import { exactSql, quoteName, type Typed } from "./typed.ts";
 interface Item {
   readonly name: string;
   readonly value: Typed;
-  /** Table of a column that is handed on as it is. */
+  /** The source table, for a column that is selected unchanged. */
   readonly qualifier?: string | undefined;
-  /** The name was written. */
+  /** True if the statement gives the name as an alias. */
   readonly isAlias?: boolean;
 }
 
 /**
- * Translates a SELECT with the order of its rows.
+ * Translates a SELECT together with its ORDER BY.
  *
- * @param query the one that consists of it; undefined for a part of a UNION and the like
+ * @param query the query whose body this SELECT is; undefined for an operand of UNION, INTERSECT or
+ *   EXCEPT
  */
 export function translateSelect(
   select: Select,
@@ -46,7 +47,8 @@ export function translateSelect(
   );
   const isTop = outer === undefined;
   const list = outputs.map(({ value, engineName }) => {
-    // What the answer says of a number does not depend on how the engine keeps it.
+    // A top-level number needs no cast: its type in the result does not depend on its type in the
+    // engine.
     const sql = isTop && value.isNumber === true ? value.sql : exactSql(value);
     return `${sql} AS ${quoteName(engineName)}`;
   });
@@ -139,7 +141,10 @@ function groupValue(expression: Expression, items: readonly Item[], scope: Scope
   return value.isNumber === true ? exactSql(value) : value.sql;
 }
 
-/** The column that a bare number stands for; undefined if it is no such number. */
+/**
+ * Returns the result column that an integer literal refers to, as in `ORDER BY 2`, or undefined for
+ * any other expression.
+ */
 export function atPlace<Column>(
   expression: Expression,
   items: readonly Column[],
@@ -155,7 +160,7 @@ function ordersSql(orderBy: readonly Order[], items: readonly Item[], scope: Sco
   if (orderBy.length === 0) return "";
   const orders = orderBy.map((order) => {
     const value = atPlace(order.expression, items)?.value ?? translate(order.expression, scope);
-    // Written as in the list of columns, so that the engine knows it again.
+    // Use the same SQL as in the select list, so that the engine recognises the expression.
     return { ...order, value: { ...value, sql: exactSql(value) } };
   });
   return ` ${orderSql(orders)}`;

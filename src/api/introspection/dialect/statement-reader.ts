@@ -2,15 +2,18 @@ import { sqlError } from "../query-error.ts";
 import type { Query } from "./syntax.ts";
 import { placeOf, type Token, tokensOf } from "./token.ts";
 
-/** Expressions and queries inside of each other; a statement of a person has a dozen. */
+/** Maximum nesting of expressions and queries. A handwritten statement has about a dozen levels. */
 const DEPTH_MAX = 50;
 
-/** Words, texts and symbols; a list of ten thousand ids has twenty thousand. */
+/** Maximum number of tokens. A list of ten thousand ids has twenty thousand. */
 const TOKENS_MAX = 100_000;
-/** Tables that are joined, and queries whose rows come together; each stands inside of the next. */
+/**
+ * Maximum length of a chain of joins or set operations. Each makes the syntax tree one level
+ * deeper.
+ */
 const CHAIN_MAX = 500;
 
-/** Words that are never a name by themselves. */
+/** Keywords that cannot be unquoted names. */
 const RESERVED = new Set(
   (
     "and as by case else end except from group having in intersect is join like limit not on or " +
@@ -18,7 +21,7 @@ const RESERVED = new Set(
   ).split(" "),
 );
 
-/** Words that begin what follows, where an alias may be missing. */
+/** Keywords that may follow where an alias is optional, so they are never read as an alias. */
 const NO_ALIAS = new Set(
   (
     "and as asc between by case collate cross desc else end except fetch from full group having " +
@@ -27,7 +30,7 @@ const NO_ALIAS = new Set(
   ).split(" "),
 );
 
-/** Walks over the tokens of a statement. */
+/** A cursor over the tokens of a statement, with helpers for the recursive-descent parsers. */
 export class StatementReader {
   readonly #sql: string;
   readonly #tokens: readonly Token[];
@@ -48,7 +51,7 @@ export class StatementReader {
     this.#readQuery = readQuery;
   }
 
-  /** The token after the given number of others. */
+  /** Returns the token `distance` positions ahead, without consuming it. */
   peek(distance = 0): Token {
     return this.#tokens[this.#index + distance] ?? { kind: "end", text: "", at: this.#sql.length };
   }
@@ -79,14 +82,14 @@ export class StatementReader {
     if (!this.take(text)) throw this.unexpected(text.toUpperCase());
   }
 
-  /** Reads what stands between commas, at least once. */
+  /** Reads one or more items, separated by commas. */
   list<Item>(read: () => Item): readonly Item[] {
     const items = [read()];
     while (this.take(",")) items.push(read());
     return items;
   }
 
-  /** Reads what stands between parentheses; the opening one comes next. */
+  /** Reads an item together with its enclosing parentheses. */
   within<Item>(read: () => Item): Item {
     this.expect("(");
     const item = read();
@@ -94,7 +97,7 @@ export class StatementReader {
     return item;
   }
 
-  /** A name, quoted or not. */
+  /** Reads a name, quoted or not. */
   name(): string {
     const token = this.peek();
     if (token.kind !== "name" && (token.kind !== "word" || RESERVED.has(token.text))) {
@@ -104,7 +107,7 @@ export class StatementReader {
     return token.text;
   }
 
-  /** A name that may be missing, after AS or alone. */
+  /** Reads an optional alias, with or without AS. */
   alias(): string | undefined {
     if (this.take("as")) {
       const token = this.next();
@@ -119,7 +122,7 @@ export class StatementReader {
     return isName ? this.next().text : undefined;
   }
 
-  /** A query in parentheses may come next. */
+  /** True if a query in parentheses comes next. */
   isQueryNext(): boolean {
     return ["select", "with", "values"].some((word) => this.isNext("(", word));
   }
@@ -128,7 +131,11 @@ export class StatementReader {
     return this.nested(() => this.#readQuery(this));
   }
 
-  /** @throws QueryError if this is inside of too much else */
+  /**
+   * Runs `read` one nesting level deeper.
+   *
+   * @throws QueryError if the nesting is too deep
+   */
   nested<Item>(read: () => Item): Item {
     if (++this.#depth > DEPTH_MAX) {
       throw sqlError("QUERY_INVALID", "SQL error: RecursionLimitExceeded");
@@ -138,7 +145,7 @@ export class StatementReader {
     return item;
   }
 
-  /** @throws QueryError if this many tables or queries are too many */
+  /** @throws QueryError if a chain of joins or set operations is too long */
   checkChain(length: number): void {
     if (length <= CHAIN_MAX) return;
     throw sqlError(

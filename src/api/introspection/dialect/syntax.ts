@@ -1,21 +1,20 @@
-/** What a statement of the dialect consists of, as it was written. */
+/** The syntax tree of a statement. */
 
-/** An expression. */
 export type Expression =
   | { readonly kind: "number"; readonly text: string }
   | { readonly kind: "text"; readonly value: string }
-  /** In hexadecimal. */
+  /** The value is in hexadecimal. */
   | { readonly kind: "bytes"; readonly value: string }
   | { readonly kind: "boolean"; readonly value: boolean }
   | { readonly kind: "null" }
   | { readonly kind: "interval"; readonly text: string }
-  /** From the schema or table to the column. */
+  /** A column reference. `names` has the schema and the table, if written, and then the column. */
   | { readonly kind: "column"; readonly names: readonly string[] }
   | Call
   | { readonly kind: "negative"; readonly operand: Expression }
   | { readonly kind: "not"; readonly operand: Expression }
   | Binary
-  /** Two or more operands. */
+  /** AND and OR have two or more operands. */
   | { readonly kind: "and" | "or"; readonly operands: readonly Expression[] }
   | Is
   | Like
@@ -28,12 +27,12 @@ export type Expression =
   | Cast
   | { readonly kind: "zone"; readonly operand: Expression; readonly zone: Expression };
 
-/** A function with everything that can stand around its arguments. */
+/** A function call, with its arguments and clauses. */
 export interface Call {
   readonly kind: "call";
   readonly name: string;
   readonly parameters: readonly Expression[];
-  /** `count(*)` */
+  /** True for `count(*)`. */
   readonly isStar: boolean;
   readonly isDistinct: boolean;
   readonly orderBy: readonly Order[];
@@ -52,7 +51,7 @@ export interface Binary {
   readonly right: Expression;
 }
 
-/** A test that never answers null. */
+/** An IS test, whose result is never null. */
 export interface Is {
   readonly kind: "is";
   readonly test: "NULL" | "TRUE" | "FALSE" | "UNKNOWN";
@@ -60,7 +59,7 @@ export interface Is {
   readonly operand: Expression;
 }
 
-/** A pattern with wildcards, or a regular expression. */
+/** A match against a pattern with wildcards, or against a regular expression. */
 export interface Like {
   readonly kind: "like";
   readonly operator: "LIKE" | "ILIKE" | "SIMILAR TO";
@@ -69,7 +68,7 @@ export interface Like {
   readonly pattern: Expression;
 }
 
-/** A range with both ends. */
+/** BETWEEN, which includes both bounds. */
 export interface Between {
   readonly kind: "between";
   readonly isNegated: boolean;
@@ -78,7 +77,7 @@ export interface Between {
   readonly high: Expression;
 }
 
-/** One of several values. */
+/** IN with a list of values. */
 export interface InList {
   readonly kind: "in";
   readonly isNegated: boolean;
@@ -86,7 +85,7 @@ export interface InList {
   readonly values: readonly Expression[];
 }
 
-/** One of the values of a query; with other operators than `=`, compared with any or all. */
+/** IN with a subquery, or a comparison with ANY or ALL of its rows. */
 export interface InQuery {
   readonly kind: "in-query";
   readonly isNegated: boolean;
@@ -103,40 +102,42 @@ export interface Case {
   readonly otherwise: Expression | undefined;
 }
 
-/** A conversion. */
+/** CAST, TRY_CAST, `::` or a typed literal. */
 export interface Cast {
   readonly kind: "cast";
   readonly operand: Expression;
-  /** As written, in lower case: `double precision`, `decimal(10,2)`, `int[]`. */
+  /** The target type as written, in lower case: `double precision`, `decimal(10,2)`, `int[]`. */
   readonly type: string;
-  /** Null instead of an error. */
+  /** True for TRY_CAST, which yields null instead of an error. */
   readonly isTry: boolean;
 }
 
-/** What rows are ordered by. */
+/** One sort key of ORDER BY. */
 export interface Order {
   readonly expression: Expression;
   readonly isDescending: boolean;
   readonly isNullsFirst: boolean;
 }
 
-/** The rows that a window function looks at. */
+/** The window of a window function, as given after OVER. */
 export interface Window {
   readonly partitionBy: readonly Expression[];
   readonly orderBy: readonly Order[];
   readonly frame: Frame | undefined;
-  /** Name in the WINDOW clause on which it is based. */
+  /** The named window of the WINDOW clause on which this window is based. */
   readonly name: string | undefined;
 }
 
-/** Both ends as written: `UNBOUNDED PRECEDING`, `2 FOLLOWING`, `CURRENT ROW`. */
+/**
+ * A window frame, with its bounds as written: `UNBOUNDED PRECEDING`, `2 FOLLOWING`, `CURRENT ROW`.
+ */
 export interface Frame {
   readonly unit: "ROWS" | "RANGE" | "GROUPS";
   readonly start: string;
   readonly end: string;
 }
 
-/** A query with what stands around it. */
+/** A query with its WITH, ORDER BY, LIMIT and OFFSET clauses. */
 export interface Query {
   readonly isRecursive: boolean;
   readonly expressions: readonly CommonTable[];
@@ -153,7 +154,7 @@ export interface CommonTable {
   readonly query: Query;
 }
 
-/** What gives the rows of a query. */
+/** The part of a query that produces its rows. */
 export type QueryBody =
   | Select
   | { readonly kind: "values"; readonly rows: readonly (readonly Expression[])[] }
@@ -169,7 +170,10 @@ export type QueryBody =
 /** SELECT, from its first word to QUALIFY. */
 export interface Select {
   readonly kind: "select";
-  /** Of several rows that agree in these, one is left; all columns if there are none. */
+  /**
+   * The expressions of DISTINCT ON. It is empty for a plain DISTINCT, and undefined without
+   * DISTINCT.
+   */
   readonly distinct: readonly Expression[] | undefined;
   readonly items: readonly SelectItem[];
   readonly from: readonly TableReference[];
@@ -180,7 +184,7 @@ export interface Select {
   readonly windows: ReadonlyMap<string, Window>;
 }
 
-/** `*`, `t.*`, or an expression with the name that it got. */
+/** An item of the select list: `*`, `t.*`, or an expression with an optional alias. */
 export type SelectItem =
   | { readonly kind: "star"; readonly table: string | undefined }
   | {
@@ -189,13 +193,16 @@ export type SelectItem =
       readonly alias: string | undefined;
     };
 
-/** Sets of expressions; a plain GROUP BY is one set. */
+/**
+ * A GROUP BY clause, as sets of expressions. A plain GROUP BY has a separate set for each
+ * expression.
+ */
 export interface GroupBy {
   readonly form: "none" | "plain" | "all" | "ROLLUP" | "CUBE" | "GROUPING SETS";
   readonly sets: readonly (readonly Expression[])[];
 }
 
-/** Where rows come from. */
+/** An item of a FROM clause. */
 export type TableReference =
   | {
       readonly kind: "table";
@@ -211,24 +218,23 @@ export type TableReference =
     }
   | Join;
 
-/** A name for a table, and perhaps for its columns. */
+/** An alias for a table, and optionally for its columns. */
 export interface TableAlias {
   readonly name: string;
   readonly columns: readonly string[];
 }
 
-/** Two tables side by side. */
 export interface Join {
   readonly kind: "join";
   readonly type: JoinType;
   readonly left: TableReference;
   readonly right: TableReference;
   readonly on: Expression | undefined;
-  /** Columns that both have and that must agree; `natural` stands for all of them. */
+  /** The columns of USING. `natural` stands for all columns that both tables have. */
   readonly using: readonly string[] | "natural" | undefined;
 }
 
-/** As it is written. */
+/** The kind of a join, in SQL keywords. */
 export type JoinType =
   | "CROSS JOIN"
   | "JOIN"

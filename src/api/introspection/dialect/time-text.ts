@@ -4,7 +4,10 @@ const ZONE = String.raw`(Z|[+-]\d\d:?(?:\d\d)?|[\w/+-]+)`;
 const TIME = String.raw`(\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?\s*${ZONE}?`;
 const TIMESTAMP = new RegExp(String.raw`^(\d{4}-\d\d-\d\d)(?:[T ]${TIME})?$`, "i");
 
-/** A constant as the engine reads it; with the day alone it is midnight, without a zone UTC. */
+/**
+ * Rewrites a timestamp literal for the engine. The default time is midnight, and the default zone
+ * is UTC.
+ */
 export function timestampText(text: string): string {
   const [, day, time = "00:00:00", fraction = "0", zone = "Z"] = TIMESTAMP.exec(text.trim()) ?? [];
   if (day === undefined) {
@@ -27,7 +30,7 @@ const MONTHS_PER_YEAR = 12;
 const DAYS_PER_MONTH = 30;
 const HOURS_PER_DAY = 24;
 
-/** Words for units, and how long they are. */
+/** The names of interval units, and the size of each unit. */
 const UNITS: readonly (readonly [words: string, field: keyof Length, size: number])[] = [
   ["century centuries c cent", "months", 100 * MONTHS_PER_YEAR],
   ["decade decades decs", "months", 10 * MONTHS_PER_YEAR],
@@ -63,7 +66,10 @@ function invalidInterval(text: string): Error {
   return sqlError("QUERY_FAILED", `Arrow error: Parser error: ${detail}`);
 }
 
-/** Parts of a month become days of 30, parts of a day hours. */
+/**
+ * Adds to a field of an interval. A fraction of a month carries into days (30 per month), and a
+ * fraction of a day into hours.
+ */
 function addTo(length: Record<keyof Length, number>, field: keyof Length, size: number): void {
   const whole = field === "nanos" ? size : Math.trunc(size);
   length[field] += whole;
@@ -72,20 +78,23 @@ function addTo(length: Record<keyof Length, number>, field: keyof Length, size: 
   if (field === "days" && rest !== 0) addTo(length, "nanos", rest * HOURS_PER_DAY * 3_600 * SECOND);
 }
 
-/** The days and months of an interval, without what is less than a day. */
+/**
+ * Returns the SQL for the months and whole days of an interval, dropping any part of less than a
+ * day.
+ */
 export function wholeDaysSql(text: string): string {
   const { months, days, nanos } = lengthOf(text);
   const more = nanos / BigInt(HOURS_PER_DAY * 3_600 * SECOND);
   return `INTERVAL '${months} months ${BigInt(days) + more} days'`;
 }
 
-/** An interval as the engine reads it. */
+/** Rewrites an interval literal for the engine. */
 export function intervalSql(text: string): string {
   const { months, days, nanos } = lengthOf(text);
   return `INTERVAL '${months} months ${days} days ${nanos / 1_000n} microseconds'`;
 }
 
-/** An interval as the names of result columns have it. */
+/** Prints an interval as it appears in the names of result columns. */
 export function intervalName(text: string): string {
   const { months, days, nanos } = lengthOf(text);
   const parts = `months: ${months}, days: ${days}, nanoseconds: ${nanos}`;

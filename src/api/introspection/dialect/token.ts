@@ -1,18 +1,18 @@
 import { invalidStatement, sqlError } from "../query-error.ts";
 
-/** A piece of a statement. */
+/** A lexical token of an SQL statement. */
 export interface Token {
   readonly kind: "word" | "name" | "number" | "text" | "bytes" | "symbol" | "end";
   /**
-   * Words in lower case, as unquoted names are; quoted names, texts and numbers without their
-   * quotes and escapes; bytes in hexadecimal.
+   * The token's normalised text. Keywords and unquoted names are in lower case. Quoted names,
+   * strings and numbers have no quotes or escapes, and bytes are in hexadecimal.
    */
   readonly text: string;
-  /** Where it begins in the statement. */
+  /** The offset at which the token begins in the statement. */
   readonly at: number;
 }
 
-/** Longer ones first, so that none is taken for two shorter ones. */
+/** Longer symbols come first, so that they are not read as two shorter symbols. */
 const SYMBOLS = [
   ...["!~~*", "!~~", "~~*", "!~*", "->>", "#>>"],
   ...["::", "||", "->", "#>", "@>", "<@", "==", "<>", "!=", "<=", ">=", "<<", ">>", "~~", "!~"],
@@ -27,9 +27,9 @@ const DOLLAR_TEXT = /\$([\p{L}_]*)\$([\s\S]*?)\$\1\$/uy;
 const ESCAPES: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 
 /**
- * Cuts a statement into tokens; the last one is its end.
+ * Splits a statement into tokens. The last token has the kind `end`.
  *
- * @throws QueryError for texts that do not end, and for characters that mean nothing
+ * @throws QueryError for an unterminated string or an invalid character
  */
 export function tokensOf(sql: string): readonly Token[] {
   const tokens: Token[] = [];
@@ -45,7 +45,7 @@ export function tokensOf(sql: string): readonly Token[] {
   return tokens;
 }
 
-/** A place in a statement, as error messages say it. */
+/** Formats an offset as line and column, for error messages. */
 export function placeOf(sql: string, at: number): string {
   const lines = sql.slice(0, at).split("\n");
   return `Line: ${lines.length}, Column: ${(lines.at(-1)?.length ?? 0) + 1}`;
@@ -87,7 +87,7 @@ function match(pattern: RegExp, sql: string, at: number): RegExpExecArray | unde
   return pattern.exec(sql) ?? undefined;
 }
 
-/** Comments between `/*` and its counterpart may contain others. */
+/** Skips whitespace and comments. Block comments may be nested. */
 function skipBlank(sql: string, start: number): number {
   let at = start;
   for (;;) {
@@ -107,7 +107,7 @@ function skipBlank(sql: string, start: number): number {
   }
 }
 
-/** Ends at the first quote that is not doubled. */
+/** Reads a quoted token, up to the first quote that is not doubled. */
 function readQuoted(sql: string, at: number, start: number, kind: "text" | "bytes" | "name"): Read {
   const quote = kind === "name" ? '"' : "'";
   let end = start;

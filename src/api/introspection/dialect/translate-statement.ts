@@ -6,32 +6,30 @@ import type { Reading } from "./reading.ts";
 import type { KnownTable, StatementContext } from "./scope.ts";
 import type { Query } from "./syntax.ts";
 
-/** A column of the answer. */
 export interface ResultColumn {
   readonly name: string;
   readonly type: ArrowType;
 }
 
-/** A statement for the engine, and what its answer has. */
+/** A statement in the engine's SQL, with its result columns and the data that it reads. */
 export interface TranslatedStatement {
   readonly sql: string;
   readonly columns: readonly ResultColumn[];
-  /** As it was written. */
+  /** The syntax tree of the client's statement. */
   readonly query: Query;
   readonly reading: Reading;
 }
 
-/** What a translation depends on besides the statement. */
 export interface TranslationOptions {
-  /** @throws QueryError if there is no table of this name */
+  /** @throws QueryError if no table has this name */
   readonly findTable: (names: readonly string[]) => KnownTable;
   readonly nowMs: number;
 }
 
 /**
- * Translates a reading statement.
+ * Parses a query and translates it into the engine's SQL.
  *
- * @throws QueryError for what cannot be read, and for what there is not
+ * @throws QueryError for invalid syntax, or for an unknown table, column or function
  */
 export function translateStatement(
   sql: string,
@@ -49,7 +47,8 @@ export function translateStatement(
   };
   const query = parseQuery(sql);
   const { sql: translated, columns } = translateQuery(query, context);
-  // Clients take such rows for what is there, and some fail over them.
+  // Refuse instead of returning only nulls, which clients would mistake for the data, and on which
+  // some fail.
   if (columns.every(({ isWithheld }) => isWithheld === true)) {
     const text = "This asks only for payloads, which need a token with the role operator or admin";
     throw new QueryError("ROLE_INSUFFICIENT", text);

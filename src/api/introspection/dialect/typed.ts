@@ -1,38 +1,40 @@
 import { type ArrowType, FLOAT64, INT64, NULL, UINT64, UTF8 } from "./arrow-type.ts";
 
 /**
- * How an expression is printed: in the names of result columns, or inside of a function that was
- * called by its second name, where the original prints more.
+ * The style in which an expression is printed. `name` is for the names of result columns. `full` is
+ * for the arguments of a function that was called by an alias, which Restate prints in more detail.
  */
 export type Style = "name" | "full";
 
-/** An expression in the language of the engine, and what clients know of it. */
+/**
+ * A translated expression: its SQL for the engine, and the type and printed name that clients see.
+ */
 export interface Typed {
-  /** Can stand anywhere: it is in parentheses if it has to be. */
+  /** The SQL, in parentheses where needed, so that it can be embedded anywhere. */
   readonly sql: string;
   readonly type: ArrowType;
   readonly print: (style: Style) => string;
-  /** The engine's value has exactly the type that belongs to `type`. */
+  /** True if the SQL already has the type `type.engine`, and needs no cast. */
   readonly isExact?: boolean;
-  /** A column that who asks may not see. */
+  /** True for a column that the caller may not see. */
   readonly isWithheld?: boolean;
   /** The text of a constant. */
   readonly constant?: string;
-  /** A number as it was written, which takes the type of what it meets. */
+  /** True for a number literal, which adopts the type of the other operand. */
   readonly isNumber?: boolean;
 }
 
-/** A text as the engine reads it. */
+/** Quotes a string as an SQL literal. */
 export function quoteText(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
-/** A name as the engine reads it. */
+/** Quotes a name as an SQL identifier. */
 export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
-/** The expression with its value in exactly the type that the engine has for it. */
+/** Returns the expression's SQL, cast to its engine type if necessary. */
 export function exactSql({ sql, type, isExact }: Typed): string {
   return isExact === true ? sql : `CAST(${sql} AS ${type.engine})`;
 }
@@ -51,7 +53,10 @@ export function textValue(value: string): Typed {
 const UINT64_MAX = 2n ** 64n - 1n;
 const INT64_MAX = 2n ** 63n - 1n;
 
-/** A number as it was written: a whole one if it fits into 64 bits. */
+/**
+ * Translates a number literal. An integer that fits into 64 bits stays an integer, and any other
+ * number becomes a Float64.
+ */
 export function numberValue(text: string): Typed {
   const whole = /^-?\d+$/.test(text) ? BigInt(text) : undefined;
   const isSigned = whole !== undefined && whole <= INT64_MAX && whole >= -INT64_MAX - 1n;
@@ -66,7 +71,7 @@ export function numberValue(text: string): Typed {
   return { sql: `(${sql})`, type: FLOAT64, print, isExact: true, isNumber: true };
 }
 
-/** All digits of a number: `0.0000001` and not `1e-7`. */
+/** Formats a number without an exponent: `0.0000001`, not `1e-7`. */
 function withoutExponent(value: number): string {
   if (!Number.isFinite(value)) return value < 0 ? "-inf" : "inf";
   const [mantissa = "", exponentText] = String(value).split("e");

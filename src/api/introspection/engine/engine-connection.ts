@@ -7,19 +7,19 @@ import {
   ResultReturnType,
 } from "@duckdb/node-api";
 
-/** An interruption counts only for the step that runs, so it is repeated. */
+/** An interrupt affects only the step that is running, so it is repeated at this interval. */
 const INTERRUPT_EVERY_MS = 50;
 
 /**
- * Statements that see each other's settings and temporary tables. They run in the pool of threads,
- * so one that never ends keeps no other from running.
+ * A connection to the engine. Its statements share settings and temporary tables. They run in the
+ * thread pool, so a statement that never ends does not block other connections.
  */
 export class EngineConnection {
   readonly #connection: DuckDBConnection;
   #signal: AbortSignal | undefined;
   readonly #pause: () => Promise<unknown> | undefined;
 
-  /** @param pause returns what has to end before a statement begins */
+  /** @param pause returns a promise that must settle before a statement starts, if there is any */
   constructor(connection: DuckDBConnection, pause: () => Promise<unknown> | undefined) {
     this.#connection = connection;
     this.#pause = pause;
@@ -35,19 +35,19 @@ export class EngineConnection {
     return (await this.#run(sql, values)).getRows();
   }
 
-  /** As `read`, with the values of each row by name. */
+  /** Runs a statement with few rows, and returns each row as an object. */
   async readRows(sql: string): Promise<Record<string, DuckDBValue>[]> {
     return (await this.#run(sql)).getRowObjects();
   }
 
-  /** Runs a statement as far as its first rows; `fetch` has them made, and the others. */
+  /** Starts a statement whose rows are computed as `fetch` requests them. */
   async stream(sql: string): Promise<DuckDBResult> {
     await this.#pause();
     this.#signal?.throwIfAborted();
     return this.#connection.stream(sql);
   }
 
-  /** The next rows; undefined at the end. */
+  /** Returns the next chunk of rows, or undefined at the end. */
   async fetch(result: DuckDBResult): Promise<DuckDBDataChunk | undefined> {
     const chunk = await result.fetchChunk();
     if (chunk !== null && chunk.rowCount > 0) return chunk;
@@ -61,7 +61,7 @@ export class EngineConnection {
     return this.#connection.createAppender(table, null, database);
   }
 
-  /** Does some work whose statements fail soon after a signal has aborted. */
+  /** Runs `work`, and interrupts its statements when the signal aborts. */
   async until<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     let timer: NodeJS.Timeout | undefined;

@@ -1,24 +1,27 @@
 import { DuckDBInstance } from "@duckdb/node-api";
 import { EngineConnection } from "./engine-connection.ts";
 
-/** What the engine may use. */
+/** The memory and the files that the engine may use. */
 export interface EngineSettings {
   /** Memory of all statements and tables together, in bytes. */
   readonly memoryBytesMax: number;
-  /** Where statements put what does not fit into memory; undefined: they fail instead. */
+  /**
+   * The folder to which statements spill data that does not fit into memory. Without it, they fail
+   * instead.
+   */
   readonly spillFolder: string | undefined;
-  /** Files of databases that may be attached, and what the engine writes beside them. */
+  /** The database files that may be attached, and the files that the engine writes beside them. */
   readonly databasePaths: readonly string[];
 }
 
-/** Rows that a page may have, and one more that tells whether there are others. */
+/** Maximum rows of a page, plus an extra row that shows whether more follow. */
 const PAGE_ROWS = 1_001;
-/** Bytes on the disk that statements may use together, apart from databases. */
+/** Maximum disk space for the spilled data of all statements. */
 const SPILL_BYTES_MAX = 10 * 1024 * 1024 * 1024;
 
 /**
- * The SQL engine of the query process: cut off from network and files but its own, and with a
- * locked configuration. Each statement uses one thread.
+ * The DuckDB instance of the query process. It has no access to the network or to files other than
+ * its own, and its configuration is locked. Each statement uses one thread.
  */
 export class QueryEngine {
   readonly #instance: DuckDBInstance;
@@ -36,13 +39,14 @@ export class QueryEngine {
       memory_limit: `${settings.memoryBytesMax}B`,
       // Memory that a query has freed would otherwise count against the next one.
       allocator_background_threads: "true",
-      // The SQL index decides when its file is written, since that packs the newest rows again.
+      // The SQL index triggers checkpoints itself, since each checkpoint compresses the newest rows
+      // again.
       checkpoint_threshold: "1TB",
-      // A large insert writes each group of rows at once, instead of holding five in memory.
+      // A large insert writes each row group immediately, instead of holding five in memory.
       write_buffer_row_group_count: "1",
       autoinstall_known_extensions: "false",
       autoload_known_extensions: "false",
-      // As in the original: nulls come first when descending.
+      // As in Restate, nulls come first in descending order.
       default_null_order: "nulls_last_on_asc_first_on_desc",
     });
     const engine = new QueryEngine(instance, settings.memoryBytesMax);
@@ -57,9 +61,9 @@ export class QueryEngine {
   }
 
   /**
-   * Gives back the memory beyond so many bytes, as far as files have its contents or can take them.
-   * The engine does that only for a lower limit, so statements that come meanwhile wait. Call it
-   * while none runs.
+   * Frees memory beyond `bytesMax`, as far as its contents are on disk or can be spilled. The
+   * engine does that only when its limit is lowered, so new statements wait meanwhile. Call it
+   * while no statement runs.
    */
   async trim(bytesMax: number): Promise<void> {
     this.#trimming ??= this.#lowerLimit(bytesMax).finally(() => {
@@ -71,7 +75,7 @@ export class QueryEngine {
   async #lowerLimit(bytesMax: number): Promise<void> {
     const connection = await this.#instance.connect();
     try {
-      // It fails if more than that has to stay, and has then given back the rest.
+      // This fails if more than `bytesMax` has to stay in memory, but it still frees the rest.
       await connection.run(`SET memory_limit = '${bytesMax}B'`).catch(() => undefined);
       await connection.run(`SET memory_limit = '${this.#memoryBytesMax}B'`);
     } finally {
@@ -94,19 +98,22 @@ function lockdown({ spillFolder, databasePaths }: EngineSettings): readonly stri
   const allowed = databasePaths.map(quote);
   return [
     "SET GLOBAL TimeZone = 'UTC'",
-    // The first rows of an order are found before their other columns are read.
+    // For ORDER BY with LIMIT, find the top rows before reading their other columns.
     `SET GLOBAL late_materialization_max_rows = ${PAGE_ROWS}`,
     `SET temp_directory = ${quote(spillFolder ?? "")}`,
     ...(spillFolder === undefined ? [] : [`SET max_temp_directory_size = '${SPILL_BYTES_MAX}B'`]),
     `SET allowed_paths = [${allowed.join(", ")}]`,
     "SET enable_external_access = false",
-    // For `trim`. Statements of users are queries, and set nothing.
+    // `trim` needs these settings. Users can only run queries, so they cannot change them.
     "SET allowed_configs = ['memory_limit', 'max_memory']",
     "SET lock_configuration = true",
   ];
 }
 
-/** A text as a literal; as an expression if it has a NUL, which would end the statement. */
+/**
+ * Quotes a string as an SQL literal. A string with a NUL, which would end the statement, becomes an
+ * expression.
+ */
 export function quote(text: string): string {
   if (text.includes("\0")) return `(${text.split("\0").map(quote).join(" || chr(0) || ")})`;
   return `'${text.replaceAll("'", "''")}'`;

@@ -10,28 +10,31 @@ import { MINUTE_MS, type Steps, spread } from "./timeline.ts";
 const CAUSES_MAX = 200;
 const IDS_MAX = 3;
 const DAY_MS = 24 * 3_600_000;
-/** A replica that is behind may still add failures of this time. */
+/** A lagging replica may still add failures that are up to this old. */
 const FRESH_MS = 5 * MINUTE_MS;
 /** The states in which an invocation may hold its key, the most likely first. */
 const HOLDING = ["running", "waiting", "failing", "queued", "paused"] as const;
 const FINGERPRINT_CHARACTERS = 12;
-/** Most urgent first. */
+/** The states of causes, most urgent first. */
 const ORDER = ["failing", "paused", "waiting", "queued", "failed"] as const;
 
-/** What a summary knows before it looks for causes. */
+/** The data that a summary has already computed when it searches for causes. */
 export interface Known {
   readonly counts: StateCounts;
-  /** Ids of deployments. */
+  /** The ids of removed deployments. */
   readonly removed: readonly string[];
   readonly hour: Steps;
 }
 
-/** Invocations that fail, failed in the last day, or wait for others, grouped by what it is. */
+/**
+ * Finds the invocations that are failing, paused or stuck, or that failed in the last day, and
+ * groups them by cause.
+ */
 export async function findCauses(
   source: RowSource,
   { counts, removed, hour }: Known,
 ): Promise<readonly Cause[]> {
-  // All that came before the hour are in the minute before it.
+  // The histogram counts everything older than the hour in the minute before that hour.
   const minutes = `histogram(greatest(epoch_ms(since) // ${MINUTE_MS}, ${hour.first - 1}))`;
   const grouped = `count(*) AS count, epoch_ms(min(last)) AS first, epoch_ms(max(last)) AS last,
     epoch_ms(min(next_retry_at)) AS next_try, max_by(id, last, ${IDS_MAX}) AS ids,
@@ -70,7 +73,8 @@ export async function findCauses(
           FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
         GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
       );
-  // While its attempt goes on, its code is there.
+  // Only suspended invocations are stranded by a removed deployment: a running attempt still
+  // reaches its code.
   const stranded =
     removed.length === 0 || !hasAny(["waiting"])
       ? []
@@ -89,7 +93,10 @@ export async function findCauses(
     .slice(0, CAUSES_MAX);
 }
 
-/** The failures of a day are many, and seldom change: only the last minutes are read each time. */
+/**
+ * Reads the failures of the last day. They are many and rarely change, so a new failure causes only
+ * the last minutes to be read again.
+ */
 async function readFailed(
   source: RowSource,
   hour: Steps,
@@ -163,7 +170,10 @@ function itemsOf(list: unknown): readonly unknown[] {
   return (list as { readonly items: readonly unknown[] }).items;
 }
 
-/** Failures of each minute; of others, how many had come by its end. */
+/**
+ * Returns a count for each minute: the new failures for the state `failed`, and a running total for
+ * other states.
+ */
 function historyOf(row: Row, hour: Steps): readonly number[] {
   const arrivals = itemsOf(row["arrivals"]);
   const rows = itemsOf(row["minutes"]).map((step, index) => ({ step, count: arrivals[index] }));
@@ -173,7 +183,7 @@ function historyOf(row: Row, hour: Steps): readonly number[] {
 }
 
 function causeOf(row: Row, hour: Steps): Cause {
-  // The statements find no others.
+  // The queries return only these states.
   const state = row["state"] as Cause["state"];
   const service = String(row["service"]);
   const handler = textOrNull(row["handler"]);
@@ -203,7 +213,7 @@ function causeOf(row: Row, hour: Steps): Cause {
     held_by: textOrNull(row["holder"]),
     since: timeOf(row["since"]) ?? "",
     history: historyOf(row, hour),
-    // The admin API knows earlier counts, and judges by them.
+    // The admin API has earlier counts, and sets the real trend from them.
     trend: "steady",
     first_at: timeOf(row["first"]) ?? "",
     last_at: timeOf(row["last"]) ?? "",
@@ -224,7 +234,10 @@ function causeOf(row: Row, hour: Steps): Cause {
   };
 }
 
-/** What differs between invocations may be anything. */
+/**
+ * Returns the `error:` filter for a problem, with a wildcard for each part that differs between
+ * invocations.
+ */
 function printError(problem: string): string {
   const parts = problem.split(DIFFERS).map((part) => printWord(undefined, [part]));
   return `error:${parts.join("*")}`;

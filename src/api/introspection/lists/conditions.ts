@@ -14,7 +14,7 @@ import { fitsSql } from "../pattern-sql.ts";
 import { keyOf } from "../sql-index/index-store.ts";
 import { type RowSource, timeBefore } from "./row-source.ts";
 
-/** Columns of the index in which a text is looked for; it has to be the whole value. */
+/** For each filter field, the index columns whose whole value has to match. */
 const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
   service: ["target_service_name"],
   handler: ["target_handler_name"],
@@ -25,13 +25,16 @@ const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
   deployment: ["pinned_deployment_id", "last_attempt_deployment_id"],
   by: ["invoked_by_id", "invoked_by_service_name"],
 };
-/** Columns in which it may be a part of the value, whatever its case. */
+/** For each filter field, the index columns that are searched for a substring, ignoring case. */
 const CONTAINED: Readonly<Partial<Record<TextField, readonly string[]>>> = {
   error: ["error"],
   text: ["id", "target_service_key", "error"],
   contains: ["target_service_key", "error"],
 };
-/** What `contains:` looks for in ids as well: no number, nor what is in many of them by chance. */
+/**
+ * `contains:` also searches ids for such text. Numbers and short strings are excluded, since many
+ * ids contain them by chance.
+ */
 const PART_OF_ID = /^(?!\d+$)\w{7,}$/;
 const WAITS: Readonly<Record<Wait, string>> = {
   lock: "status = 'pending'",
@@ -42,20 +45,23 @@ const WAITS: Readonly<Record<Wait, string>> = {
   timer: awaits(AWAITED.timer),
   call: awaits(AWAITED.call),
   promise: awaits(AWAITED.promise),
-  // One that has ended since was there when they were searched.
+  // Exclude invocations that have completed since the search found them.
   lost: `row_key IN (SELECT row_key FROM temp.lost_waits) AND completed_at IS NULL`,
 };
-/** Table of the invocations that wait in vain, for the connection that is asked. */
+/** The temporary table of the invocations that wait for something that a restore has lost. */
 export const LOST = "lost_waits";
 /** Milliseconds from the first attempt to the end, or until now. */
 export const TOOK = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
 
 export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
 
-/** A call that has taken the result of its group is no run, and its run is counted already. */
+/**
+ * Excludes calls that only received their group's result. The run that produced it is counted
+ * already.
+ */
 export const IS_RUN = "answered_by IS NULL";
 
-/** The condition that finds the invocations of an operation. */
+/** Returns the SQL condition that selects the invocations of a bulk operation. */
 export function conditionOfOperation(
   { terms, onlyRuns }: Pick<IdsQuestion, "terms" | "onlyRuns">,
   { table, found }: Pick<RowSource, "table" | "found">,
@@ -66,10 +72,12 @@ export function conditionOfOperation(
   return `${matches} AND (${IS_RUN} OR answered_by NOT IN (${matching}))`;
 }
 
-/** Statements that select the `payload_key` of all that terms find; others look at no payloads. */
+/**
+ * For each term that searches payloads, a statement that selects the `payload_key` of its matches.
+ */
 export type FoundKeys = ReadonlyMap<Term, string>;
 
-/** Filter words as a condition on the index. */
+/** Translates filter terms into an SQL condition on the index. */
 export function conditionOn(terms: readonly Term[], found?: FoundKeys): string {
   if (terms.length === 0) return "true";
   return terms
@@ -114,7 +122,10 @@ function matches(field: TextField, pattern: Pattern): readonly string[] {
   ];
 }
 
-/** Ids take ten times as long to read as the numbers that stand for them. */
+/**
+ * Compares a column with a string. For an id, it first compares the numeric row key, which is ten
+ * times faster to read.
+ */
 function equals(column: string, text: string): string {
   const id = column === "id" ? parseInvocationId(text) : undefined;
   if (id?.ok === true)
@@ -122,12 +133,12 @@ function equals(column: string, text: string): string {
   return `${column} = ${quote(text)}`;
 }
 
-/** The condition that a column has a text in it. */
+/** Returns the condition that a column contains a pattern, in the same case. */
 export function containsAsTyped(column: string, { parts }: Pattern): string {
   return fitsSql(column, ["", ...parts, ""]);
 }
 
-/** The same, whatever its case. */
+/** Returns the condition that a column contains a pattern, ignoring case. */
 function containsSql(column: string, pattern: Pattern): string {
   const [whole = "", ...others] = pattern.parts;
   if (others.length > 0) {
@@ -139,7 +150,7 @@ function containsSql(column: string, pattern: Pattern): string {
   }
   const asTyped = containsAsTyped(column, pattern);
   if (whole.toLowerCase() === whole.toUpperCase()) return asTyped;
-  // Changing the case takes several times as long as looking.
+  // Try the exact case first, since lowering the case costs several times as much as searching.
   const inAnyCase = `contains(lower(${column}), lower(${quote(whole)}))`;
   return `CASE WHEN ${asTyped} THEN true ELSE ${inAnyCase} END`;
 }

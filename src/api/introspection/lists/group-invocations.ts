@@ -8,7 +8,10 @@ import type { RowSource } from "./row-source.ts";
 const EXAMPLES_MAX = 10;
 const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"] as const;
 
-/** Counts invocations by what decides whether they can be changed. */
+/**
+ * Counts invocations, grouped by the properties that decide whether a bulk operation applies to
+ * them.
+ */
 export async function groupInvocations(
   source: RowSource,
   question: GroupsQuestion,
@@ -38,7 +41,7 @@ export async function groupInvocations(
   };
 }
 
-/** The oldest first. */
+/** Reads the given invocations, oldest first. */
 async function readExamples(
   source: RowSource,
   ids: readonly string[],

@@ -6,7 +6,10 @@ import { type Row, textOrNull, timeOf } from "./row-source.ts";
 const numberOrNull = (value: unknown) => (value === null ? null : Number(value));
 const knownTime = (value: unknown) => timeOf(value) ?? "";
 
-/** What a line says of an invocation: where it stands in the index, and how it is printed. */
+/**
+ * The fields of an invocation in a list: the SQL that reads each from the index, and the function
+ * that formats it.
+ */
 const FACTS: {
   readonly [Name in keyof IndexedInvocation]: readonly [
     sql: string,
@@ -14,13 +17,13 @@ const FACTS: {
   ];
 } = {
   id: ["id", String],
-  // The index stores no other words.
+  // The index stores only valid states.
   state: ["state::VARCHAR", (value) => value as State],
   service: ["target_service_name", String],
   key: ["target_service_key", textOrNull],
   handler: ["target_handler_name", String],
   scope: ["scope", textOrNull],
-  // Those who ask the partitions know it better.
+  // This stays empty here. The admin API fills it in from the partitions, which have more detail.
   sentence: ["''", String],
   created_at: ["epoch_ms(created_at)", knownTime],
   started_at: ["epoch_ms(running_at)", timeOf],
@@ -39,7 +42,10 @@ const FACTS: {
 type Fact = keyof IndexedInvocation;
 const ALL = Object.keys(FACTS) as readonly Fact[];
 
-/** Columns of a statement for `lineOf`; their names are those of no others. */
+/**
+ * Returns the select list for `lineOf`. Its column names have a prefix, so that they clash with no
+ * other columns.
+ */
 export function factsSql(names: readonly Fact[] = ALL): string {
   return names.map((name) => `${FACTS[name][0]} AS line_${name}`).join(", ");
 }

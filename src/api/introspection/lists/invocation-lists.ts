@@ -23,65 +23,74 @@ import { summarize } from "./summarize.ts";
 import { findTraffic } from "./traffic.ts";
 import { UsualRuns } from "./usual-runs.ts";
 
-/** What lists are made from. */
 export interface InvocationListsOptions {
   readonly engine: () => Promise<QueryEngine>;
   readonly sqlIndex: SqlIndex;
   readonly facts: TableFacts;
-  /** Set if the index has no inputs and results. */
+  /** The reason why the index has no inputs and results, if it has none. */
   readonly notSearched: NotSearched | undefined;
   readonly watchdog: Pick<Watchdog, "during">;
-  /** The process before this one has ended while it had an index. */
+  /** True if this process replaces a query process that ended while it had an index. */
   readonly isReplacement: boolean;
 }
 
-/** An index that takes longer than this is not waited for; that of a small store is there soon. */
+/**
+ * The longest that a query waits for the index. The index of a small store is ready within this
+ * time.
+ */
 const PATIENCE_MS = 1_000;
-/** What is left of it at least when the process had to start first. */
+/** The minimum wait for the index, even if starting the process used up the timeout. */
 const PATIENCE_MS_MIN = 100;
-/** Programs may ask for a summary in a loop: that takes this part of a core. */
+/** Programs may poll the summary. Caching limits its cost to this share of a core. */
 const SUMMARY_SHARE = 0.1;
 const SUMMARY_MS_MIN = 1_000;
-/** A process that replaces another one waits so long for the index, rather than show a part. */
+/** A replacement process waits this long for the index, instead of returning partial results. */
 const RESUME_MS = 5_000;
-/** Questions that are answered at a time. */
+/** Limits on concurrent list queries. */
 const AT_ONCE = { inAll: 4, perClient: 2 };
 const IN_FLIGHT = "in_flight";
 
-/** JSON, and whether everything is counted in it. */
+/** An encoded JSON response, and whether it covers all invocations. */
 interface Answer {
   readonly bytes: Uint8Array;
   readonly isWhole: boolean;
 }
 
-/** What comes with a question. */
+/** The context of a list query. */
 export interface QuestionFacts {
-  /** Of the token that asks: nothing outside is told or counted. */
+  /** The restrictions of the caller's token. Nothing outside them is returned or counted. */
   readonly limits?: TokenRestrictions | undefined;
-  /** Who asks. */
+  /** Identifies the client, for its share of the query slots. */
   readonly client: string;
-  /** By `machineMs`. */
+  /** The time of the request, on the `machineMs` clock. */
   readonly askedAtMs: number;
-  /** Set if the question is about those who wait in vain. */
+  /** The result of the search for lost waits, if the query filters by `waits:lost`. */
   readonly lost?: FoundLost | undefined;
 }
 
 interface Asked extends QuestionFacts {
-  /** Resolves when the index has all that was applied then. */
+  /** Resolves when the index has every change that was applied before the query arrived. */
   readonly isFresh: Promise<boolean>;
   readonly lane: Lane;
 }
 
-/** A connection for one question at a time, with what it has found in payloads. */
+/** An engine connection that serves one query at a time, with its cached payload searches. */
 interface Lane {
   readonly connection: EngineConnection;
   readonly search: PayloadSearch;
 }
 
-/** What is answered in a lane. */
+/** The queries that run on a pooled connection. */
 type ListsQuestion = Exclude<Question, UsualQuestion>;
 
-/** Answers what pages and commands ask of all invocations, a few questions at a time. */
+/**
+ * Answers the list queries of the console and the CLI from the SQL index, a few at a time. It runs
+ * in the query process.
+ *
+ * Each query first waits briefly for the index to catch up. If the index lags, the response says
+ * since when. While the index is still being built, the response covers only the invocations that
+ * are running on this node.
+ */
 export class InvocationLists {
   readonly #options: InvocationListsOptions;
   readonly #places = new Places(AT_ONCE);
@@ -90,7 +99,7 @@ export class InvocationLists {
   readonly #freeLanes: Lane[] = [];
   readonly #kept = new KeptRows();
   readonly #resumedAtMs: number;
-  /** The index has all that was applied before this time. */
+  /** The index has every change that was applied before this time. */
   #caughtUpAtMs = Date.now();
   #summary: { readonly bytes: Uint8Array; readonly untilMs: number } | undefined;
 
@@ -107,7 +116,7 @@ export class InvocationLists {
     }
     const terms = "terms" in question ? question.terms : [];
     refuseUnsearched(terms, this.#options.notSearched);
-    // Questions that come together share one look at what has changed.
+    // Concurrent queries share one refresh of the index.
     const isFresh = unlessAborted(this.#catchUp(), signal);
     isFresh.catch(() => undefined);
     const leave = await this.#places.take(facts.client, signal);
@@ -120,7 +129,7 @@ export class InvocationLists {
     }
   }
 
-  /** Prefers the one that has searched for these terms before. */
+  /** Takes a connection from the pool, preferably one that has already searched for these terms. */
   async #takeLane(terms: readonly Term[]): Promise<Lane> {
     const known = this.#freeLanes.findIndex(({ search }) => search.knows(terms));
     const [free] = this.#freeLanes.splice(known, 1);
@@ -157,7 +166,8 @@ export class InvocationLists {
     const isRenewable = "isRenewal" in question || "patienceMs" in question;
     const { patienceMs } = isRenewable ? question : {};
     const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(patienceMs, askedAtMs));
-    // While a leader is missing, what was known before is better than nothing.
+    // Fall back only while the index is being built. A stale index, as when a leader is missing, is
+    // better than nothing.
     if (!isCaughtUp && sqlIndex.progress.state !== "ready") {
       const answer = this.#answerInFlight(connection, question, limits);
       sqlIndex.giveWay(answer);
@@ -180,7 +190,8 @@ export class InvocationLists {
     const read = (sql: string) => connection.readRows(sql);
     const kept = this.#kept;
     const own = (name: string) => `${name} ${JSON.stringify(limits)}`;
-    // Old rows must not pass for current ones until the next change.
+    // If the index lags, tell the client to poll again soon, so that stale rows do not stay until
+    // the next change.
     let renewAtMs = isCaughtUp ? Number.POSITIVE_INFINITY : performance.now() + PATIENCE_MS;
     const source: RowSource = {
       table: tableWithin(SQL_INDEX_TABLE, limits),
@@ -206,7 +217,7 @@ export class InvocationLists {
     return this.#print(answer, isSearched ? null : this.#indexing(lost.part, limits));
   }
 
-  /** What runs on this node, while the index is built. */
+  /** Answers from the invocations that are running on this node, while the index is being built. */
   async #answerInFlight(
     connection: EngineConnection,
     question: ListsQuestion,
@@ -226,7 +237,10 @@ export class InvocationLists {
     return this.#print(answer, this.#indexing(sqlIndex.progress.part, limits));
   }
 
-  /** The index counts all invocations, so a token with limits is told of none. */
+  /**
+   * Returns the indexing progress. The index counts all invocations, so a restricted token gets a
+   * count of 0.
+   */
   #indexing(part: number, limits: TokenRestrictions | undefined): Indexing {
     return { part, invocations: limits === undefined ? this.#options.sqlIndex.progress.rows : 0 };
   }
@@ -240,7 +254,7 @@ export class InvocationLists {
     return this.#encoder.encode(JSON.stringify(answer));
   }
 
-  /** False if the index does not get all that was applied in time. */
+  /** Resolves to false if the index does not catch up within the timeout. */
   #isCaughtUp(isFresh: Promise<boolean>, patienceMs: number): Promise<boolean> {
     const isBuilt = this.#options.sqlIndex.progress.state === "ready";
     const buildMs = Math.max(patienceMs, this.#resumedAtMs - performance.now());
@@ -248,7 +262,7 @@ export class InvocationLists {
   }
 }
 
-/** Stops waiting for something that others need as well. */
+/** Waits for a shared promise. An abort ends only this wait, not the shared work. */
 function unlessAborted<T>(shared: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     signal.addEventListener("abort", () => reject(signal.reason));
@@ -261,7 +275,10 @@ function tableWithin(table: string, limits: TokenRestrictions | undefined): stri
   return within === undefined ? table : `(SELECT * FROM ${table} WHERE ${within})`;
 }
 
-/** A client's waiting time begins with its request, although the process had to start first. */
+/**
+ * Returns the remaining time to wait for the index. The timeout runs from the client's request, so
+ * it includes starting the process.
+ */
 function leftOf(patienceMs: number | undefined, askedAtMs: number): number {
   if (patienceMs === undefined) return PATIENCE_MS;
   const waitedMs = machineMs() - askedAtMs;

@@ -1,17 +1,19 @@
 import process from "node:process";
 import type { Row } from "./row-source.ts";
 
-/** Each slow statement of answers that are renewed may take this part of a core. */
+/** The share of a core that each slow statement of polled queries may use. */
 const SHARE = 0.002;
-/** All of them together. */
+/** The share of a core that all such statements may use together. */
 const SHARE_OF_ALL = 0.008;
-/** A statement that was not asked for in this time needs no share. */
+/**
+ * A statement that has not been requested for this long no longer counts towards the total share.
+ */
 const USED_MS = 15_000;
 const KEPT_MAX = 200;
 
 interface Recalled {
   readonly rows: readonly Row[];
-  /** Of the index when they were read. */
+  /** The index's change mark at the time when the rows were read. */
   readonly mark: symbol;
   readonly untilMs: number;
   usedAtMs: number;
@@ -29,12 +31,17 @@ interface Statement {
   readonly read: (sql: string) => Promise<readonly Row[]>;
 }
 
-/** Rows of statements that pages ask again and again. */
+/**
+ * Caches the rows of statements that the console requests repeatedly.
+ *
+ * `whileSame` keeps rows until the index changes in a way that affects them. `read` and `recall`
+ * keep rows for a time that is proportional to their cost, even if they become stale.
+ */
 export class KeptRows {
   readonly #recalled = new Map<string, Recalled>();
   readonly #marked = new Map<string, Marked>();
 
-  /** Reads again when the statement or the mark is another one. */
+  /** Returns the cached rows, or reads them again if the SQL or the change mark differs. */
   async whileSame(name: string, { sql, read }: Statement, mark: symbol): Promise<readonly Row[]> {
     const known = this.#marked.get(name);
     if (known?.mark === mark && known.sql === sql) return known.rows;
@@ -44,7 +51,10 @@ export class KeptRows {
     return rows;
   }
 
-  /** Rows that may be old, since reading them again would cost too much yet. */
+  /**
+   * Returns cached rows, which may be stale, as long as reading them again would exceed their CPU
+   * share.
+   */
   recall(name: string): Readonly<Recalled> | undefined {
     const known = this.#recalled.get(name);
     if (known === undefined || performance.now() >= known.untilMs) return undefined;
@@ -52,12 +62,13 @@ export class KeptRows {
     return known;
   }
 
-  /** Reads rows that `recall` has for a while then. */
+  /** Reads rows, and caches them for `recall`. */
   async read(name: string, { sql, read }: Statement, mark: symbol): Promise<readonly Row[]> {
     const [before, startMs] = [process.cpuUsage(), performance.now()];
     const rows = await read(sql);
     const { user, system } = process.cpuUsage(before);
-    // The process may run other statements meanwhile, and this one has a single thread.
+    // Cap the cost at the elapsed time: the process may run other statements meanwhile, and this
+    // statement has a single thread.
     const costMs = Math.min((user + system) / 1_000, performance.now() - startMs);
     if (this.#recalled.size >= KEPT_MAX) this.#recalled.clear();
     const usedAtMs = performance.now();

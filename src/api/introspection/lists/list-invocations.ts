@@ -6,14 +6,17 @@ import { factsSql, lineOf } from "./invocation-line.ts";
 import { type Row, type RowSource, timeAt, timeOf } from "./row-source.ts";
 
 type Order = readonly [value: string, order: "ASC" | "DESC"];
-/** What a list is ordered by, and which end comes first. */
+/** The sort expression and direction for each sort order. */
 const ORDERS: Readonly<Record<Exclude<Sort, "longest">, Order>> = {
   newest: ["epoch_us(created_at)", "DESC"],
   oldest: ["epoch_us(created_at)", "ASC"],
   changed: ["epoch_us(modified_at)", "DESC"],
   tries: ["coalesce(retry_count, 0)::BIGINT", "DESC"],
 };
-/** The same columns as they are, so that the engine skips what lies elsewhere. */
+/**
+ * The plain columns behind the time orders. Using them lets the engine skip blocks outside the
+ * range.
+ */
 const TIMES: Readonly<Partial<Record<Sort, string>>> = {
   newest: "created_at",
   oldest: "created_at",
@@ -21,10 +24,13 @@ const TIMES: Readonly<Partial<Record<Sort, string>>> = {
 };
 const BARS_MAX = 60;
 const BAR_MS_MIN = 1_000;
-/** Place in the order, row, and for some orders when the first page was asked for. */
+/**
+ * A cursor has the sort value, the row key and, for the order `longest`, the time at which the
+ * first page was requested.
+ */
 const CURSOR = /^(-?\d{1,19})\.(\d{1,20})(?:\.(\d{1,15}))?$/;
 
-/** Invocations that match, page by page, each in one line. */
+/** Returns a page of the invocations that match the filter, with counts over all matches. */
 export async function listInvocations(
   source: RowSource,
   question: ListQuestion,
@@ -33,7 +39,7 @@ export async function listInvocations(
   const atMs = momentOf(after);
   const { count, states, over_time } = await countMatches(source, terms);
   const read = (bound: string) => readPage(source, question, { atMs, bound });
-  // A search would otherwise compare all rows with all that it has found.
+  // Bound a payload search by time, or the engine would compare all rows with all of its matches.
   const isBounded = sort === "newest" && after === undefined && hasSearch(source);
   const bound = isBounded ? boundOfNewest(over_time, limit + 1) : undefined;
   const newest = bound === undefined ? [] : await read(bound);
@@ -55,7 +61,7 @@ function hasSearch({ found }: RowSource): boolean {
   return found !== undefined && found.size > 0;
 }
 
-/** One row more than the page has. */
+/** Reads a page, plus an extra row that shows whether more follow. */
 function readPage(
   source: RowSource,
   { terms, sort, after, limit }: ListQuestion,
@@ -66,13 +72,17 @@ function readPage(
   const first = (where: string) => `FROM ${source.table} WHERE ${where} AND ${bound}
     ORDER BY ${TIMES[sort] ?? value} ${order} NULLS LAST, row_key LIMIT ${limit + 1}`;
   const matching = first(`${conditionOn(terms, source.found)} AND ${behind}`);
-  // Behind a join, the engine would read all columns of all rows before it sorts them.
+  // Find the page's keys first. After a join, the engine would read all columns of all rows before
+  // it sorts them.
   const narrowed = first(`payload_key IN (SELECT payload_key ${matching})`);
   const rows = hasSearch(source) ? narrowed : matching;
   return source.read(`SELECT ${factsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`);
 }
 
-/** A condition that leaves the last bars, which had this many when they were counted. */
+/**
+ * Returns a condition on `created_at` that covers the newest histogram bars with at least `count`
+ * matches.
+ */
 function boundOfNewest(bars: OverTime | null, count: number): string | undefined {
   if (bars === null) return undefined;
   let sum = 0;
@@ -84,7 +94,10 @@ function boundOfNewest(bars: OverTime | null, count: number): string | undefined
   return `created_at >= ${timeAt(Date.parse(bars.from) + bar * bars.step_ms)}`;
 }
 
-/** Counts all states, also those that the words leave out: pages offer them. */
+/**
+ * Counts the matches by state and over time. It also counts states that the filter excludes, since
+ * the console offers them.
+ */
 async function countMatches(
   source: RowSource,
   terms: readonly Term[],
@@ -120,7 +133,10 @@ async function countMatches(
   return { count, states, over_time: count === 0 ? null : over_time };
 }
 
-/** Ids of those that match, the oldest first: a page of thousands costs no more than a list. */
+/**
+ * Returns the ids of matching invocations, oldest first. A page of thousands of ids costs no more
+ * than a list.
+ */
 export async function listIds(
   source: RowSource,
   { after, limit, ...question }: IdsQuestion,
@@ -138,8 +154,8 @@ export async function listIds(
 }
 
 /**
- * What is under way takes longer with each page that is read: all pages compare how long it had
- * taken when the first was asked for.
+ * Returns the sort expression and direction. Running invocations get longer between pages, so all
+ * pages of `longest` use the duration at the time of the first page.
  */
 function orderOf(sort: Sort, atMs: number): Order {
   if (sort !== "longest") return ORDERS[sort];

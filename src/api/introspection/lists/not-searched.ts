@@ -1,4 +1,4 @@
-/** What a search is told where the index has no inputs and results. */
+/** The reasons that a client gets when the index has no inputs and results to search. */
 import type { InvocationList } from "#core/api-types/lists";
 import { isPayloadField, type Term } from "#core/filter-words/index";
 import { QueryError } from "../query-error.ts";
@@ -11,8 +11,9 @@ const REASONS = {
 export type NotSearched = keyof typeof REASONS;
 
 /**
- * `input:order` would find nothing although the order is there. `-input:keep` would match all, and
- * commands cancel and purge what matches.
+ * Refuses terms that need payloads if the index has none. `input:order` would find nothing although
+ * the order exists. `-input:keep` would match everything, and commands cancel or purge whatever
+ * matches.
  *
  * @throws QueryError
  */

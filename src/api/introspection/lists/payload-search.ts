@@ -10,9 +10,9 @@ import { inOneCase, PAYLOAD_TABLE, type PayloadPlace } from "../sql-index/payloa
 import { selectBlocksWithout } from "../sql-index/signatures.ts";
 import { conditionOn, containsAsTyped, type FoundKeys } from "./conditions.ts";
 
-/** Searches that are kept: a filter has at most as many words. */
+/** Maximum number of cached searches. A filter has at most this many terms. */
 const SEARCHES_MAX = 50;
-/** Keys that they may have together, before a question adds its own. */
+/** Maximum number of keys in all cached searches, before a query adds its own. */
 const KEYS_MAX = 4_000_000;
 const COLUMNS: Readonly<Record<PayloadField, readonly string[]>> = {
   contains: ["input", "result"],
@@ -22,13 +22,13 @@ const COLUMNS: Readonly<Record<PayloadField, readonly string[]>> = {
 
 interface Wanted {
   readonly columns: readonly string[];
-  /** One of them; in lower case. */
+  /** The patterns, in lower case. Any of them may match. */
   readonly patterns: readonly Pattern[];
 }
 
 interface Found {
   readonly term: Term;
-  /** A statement that selects them. */
+  /** A statement that selects the keys of the matching payloads. */
   readonly keys: string;
   readonly keyCount: number;
 }
@@ -40,12 +40,12 @@ interface Search {
 }
 
 /**
- * Finds texts in inputs and results. It keeps what it has found, so the next page, and a list that
- * follows changes, only look at the payloads that have come since.
+ * Searches inputs and results for text. It caches the matches in temporary tables, so the next
+ * page, or a list that follows changes, scans only the payloads that were added since.
  */
 export class PayloadSearch {
   readonly #connection: EngineConnection;
-  /** The least recently used first. */
+  /** The cached searches, least recently used first. */
   readonly #searches = new Map<string, Search>();
   #lastNumber = 0;
 
@@ -58,7 +58,7 @@ export class PayloadSearch {
     return searchedIn(terms).some(({ wanted }) => this.#searches.has(JSON.stringify(wanted)));
   }
 
-  /** Finds what each term means once, for all statements of a question. */
+  /** Runs the search for each payload term once, for use by all statements of a query. */
   async find(terms: readonly Term[], place: PayloadPlace): Promise<FoundKeys> {
     const searched = searchedIn(terms);
     const used = new Set(searched.map(({ wanted }) => JSON.stringify(wanted)));
@@ -70,7 +70,7 @@ export class PayloadSearch {
         found.push({ term, keys: `FROM ${table}`, keyCount });
         continue;
       }
-      // Errors change, so what is found in rows themselves is not kept.
+      // Errors change, so matches in the invocation rows themselves are not cached.
       const rows = await this.#connection.read(
         `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
          FROM ${SQL_INDEX_TABLE} WHERE ${conditionOn([{ ...term, isNot: false }])}`,
@@ -103,7 +103,7 @@ export class PayloadSearch {
     return search;
   }
 
-  /** The condition that the signature of a payload's block does not rule out all patterns. */
+  /** Returns a condition that skips the blocks whose Bloom filter rules out all patterns. */
   async #findCandidates({ patterns }: Wanted): Promise<string> {
     const select = selectBlocksWithout(patterns.map(({ parts }) => parts));
     const rows = select === undefined ? [] : await this.#connection.read(select);
@@ -128,7 +128,10 @@ export class PayloadSearch {
   }
 }
 
-/** All terms have to match, so the keys of the rarest spare the engine a table of all others. */
+/**
+ * Narrows large sets of matches to the keys of the rarest term. All terms have to match, so the
+ * engine need not build tables of the other keys.
+ */
 function narrowed(found: readonly Found[]): FoundKeys {
   const [rarest] = found
     .filter(({ term }) => !term.isNot)
@@ -155,14 +158,15 @@ function wantedBy(field: PayloadField, patterns: readonly Pattern[]): Wanted {
 }
 
 /**
- * With `NOT IN`, the engine would unpack the texts first.
+ * Returns the condition that a row is in none of the blocks. It uses a bitmap, because with `NOT
+ * IN` the engine would decompress the text first.
  *
- * @param blocks ascending
+ * @param blocks in ascending order
  */
 function isNoneOf(blocks: readonly number[]): string {
   const [first] = blocks;
   if (first === undefined) return "true";
-  // The first and the last bit stand for all blocks before and behind these.
+  // The first and the last bit stand for all blocks before and after the given range.
   const bits = new Array<number>((blocks.at(-1) ?? first) - first + 3).fill(1);
   for (const block of blocks) bits[block - first + 1] = 0;
   const place = `least(greatest(block::BIGINT - ${first - 1}, 0), ${bits.length - 1})::INTEGER`;

@@ -2,18 +2,24 @@ import { type Failure, hideSignedTokens, isExclusive } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
 
 const ERROR_CHARACTERS_MAX = 300;
-/** Ids, long hexadecimal numbers, numbers: they differ where the problem is the same. */
+/**
+ * Matches ids, long hexadecimal numbers and numbers, which differ between errors that have the same
+ * cause.
+ */
 const DIFFERENT = /\b(?:[a-z]{2,6}_1[0-9A-Za-z]{10,}|[0-9a-f]{8}[0-9a-f-]{4,}|\d[\d.:-]*)\b/gi;
-/** Stands for what was taken out of a problem. */
+/** Replaces each variable part of an error message. */
 export const DIFFERS = "…";
 
-/** True if others that want the same key wait until it ends. */
+/**
+ * True if the invocation holds its key's lock, so that other exclusive calls for that key have to
+ * wait.
+ */
 export function holdsKey({ status, target }: InvocationRow): boolean {
   const hasBegun = status !== "pending" && status !== "scheduled" && status !== "completed";
   return hasBegun && isExclusive(target);
 }
 
-/** First line of the error with which it failed last, or has ended. */
+/** Returns the first line of the invocation's final error, or else of its last attempt's error. */
 export function errorOf(row: InvocationRow): string | undefined {
   const failure = failureOf(row);
   if (failure === undefined) return undefined;
@@ -21,7 +27,10 @@ export function errorOf(row: InvocationRow): string | undefined {
   return line.slice(0, ERROR_CHARACTERS_MAX).toWellFormed();
 }
 
-/** The error as it is the same for all who have this problem. */
+/**
+ * Returns the error without its variable parts, so that it is equal for all invocations with the
+ * same problem.
+ */
 export function problemOf(row: InvocationRow): string | undefined {
   return errorOf(row)?.replaceAll(DIFFERENT, DIFFERS);
 }

@@ -2,34 +2,41 @@ import type { State, Term } from "#core/filter-words/index";
 import { formatTime } from "#core/model/index";
 import type { StateChange } from "../sql-index/state-marks.ts";
 
-/** A row with values that JavaScript has itself. */
+/** A result row with plain JavaScript values. */
 export type Row = Readonly<Record<string, unknown>>;
 
-/** A table with the columns of the index. */
+/**
+ * The table from which list queries read: the SQL index, or a temporary table with the same
+ * columns.
+ */
 export interface RowSource {
-  /** As statements name it. */
+  /** The table's name or subquery, for use in FROM. */
   readonly table: string;
-  /** False if it has only what runs on this node. */
+  /** False if the table has only the invocations that are running on this node. */
   readonly isWhole: boolean;
-  /** What those terms of the question find that look at payloads. */
+  /** The matches of the query's terms that search payloads. */
   readonly found?: ReadonlyMap<Term, string> | undefined;
   read(sql: string): Promise<readonly Row[]>;
   /**
-   * As `read`, for a statement whose rows only such a change can alter; it is not run again before.
+   * Reads rows that only the given kind of change can alter, and caches them until such a change
+   * occurs.
    *
-   * @param name the same for statements that replace each other
+   * @param name the cache key, which is the same for statements that replace each other
    */
   readAfter(change: StateChange, name: string, sql: string): Promise<readonly Row[]>;
   /**
-   * As `read`, for what costs much and changes little: answers that are asked for again and again
-   * get rows that are some seconds old.
+   * Reads rows that are expensive and change little. A polled query may get cached rows that are
+   * some seconds old.
    *
-   * @param name the same for statements that differ in times only
+   * @param name the cache key, which is the same for statements that differ only in their times
    */
   recall(name: string, sql: string): Promise<readonly Row[]>;
 }
 
-/** Rows of a statement for each of some states, read again for those states that have changed. */
+/**
+ * Runs a statement for each of the states. It reuses the cached rows of states that have not
+ * changed.
+ */
 export async function readByState(
   source: RowSource,
   { name, states }: { readonly name: string; readonly states: readonly State[] },
@@ -44,7 +51,10 @@ export async function readByState(
   return rows.flat();
 }
 
-/** A moment, as a constant: with `now()` the engine would not skip what lies elsewhere. */
+/**
+ * Returns a past time as an SQL constant. With `now()`, the engine would not skip blocks outside
+ * the range.
+ */
 export function timeBefore(agoMs: number): string {
   return timeAt(Math.floor(Date.now() - agoMs));
 }
@@ -53,7 +63,7 @@ export function timeAt(timeMs: number): string {
   return `TIMESTAMPTZ '${formatTime(timeMs)}'`;
 }
 
-/** Milliseconds since 1970 as a text. */
+/** Formats milliseconds since the Unix epoch as text. Null stays null. */
 export function timeOf(value: unknown): string | null {
   return value === null || value === undefined ? null : formatTime(Number(value));
 }

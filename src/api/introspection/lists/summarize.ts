@@ -14,7 +14,10 @@ import { MINUTE_MS, readDue, readEnded, readMinutes, spread, stepsUntil } from "
 
 const HANDLERS_MAX = 500;
 const DEPLOYMENTS_MAX = 200;
-/** With more in five minutes, the pace of these is not worked out for every answer. */
+/**
+ * With more runs than this in five minutes, their statistics are cached instead of computed for
+ * every response.
+ */
 const BUSY_RUNS = 20_000;
 const WINDOWS = {
   last_5_minutes: 5 * MINUTE_MS,
@@ -24,7 +27,10 @@ const WINDOWS = {
 type Window = keyof typeof WINDOWS;
 const NOTHING: Pace = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: null };
 
-/** All invocations in numbers, and what is wrong with some of them. */
+/**
+ * Builds the summary: the counts of all invocations, statistics per handler, and the causes of
+ * problems.
+ */
 export async function summarize(
   source: RowSource,
   removed: readonly string[] = [],
@@ -87,7 +93,7 @@ function nameOf(service: unknown, handler: unknown): string {
 export function countsOf(rows: readonly Row[]): StateCounts {
   const counts = new Map<State, number>();
   for (const { state, count } of rows) {
-    // The index stores no other words.
+    // The index stores only valid states.
     const word = state as State;
     counts.set(word, (counts.get(word) ?? 0) + Number(count));
   }
@@ -95,7 +101,10 @@ export function countsOf(rows: readonly Row[]): StateCounts {
   return Object.fromEntries(present.map((state) => [state, counts.get(state)]));
 }
 
-/** What is in flight counts most, then what has ended lately. */
+/**
+ * Returns a handler's sort weight: unfinished invocations count most, then those that ended in the
+ * last day.
+ */
 function weightOf({ counts, last_day }: HandlerSummary): number {
   const inFlight = UNFINISHED.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
   return inFlight * 1e9 + last_day.ended;
@@ -140,7 +149,7 @@ function paceOf(row: Row, window: Window): Pace {
   };
 }
 
-/** What keeps deployments in use. */
+/** Counts the unfinished invocations that are pinned to each deployment. */
 function deploymentsOf(open: readonly Row[]): readonly DeploymentUse[] {
   const pinned = open.filter(({ deployment }) => typeof deployment === "string");
   return [...Map.groupBy(pinned, ({ deployment }) => String(deployment))]
@@ -158,7 +167,10 @@ const SENTENCES = [
   ["running", "is running", "are running"],
 ] as const;
 
-/** @param all those whose deployment was removed are counted among the waiting ones as well */
+/**
+ * @param all the counts; `waiting` includes the `stranded` invocations, whose deployment was
+ *   removed
+ */
 function sentenceOf(all: StateCounts & { readonly stranded: number }, isWhole: boolean): string {
   const counts = { ...all, waiting: (all.waiting ?? 0) - all.stranded };
   const parts = SENTENCES.flatMap(([state, one, many]) => {

@@ -1,4 +1,7 @@
-/** What has ended and what is due, in steps that begin at round times, so that bars stay put. */
+/**
+ * Histograms of ended and upcoming invocations. Their buckets begin at round times, so that the
+ * bars do not shift.
+ */
 
 import type { Due, Ended, OverTime } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
@@ -7,29 +10,40 @@ import { IS_RUN } from "./conditions.ts";
 import { type Row, type RowSource, readByState, timeAt } from "./row-source.ts";
 
 export const MINUTE_MS = 60_000;
-/** Of the past. */
+/** The number of past minutes in the histogram. */
 export const MINUTES = 60;
 const MINUTES_AHEAD = 30;
-/** These are counted for every answer; earlier ones no longer change. */
+/**
+ * The latest minutes, which are counted again for every response. Earlier minutes no longer change.
+ */
 const FRESH_MINUTES = 2;
-/** With fewer runs in these minutes, one statement costs less than several. */
+/**
+ * With fewer runs than this in the latest minutes, one statement costs less than one for each time
+ * slice.
+ */
 const BUSY_RUNS = 20_000;
 const HALF_HOUR_MS = 30 * MINUTE_MS;
 const HALF_HOURS = 48;
 
-/** Steps of equal length; `first` counts from 1970, as the column `step` of rows does. */
+/**
+ * Time buckets of equal length. `first` counts buckets since the Unix epoch, as the `step` column
+ * of rows does.
+ */
 export interface Steps {
   readonly first: number;
   readonly length: number;
   readonly stepMs: number;
 }
 
-/** The steps up to now; the last one is not over yet. */
+/** Returns the buckets up to now. The last bucket is still in progress. */
 export function stepsUntil(nowMs: number, length = MINUTES, stepMs = MINUTE_MS): Steps {
   return { first: Math.floor(nowMs / stepMs) - length + 1, length, stepMs };
 }
 
-/** Adds up a column by step. Clocks of nodes differ: what lies outside counts for the nearest. */
+/**
+ * Sums a column by bucket. Rows outside the range count for the nearest bucket, since the clocks of
+ * nodes differ.
+ */
 export function spread(rows: readonly Row[], { first, length }: Steps, column = "count"): number[] {
   const counts = new Array<number>(length).fill(0);
   for (const row of rows) {
@@ -51,7 +65,10 @@ export async function readMinutes(source: RowSource, { first, length }: Steps): 
   return [...earlier, ...(await readFresh(source, fresh * MINUTE_MS, isBusy))];
 }
 
-/** On a busy node it counts in slices of time, and repeats only those that have changed. */
+/**
+ * Counts the latest minutes. On a busy node it counts them in time slices, and reads only changed
+ * slices again.
+ */
 async function readFresh(source: RowSource, startMs: number, isBusy: boolean): Promise<Row[]> {
   const parts: (readonly Row[])[] = [];
   let fromMs = startMs;
@@ -73,7 +90,11 @@ function countEnded({ table }: RowSource, fromMs: number, untilMs?: number): str
     GROUP BY ALL`;
 }
 
-/** @param minutes of `readMinutes` for `hour` */
+/**
+ * Returns the histograms of ended invocations for the last hour and the last day.
+ *
+ * @param minutes the result of `readMinutes` for `hour`
+ */
 export async function readEnded(source: RowSource, minutes: readonly Row[], hour: Steps) {
   const day = stepsUntil((hour.first + hour.length - 1) * MINUTE_MS, HALF_HOURS, HALF_HOUR_MS);
   const recalled = await source.recall(
@@ -82,7 +103,7 @@ export async function readEnded(source: RowSource, minutes: readonly Row[], hour
     FROM ${source.table} WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} AND ${IS_RUN}
     GROUP BY ALL`,
   );
-  // The minutes cover the last two half hours, and are newer.
+  // Take the last two half hours from the minutes, whose counts are more recent.
   const fresh = day.first + day.length - 2;
   const halves = minutes.map((row) => ({
     ...row,
@@ -104,7 +125,11 @@ function overTime(rows: readonly Row[], steps: Steps): OverTime {
   return { from, step_ms: steps.stepMs, counts: spread(rows, steps) };
 }
 
-/** @param hasAny false spares the statement */
+/**
+ * Returns the histograms of upcoming scheduled starts and retries.
+ *
+ * @param hasAny false if nothing is scheduled or failing, which skips the queries
+ */
 export async function readDue(source: RowSource, nowMs: number, hasAny: boolean): Promise<Due> {
   const steps = { first: Math.floor(nowMs / MINUTE_MS), length: MINUTES_AHEAD, stepMs: MINUTE_MS };
   const at = "CASE state WHEN 'scheduled' THEN scheduled_start_at ELSE next_retry_at END";

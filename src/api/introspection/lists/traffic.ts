@@ -6,13 +6,19 @@ import { countsOf } from "./summarize.ts";
 const ROUTES_MAX = 300;
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
-/** A busy key always has a short queue. */
+/**
+ * A call counts as blocked only after queueing this long, since a busy key always has a short
+ * queue.
+ */
 const QUEUED_MS_MAX = 10_000;
-/** Restarts count as calls of a client. */
+/** The columns that identify a route. Restarts count as calls from a client. */
 const ROUTE = `CASE invoked_by WHEN 'restart_as_new' THEN 'ingress' ELSE invoked_by::VARCHAR END
   AS kind, invoked_by_service_name AS caller, target_service_name AS service`;
 
-/** Who calls which service, how often, and where calls are stuck. */
+/**
+ * Returns the call graph: which callers call which service, how often, and how many calls are
+ * blocked.
+ */
 export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "routes">> {
   const isOld = `modified_at < ${timeBefore(QUEUED_MS_MAX)}`;
   const open = await readByState(
@@ -43,7 +49,7 @@ export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "rou
 function routeOf(rows: readonly Row[]): TrafficRoute {
   const sum = (column: string) => rows.reduce((all, row) => all + Number(row[column] ?? 0), 0);
   return {
-    // The statements find no others.
+    // The queries return only these kinds of caller.
     by: rows[0]?.["kind"] as TrafficRoute["by"],
     from: textOrNull(rows[0]?.["caller"]),
     to: String(rows[0]?.["service"]),

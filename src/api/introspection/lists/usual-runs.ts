@@ -7,7 +7,7 @@ import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex } from "../sql-index/sql-index.ts";
 import { IS_RUN } from "./conditions.ts";
 
-/** The latest runs of a handler that have succeeded. */
+/** The latest successful runs of a handler. */
 interface LatestRuns {
   readonly medianMs: number;
   readonly ids: readonly string[];
@@ -19,7 +19,10 @@ interface Known {
 }
 
 const HANDLERS_MAX = 1_000;
-/** Pages ask for each run that they show: this part of a core is enough for a handler. */
+/**
+ * The console requests this for every run that it shows. Caching limits the cost per handler to
+ * this share of a core.
+ */
 const SHARE = 0.1;
 const KNOWN_MS_MIN = 1_000;
 const LATEST = `
@@ -30,7 +33,10 @@ const LATEST = `
       AND ${IS_RUN}
     ORDER BY completed_at DESC LIMIT 100)`;
 
-/** Tells how runs of a handler usually go, from the index; waits for none who ask for lists. */
+/**
+ * Computes a handler's typical duration from its latest successful runs in the index. It has its
+ * own connection, so it does not wait for list queries.
+ */
 export class UsualRuns {
   readonly #engine: () => Promise<QueryEngine>;
   readonly #sqlIndex: SqlIndex;
@@ -43,7 +49,7 @@ export class UsualRuns {
     this.#sqlIndex = sqlIndex;
   }
 
-  /** Says nothing while the index is built. */
+  /** Returns an empty object while the index is being built. */
   async answer(question: UsualQuestion): Promise<{ readonly usual?: UsualRun | null }> {
     if (!this.#isReady()) return {};
     const runs = await this.#find(question);

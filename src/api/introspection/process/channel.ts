@@ -5,14 +5,14 @@ import { release } from "../results/release.ts";
 const LENGTH_BYTES = 4;
 
 /**
- * Messages between the node and its query process, each with its length in front. Unlike with
- * `process.send`, every message arrives in a buffer of its own, which its reader may free.
+ * Carries length-prefixed messages between the node and its query process. Unlike with
+ * `process.send`, each message arrives in a separate buffer, which the receiver may free.
  */
 export class Channel<Sent, Received> {
   readonly #socket: Duplex;
   readonly #onMessage: (message: Received) => void;
   readonly #length = Buffer.alloc(LENGTH_BYTES);
-  /** What is being filled: the length, or the message behind it. */
+  /** The buffer that is being filled: the length prefix, or the message that follows it. */
   #target = this.#length;
   #filled = 0;
 
@@ -20,7 +20,7 @@ export class Channel<Sent, Received> {
     this.#socket = socket;
     this.#onMessage = onMessage;
     socket.on("data", (bytes: Buffer) => this.#read(bytes));
-    // Both sides learn otherwise that the other one has gone.
+    // Each side detects the end of its peer by another event, so socket errors are ignored.
     socket.on("error", () => undefined);
   }
 

@@ -1,36 +1,36 @@
 const MIB = 1024 * 1024;
-/** What the process may take beside the memory of the engine: code, heap, pages and answers. */
+/** Memory that the process may use in addition to the engine's: code, heap, pages and responses. */
 const OVERHEAD_BYTES_MAX = 512 * 1024 * 1024;
-/** More than a process can grow between two looks of the watchdog. */
+/** Exceeds the amount by which a process can grow between two checks of the watchdog. */
 const MARGIN_BYTES = 64 * MIB;
-/** What a container leaves to the node, unless it is small. */
+/** Memory of a container that is reserved for the node, unless the container is small. */
 const NODE_BYTES = 512 * MIB;
 const ENGINE_BYTES = 1024 * MIB;
 const INDEX_BYTES = 96 * MIB;
-/** An invocation takes about so much in an SQL index that is in memory. */
+/** Approximate size of one invocation in an in-memory SQL index. */
 const ROW_BYTES = 300;
-/** Such an index has no file to fall back on, so it gets room for a million invocations. */
+/** An in-memory index has no file to fall back on, so its default fits a million invocations. */
 const INDEX_IN_MEMORY_BYTES = 1_000_000 * ROW_BYTES;
 
-/** What operators have set. */
+/** The memory settings that the operator has configured. */
 export interface MemorySettings {
   readonly engineBytes?: number | undefined;
   readonly indexBytes?: number | undefined;
-  /** The memory limit of the container, which counts whatever else is set. */
+  /** The memory limit of the container. It applies regardless of the other settings. */
   readonly limitBytes?: number | undefined;
   /** Contents are encrypted, so the SQL index is in memory. */
   readonly isSecret: boolean;
 }
 
-/** The memory of the query process; each of the first three includes the next. */
+/** Memory limits of the query process. Each of the first three limits includes the next. */
 export interface MemoryBudget {
-  /** Beyond it, the watchdog ends the process. */
+  /** The watchdog kills the process when it uses more than this. */
   readonly processBytesMax: number;
-  /** Of all statements and tables together. */
+  /** The engine's limit for all statements and tables together. */
   readonly memoryBytesMax: number;
-  /** Of the engine, while no statement runs. */
+  /** The engine's limit while no statement runs. */
   readonly indexBytesMax: number;
-  /** An SQL index in memory with more rows becomes a file. */
+  /** An in-memory SQL index moves to a file when it has more rows than this. */
   readonly memoryRowsMax: number;
 }
 

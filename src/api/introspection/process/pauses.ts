@@ -2,9 +2,9 @@ import { sleep } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import { QueryError } from "../query-error.ts";
 
-/** A client's first restart in this time has no consequences. */
+/** A client may cause one restart within this period without penalty. */
 const REMEMBERED_MS = 10 * 60_000;
-/** After a further one, it waits so many times as long as the restart took. */
+/** After each further restart, the client waits this many times as long as the restart took. */
 const PAUSE_FACTOR = 5;
 /** A request that would have to wait longer is refused. */
 const WAIT_MS_MAX = 10_000;
@@ -15,15 +15,15 @@ const PAUSED = new QueryError(
     "wait; try again later",
 );
 
-/** Keeps one client from restarting the query process again and again. */
+/** Delays the requests of a client that makes the query process restart again and again. */
 export class Pauses {
   readonly #restartedAtMs = new Map<string, number>();
   readonly #pauses = new Map<string, Promise<unknown>>();
 
   /**
-   * Notes that a request of a client has ended the process.
-   *
-   * @param restarted resolves when the next process has its index
+   * Records that a request of a client has crashed the process, and pauses a client that does so
+   * repeatedly.
+   * @param restarted resolves when the index of the next process is ready
    */
   blame(client: string, restarted: Promise<void>): void {
     const startMs = performance.now();
@@ -41,7 +41,7 @@ export class Pauses {
     this.hold(client, paused);
   }
 
-  /** Has the requests of a client wait until something is over. */
+  /** Makes the requests of a client wait until `until` resolves. */
   hold(client: string, until: Promise<unknown>): void {
     const pause = Promise.all([this.#pauses.get(client), until]).then(() => {
       if (this.#pauses.get(client) === pause) this.#pauses.delete(client);
@@ -50,9 +50,8 @@ export class Pauses {
   }
 
   /**
-   * Resolves when the client may go on; undefined if it may now.
-   *
-   * @throws QueryError if that is too far away
+   * Resolves when the client's pause ends. Returns undefined if the client is not paused.
+   * @throws QueryError if the pause does not end within `WAIT_MS_MAX`
    */
   wait(client: string): Promise<void> | undefined {
     return this.#pauses.has(client) ? this.#wait(client) : undefined;

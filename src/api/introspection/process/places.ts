@@ -1,7 +1,7 @@
-/** How many requests run at a time. */
+/** Limits on the number of concurrent requests. */
 export interface PlaceCounts {
   readonly inAll: number;
-  /** Less than `inAll`, so that one client cannot take all places. */
+  /** Less than `inAll`, so that one client cannot take all slots. */
   readonly perClient: number;
 }
 
@@ -10,7 +10,7 @@ interface Waiter {
   readonly enter: () => void;
 }
 
-/** Lets few requests run at a time. A free place goes to the client that has the fewest. */
+/** Limits concurrent requests. A free slot goes to the waiting client that holds the fewest. */
 export class Places {
   readonly #counts: PlaceCounts;
   readonly #running: string[] = [];
@@ -39,9 +39,8 @@ export class Places {
   }
 
   /**
-   * Waits for a place, and resolves with what gives it back; more calls of that do nothing.
-   *
-   * @param signal gives the place in the line up: rejects with its reason
+   * Waits for a slot, and resolves with an idempotent function that frees it.
+   * @param signal aborting it removes the request from the queue, and rejects with its reason
    */
   async take(client: string, signal?: AbortSignal): Promise<() => void> {
     signal?.throwIfAborted();

@@ -7,21 +7,23 @@ import { operatingSystem } from "#async/operating-system";
 import type { FromWorker, ToWorker, WorkerSettings } from "../queries/worker-protocol.ts";
 import { Channel } from "./channel.ts";
 
-/** Why a query process has ended by itself. */
+/** Describes why a query process ended without being stopped. */
 export interface ProcessEnd {
-  /** `memory` and `stalled` are what its watchdog says. */
+  /**
+   * `memory` means that the watchdog or V8 ran into a memory limit. The watchdog reports `stalled`.
+   */
   readonly cause: "memory" | "stalled" | "failure";
-  /** For the log. */
+  /** The exit status and the last output of the process, for the log. */
   readonly detail: string;
 }
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** What the process is started with, and whom it tells. */
+/** The settings and callbacks with which the node starts a query process. */
 export interface QueryProcessOptions {
   readonly url: URL;
   readonly settings: WorkerSettings;
-  /** The node's own; the process gets only the variables that it needs to run. */
+  /** The node's environment. The process gets only the variables that it needs to run. */
   readonly environment: Environment;
   readonly onMessage: (message: FromWorker) => void;
   /** Not called after `stop`. */
@@ -29,29 +31,31 @@ export interface QueryProcessOptions {
 }
 
 /**
- * Where libraries and temporary files are, and how memory is allocated. Other variables may hold
- * the node's secrets, and options such as `--inspect` in `NODE_OPTIONS` are meant for the node.
+ * Variables that locate libraries and temporary files, or tune memory allocation. Other variables
+ * may hold the node's secrets, and options such as `--inspect` in `NODE_OPTIONS` are meant for the
+ * node.
  */
 const NEEDED_VARIABLES =
   /^(?:(?:DY)?LD_\w+|NIX_LD\w*|GLIBC_TUNABLES|MALLOC_\w+|NODE_ICU_DATA|TMPDIR|TE?MP)$/;
 export const QUERY_PROCESS_FLAGS = [
   // The JavaScript heap, in MiB. When it is full, the process ends.
   "--max-old-space-size=512",
-  // Each half of the young generation. V8 would grow it to 64 MiB, which gains the index nothing.
+  // The size of each half of the young generation, in MiB. V8 would grow it to 64 MiB, which does
+  // not speed up the index.
   "--min-semi-space-size=8",
   "--max-semi-space-size=8",
   "--disable-sigusr1",
 ];
-/** One for each statement and list that may run at a time, and some for the index. */
+/** One thread for each statement and list that may run concurrently, and some for the index. */
 const POOL_THREADS = 16;
 /** When CPU is short, each thread gets a third of what a thread of the node gets. */
 const NICENESS = 5;
 const NICENESS_MAX = 19;
-/** The end of what the process has printed. */
+/** The number of characters that are kept from the end of the process's error output. */
 const DETAIL_LENGTH_MAX = 4_000;
 
 /**
- * The process that runs SQL, as the node sees it. It holds nothing that could not be made again.
+ * The node's handle on the child process that runs SQL. All state of that process can be rebuilt.
  */
 export class QueryProcess {
   readonly #child: ChildProcess;
@@ -75,7 +79,7 @@ export class QueryProcess {
     };
     child.on("error", (error) => end(error.message));
     child.on("close", (code, signal) => end(signal ?? `exit code ${code}`));
-    // It could not be started, as the error will say.
+    // The process could not be started. The `error` event reports why.
     if (child.pid === undefined) return;
     const [, , errors, socket] = child.stdio as unknown as [null, null, Socket, Socket];
     errors.on("data", (bytes: Buffer) => {
@@ -84,7 +88,7 @@ export class QueryProcess {
     this.#channel = new Channel(socket, (message: FromWorker) => {
       if (!this.#isOver) onMessage(message);
     });
-    // A node that has nothing else to do does not wait for it.
+    // The child process must not keep the node's event loop alive.
     for (const handle of [child, errors, socket]) handle.unref();
     stepBack(child.pid);
   }
@@ -93,13 +97,15 @@ export class QueryProcess {
     this.#channel?.send(message);
   }
 
-  /** 0 once it has ended, and where the system does not tell; Linux does. */
+  /**
+   * Returns 0 after the process has ended, and on systems that do not report the size (Linux does).
+   */
   residentBytes(): number {
     const { pid } = this.#child;
     return (pid && operatingSystem.residentBytesOf(pid)) ?? 0;
   }
 
-  /** Kills the process; resolves when it has let go of its files and its memory. */
+  /** Kills the process, and resolves when its files and its memory are freed. */
   async stop(): Promise<void> {
     this.#isOver = true;
     this.#child.ref();
@@ -124,11 +130,14 @@ function causeOf(printed: string): ProcessEnd["cause"] {
   return /^watchdog: stalled$/m.test(printed) ? "stalled" : "failure";
 }
 
-/** Where calls and statements want the same core, calls have it. Later threads inherit this. */
+/**
+ * Lowers the priority of the process, so that calls get the CPU before SQL statements do. Threads
+ * that start later inherit the priority.
+ */
 function stepBack(processId: number): void {
   try {
     setPriority(processId, Math.min(NICENESS_MAX, getPriority() + NICENESS));
   } catch {
-    // It has ended already, or the system shares the cores as it likes.
+    // The process has already ended, or the system does not allow the change.
   }
 }

@@ -1,12 +1,12 @@
-/** What clients are told of requests that have reached a bound. */
+/** The errors that clients receive when a request reaches a limit. */
 import { operatingSystem } from "#async/operating-system";
 import { QueryError, sqlError } from "../query-error.ts";
 import { engineBytesWithin } from "./memory-budget.ts";
 
-/** How far the index is. */
+/** The progress of building the SQL index. */
 export interface Indexed {
   readonly part: number;
-  /** Left out for tokens with limits, since it counts what is outside of them. */
+  /** Omitted for tokens with limits, because the count includes rows that they may not see. */
   readonly rows: number | undefined;
 }
 
@@ -16,7 +16,7 @@ export const STALLED = exhausted(
   "the query kept all others waiting, and was cancelled; ask for smaller values",
 );
 
-/** What the engine says when its memory is full. */
+/** True if the error is the engine's out-of-memory error. */
 export function isMemoryFull(error: unknown): boolean {
   return /^(?:Error: )?(?:[\w ]+: )*Out of Memory/.test(`${error}`);
 }

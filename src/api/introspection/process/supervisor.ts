@@ -16,33 +16,36 @@ import {
   UNAVAILABLE,
 } from "./refusals.ts";
 
-/** A statement or a question, as the node has it. */
+/**
+ * The node's side of a request to the query process: an SQL statement, or a list query
+ * (`question`).
+ */
 export interface Request {
   readonly kind: "statement" | "question";
-  /** Who asks. */
+  /** Identifies the client that sent the request. */
   readonly client: string;
-  /** False once a part of the answer is on its way to the client. */
+  /** False once part of the response is on its way to the client. */
   readonly isRepeatable: boolean;
-  /** Sends it; once more, under another id, if its process has ended. */
+  /** Sends the request to the process. Called again, with a new id, if the process is replaced. */
   start(queryId: number, post: (message: ToWorker) => void): void;
   accept(message: FromRequest): void;
-  /** Tells the client, unless it has its answer. */
+  /** Reports the failure to the client, unless the client already has its response. */
   fail(failure: QueryError): void;
-  /** Called once, when nothing works on it any more. */
+  /** Called once, when no work remains for this request. */
   onGone(): void;
 }
 
 type Process = Pick<QueryProcess, "post" | "stop" | "residentBytes">;
 
 export interface SupervisorOptions {
-  /** @param mayResume the files of the index are there to go on with */
+  /** @param mayResume true if the new process may continue with the existing index files */
   spawn(told: Pick<QueryProcessOptions, "onMessage" | "onEnd">, mayResume: boolean): Process;
   readonly timeoutMs: number;
   readonly memoryBytesMax: number;
   /** The process ends after that long without a request, unless it keeps an index. */
   readonly idleTimeoutMs: number;
   readonly logger: Logger;
-  /** The node's end of the index. */
+  /** The node's side of the SQL index. */
   readonly sqlIndex:
     | { readonly isFollowing: boolean; accept(message: FromSqlIndex): void; detach(): void }
     | undefined;
@@ -50,32 +53,43 @@ export interface SupervisorOptions {
 
 /** A request ends some 100 ms after it was cancelled, unless the engine cannot interrupt it. */
 const GRACE_MS = 2_000;
-/** A process that has not loaded by then hangs. */
+/** A process that has not loaded within this time counts as hung. */
 const LOADING_MS_MAX = 60_000;
-/** Processes that a request may be given to. */
+/** The maximum number of processes in which one request is tried. */
 const ATTEMPTS_MAX = 3;
-/** A suspect has the time that it had run twice over, and this, to end the process again. */
+/**
+ * A request that is suspected of a crash counts as harmless once its retry has run for twice its
+ * earlier run time plus this time.
+ */
 const TRIAL_MS_MIN = 1_000;
-/** Pages ask all the time. A question that has run for less long has not ended the process. */
+/**
+ * Console pages send list queries all the time, so one that ran for less than this time is not
+ * suspected of a crash.
+ */
 const HARMLESS_MS_MAX = 2_000;
 
 interface Job {
   readonly request: Request;
-  /** Undefined while no process has it. */
+  /** Undefined while the request is not running in a process. */
   queryId: number | undefined;
   attempts: number;
   startedAtMs: number;
-  /** Its deadline; after a cancellation, the end of its grace. */
+  /** Fires at the request's deadline or, after a cancellation, at the end of the grace period. */
   timer: NodeJS.Timeout | undefined;
   state: "running" | "cancelled" | "stuck";
-  /** Set while it waits for the index. */
+  /** The progress of the index, set while the request waits for it. */
   indexed: (Indexed & { readonly hasGrown: boolean }) | undefined;
   readonly gone: PromiseWithResolvers<void>;
 }
 
 /**
- * Runs requests in the query process, and keeps their deadlines. It replaces a process that has
- * ended, or in which a request cannot be stopped, and gives the other requests to the next one.
+ * Runs requests in the query process, and enforces their deadlines. It replaces a process that has
+ * crashed, or in which a request cannot be stopped, and retries the other requests in the new
+ * process.
+ *
+ * After a crash, the supervisor looks for the request that caused it. If there are several
+ * suspects, it retries them one at a time, and blames the one that is being retried when the
+ * process crashes again. `Pauses` delays a client that is blamed repeatedly.
  */
 export class Supervisor {
   readonly #options: SupervisorOptions;
@@ -85,11 +99,11 @@ export class Supervisor {
   #process: Process | undefined;
   #isReady = false;
   #mayResume = true;
-  /** Of the process before; the next one uses the same files. */
+  /** Resolves when the previous process has stopped. The next process uses the same files. */
   #stopping: Promise<void> | undefined;
-  /** Resolves when the process that replaces another one has its index. */
+  /** Resolves when the index of the replacement process is ready. */
   #restarted: PromiseWithResolvers<void> | undefined;
-  /** The suspect that was given to the process last. */
+  /** The suspect that is being retried. It is blamed if the process crashes again. */
   #onTrial: Job | undefined;
   #trials: Promise<void> = Promise.resolve();
   #lastId = 0;
@@ -104,7 +118,7 @@ export class Supervisor {
     return [...this.#jobs].map(({ request }) => request).filter((each) => each.kind === kind);
   }
 
-  /** @param signal cancels the request when its client has gone */
+  /** @param signal cancels the request when its client has disconnected */
   run(request: Request, signal?: AbortSignal): void {
     const job: Job = {
       request,
@@ -124,7 +138,8 @@ export class Supervisor {
   }
 
   /**
-   * Tells the client at once, and has the process stop; without effect once the request is gone.
+   * Fails the request immediately, and tells the process to stop working on it. Does nothing if the
+   * request is over.
    */
   cancel(request: Request, failure: QueryError): void {
     const job = [...this.#jobs].find((each) => each.request === request);
@@ -140,7 +155,7 @@ export class Supervisor {
     this.#replaceIfDue();
   }
 
-  /** Lost if there is no process. */
+  /** Sends a message to the process, or drops it if there is no process. */
   post(message: ToWorker): void {
     this.#process?.post(message);
   }
@@ -165,7 +180,7 @@ export class Supervisor {
     return stopping;
   }
 
-  /** @param whenAllowed undefined if the request may run now */
+  /** @param whenAllowed returns a promise to wait for, or undefined if the request may run now */
   async #start(job: Job, whenAllowed?: () => Promise<void> | undefined): Promise<void> {
     try {
       for (;;) {
@@ -186,7 +201,10 @@ export class Supervisor {
     job.request.start(queryId, (message) => process.post(message));
   }
 
-  /** The time of a statement begins when the index is there, as long as that grows. */
+  /**
+   * Cancels a request at its deadline. The deadline is extended while the request waits for an
+   * index that is still growing.
+   */
   #timeOut(job: Job): void {
     const { indexed, request } = job;
     if (indexed?.hasGrown === true) {
@@ -197,7 +215,7 @@ export class Supervisor {
 
   #beginGrace(job: Job): void {
     clearTimeout(job.timer);
-    // A process that is still loading has not heard of it.
+    // A process that is still loading has not received the cancellation yet.
     const graceMs = this.#isReady ? GRACE_MS : LOADING_MS_MAX;
     job.timer = setTimeout(() => {
       job.state = "stuck";
@@ -229,7 +247,10 @@ export class Supervisor {
     this.#replaceIfDue();
   }
 
-  /** A stuck request costs only a core, so the statements of others may finish first. */
+  /**
+   * Replaces a process with a stuck request once no other statement runs in it. A stuck request
+   * costs only a core, so the other statements may finish first.
+   */
   #replaceIfDue(): void {
     if (this.#replaceTimer === undefined) return;
     const jobs = [...this.#byId.values()];
@@ -252,7 +273,10 @@ export class Supervisor {
     }
   }
 
-  /** Finds out which request has ended the process: the only one, or the one on trial. */
+  /**
+   * Handles a crash: fails the request that caused it and retries the others. That request is the
+   * only suspect, or the suspect that was being retried.
+   */
   #onEnd({ cause, detail }: ProcessEnd): void {
     const { logger, memoryBytesMax } = this.#options;
     if (cause === "failure") logger.error("The query process failed", { detail });
@@ -266,7 +290,7 @@ export class Supervisor {
     const culprit =
       possible.length === 1 ? possible[0] : possible.find((job) => job === this.#onTrial);
     const suspects = culprit === undefined ? possible : [];
-    // Those that cannot be tried again count as guilty.
+    // Suspects that cannot be retried are blamed.
     this.#blame(culprit ? [culprit] : suspects.filter((job) => !mayRepeat(job)), restarted);
     for (const job of jobs.toSorted((left, right) => right.startedAtMs - left.startedAtMs)) {
       if (job === culprit || !mayRepeat(job)) this.#refuse(job, failure);
@@ -275,7 +299,9 @@ export class Supervisor {
     }
   }
 
-  /** Repeats a suspect when those that had run less long are over, or have cleared themselves. */
+  /**
+   * Retries a suspect after the suspects with shorter run times have finished or proved harmless.
+   */
   #try(job: Job, restarted: Promise<void>): void {
     const trialMs = 2 * (performance.now() - job.startedAtMs) + TRIAL_MS_MIN;
     this.#trials = this.#trials.then(async () => {
@@ -285,7 +311,8 @@ export class Supervisor {
       await Promise.race([job.gone.promise, cleared]);
       this.#onTrial = undefined;
     });
-    // A further statement of its client could have another suspect found guilty.
+    // Hold back the client's further requests: they could crash the process while another suspect
+    // is retried, which would then be blamed.
     this.#pauses.hold(pauseOf(job.request), this.#trials);
   }
 
@@ -295,10 +322,13 @@ export class Supervisor {
     }
   }
 
-  /** Ends the process, and has the next one go on with the index. Returns what the first had. */
+  /**
+   * Stops the process, and lets the next one resume the index. Returns the jobs that were running.
+   */
   #restart(): { readonly jobs: readonly Job[]; readonly restarted: Promise<void> } {
     const jobs = [...this.#byId.values()];
-    // One that fails by itself is started again by the next request, and not in a loop.
+    // A process that crashes without any request is started again only by the next request, which
+    // avoids a restart loop.
     const wantsIndex = this.#options.sqlIndex?.isFollowing === true && jobs.length > 0;
     this.#mayResume = true;
     const stopping = this.#stopProcess();
@@ -340,7 +370,7 @@ export class Supervisor {
     }, this.#options.idleTimeoutMs).unref();
   }
 
-  /** Undefined if the system refuses to start one. */
+  /** Returns the process, starting it if needed. Returns undefined if it cannot be started. */
   #ensureProcess(): Process | undefined {
     clearTimeout(this.#idleTimer);
     try {
@@ -384,7 +414,10 @@ function mayRepeat({ state, request, attempts }: Job): boolean {
   return state === "running" && request.isRepeatable && attempts < ATTEMPTS_MAX;
 }
 
-/** A client whose statements have to wait still gets its lists. */
+/**
+ * The key of a pause includes the kind, so a client whose statements are paused still gets its
+ * lists.
+ */
 function pauseOf({ kind, client }: Request): string {
   return `${kind} ${client}`;
 }

@@ -1,19 +1,28 @@
-/** Ends the query process from a thread of its own, whatever the engine and the main thread do. */
+/**
+ * Kills the query process from a separate thread, which works whatever the engine and the main
+ * thread are doing.
+ */
 import { writeSync } from "node:fs";
 import process from "node:process";
 import { Worker } from "node:worker_threads";
 
 const LOOK_MS = 10;
-/** Between two looks whether the node is still there, while nothing runs. */
+/** While no request runs, the interval between checks that the node is still alive. */
 const REST_MS = 1_000;
 const BEAT_MS = 250;
-/** A main thread that works that long without a pause keeps everybody else waiting. */
+/**
+ * A main thread that computes this long without yielding counts as stalled, since it blocks all
+ * requests.
+ */
 const STALL_MS = 5_000;
-/** Places in the shared numbers. */
+/** Indexes into the array that the two threads share. */
 const WATCHED = 0;
 const BEATS = 1;
 
-/** The looks are counted as well as the CPU time, since the whole machine may stand still. */
+/**
+ * The source of the watchdog thread. A stall needs both enough checks and enough CPU time, because
+ * the whole machine may freeze.
+ */
 const THREAD = `
 const { shared, bytesMax, nodeId } = require("node:worker_threads").workerData;
 const cpuMs = ({ user, system } = process.cpuUsage()) => (user + system) / 1000;
@@ -43,12 +52,15 @@ export class Watchdog {
     new Worker(THREAD, { eval: true, workerData, name: "watchdog" }).unref();
   }
 
-  /** True while a request runs that does not only wait for the index. */
+  /** True while a request runs that is not just waiting for the index. */
   get isWatching(): boolean {
     return Atomics.load(this.#shared, WATCHED) > 0;
   }
 
-  /** Watches while a request runs. What the index needs by itself is bounded by the engine. */
+  /**
+   * Watches the process while `work` runs. Between requests, the engine limits the memory that the
+   * index uses.
+   */
   async during<T>(work: () => Promise<T>): Promise<T> {
     this.#count(1);
     try {
@@ -58,7 +70,7 @@ export class Watchdog {
     }
   }
 
-  /** Within `during`: the request only waits for the index. */
+  /** Suspends the watch, within `during`, while the request only waits for the index. */
   async except<T>(waiting: Promise<T>): Promise<T> {
     this.#count(-1);
     try {

@@ -5,7 +5,7 @@ import { limitSlots } from "../tables/sys-limits.ts";
 
 const PREFIX = "stet_information_schema_";
 
-/** Name under which a table of `information_schema` is known to the engine. */
+/** Returns the engine's name for a table of `information_schema`. */
 export function informationTableName(name: string): string {
   return `${PREFIX}${name.toLowerCase()}`;
 }
@@ -13,7 +13,7 @@ export function informationTableName(name: string): string {
 type Line = readonly Cell[];
 type Head = ColumnLine<Line>[0];
 
-/** A table whose rows are there from the start. */
+/** Defines a table with fixed rows. */
 function informationTable(name: string, heads: readonly Head[], rows: readonly Line[]): AnyTable {
   return table<Line>({
     name: informationTableName(name),
@@ -63,7 +63,9 @@ export const pausedQueues = table<string>({
   scan: ({ rules }) => [rules().pausedQueues],
 });
 
-/** Tables that describe the tables, by the names that the engine knows them by. */
+/**
+ * Tables that describe the other tables, and internal helper tables, by their names in the engine.
+ */
 export const INFORMATION_TABLES: ReadonlyMap<string, AnyTable> = new Map(
   [columns, tables, views, schemata, pausedQueues, limitSlots].map((described) => [
     described.name,

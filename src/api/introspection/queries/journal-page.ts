@@ -1,13 +1,16 @@
-/** Journals on their way to the query process, still encoded: two arrays are cheap to copy. */
+/** Encoded journals on their way to the query process. The two flat arrays are cheap to copy. */
 import { INVOCATION_ID_BYTES } from "#core/model/index";
 import type { StoredRun } from "#runtime/partition/stored-runs";
 
 export interface JournalPage {
-  /** For each run: the index of its first entry, their count, and where its bytes end. */
+  /**
+   * Three numbers for each run of entries: the index of its first entry, the entry count, and its
+   * end offset in `bytes`.
+   */
   readonly numbers: Uint32Array;
-  /** For each run: its id, then its entries. */
+  /** For each run of entries: the invocation id, then the entries. */
   readonly bytes: Uint8Array;
-  /** For each run, if one of them has a scope. */
+  /** The scope of each run of entries. Undefined if none has a scope. */
   readonly scopes: readonly (string | undefined)[] | undefined;
 }
 

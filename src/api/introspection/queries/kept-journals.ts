@@ -1,6 +1,6 @@
 /**
- * Tables over all journals that stay for the next statements. Reading them takes long, and most
- * journals never change again: the index tells which of them have, and only these are read anew.
+ * Caches tables over all journals for later statements. Reading all journals is slow, and most
+ * never change again, so only those that the SQL index shows as changed are read again.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { InvocationId } from "#core/model/index";
@@ -11,15 +11,19 @@ import { type TableScan, tableNamed } from "./scan-plan.ts";
 /** Appends the rows of a scan to a table. */
 export type ReadInto = (table: string, scan: TableScan) => Promise<void>;
 
-/** To read one journal by its id takes as long as so many in a scan. */
+/** Reading one journal by its id takes as long as reading this many journals in a scan. */
 const ID_COST = 20;
 const IDS_MIN = 32;
-/** The index follows the replica of this node, which may apply a record before its leader does. */
+/**
+ * Journals are read from this node's replica, because the index follows that replica, which may
+ * apply a record before its leader does.
+ */
 const LOCAL = { isLocal: true } as const;
 const ALL_ENTRIES = { indexMin: 0, indexMax: Infinity, types: undefined };
 /**
- * Another number whenever the journal may differ. It is null while an attempt may add to it, and
- * while the index hides its length, since it waits for the invoker.
+ * Selects a version for each journal: a hash that changes whenever the journal may have changed.
+ * The version is null while an attempt may append to the journal, and while the invocation waits
+ * for the invoker, because the index then hides the journal's length.
  */
 const VERSIONS = `SELECT id, CASE
   WHEN stored_status <> 'invoked' AND (stored_status <> 'inboxed' OR cause <> 'slot')
@@ -35,11 +39,11 @@ export function isWorthKeeping({ table, columns, filters, rowsMax }: TableScan):
   return isOfJournals === true && isWhole && rowsMax === undefined && !hasPayloads;
 }
 
-/** The kept tables of one database; after a failure, they are of no use. */
+/** The cached journal tables of one database. They are unusable after a failure. */
 export class KeptJournals {
   readonly #connection: EngineConnection;
   readonly #create: (table: string, scan: TableScan) => Promise<void>;
-  /** Of each table, by its name in statements. */
+  /** The cached columns of each table, by the name that statements use for the table. */
   readonly #columns = new Map<string, readonly string[]>();
 
   constructor(
@@ -51,9 +55,9 @@ export class KeptJournals {
   }
 
   /**
-   * Brings a table up to date, once the index is.
-   *
-   * @returns its name; undefined if it is much faster to read only the entries that are asked for
+   * Brings a cached table up to date. The SQL index must be up to date first.
+   * @returns the name of the cached table, or undefined if it is much faster to read only the
+   *   requested entries
    */
   async update(asked: TableScan, readInto: ReadInto): Promise<string | undefined> {
     const kept = this.#columns.get(asked.table) ?? [];
@@ -88,7 +92,10 @@ export class KeptJournals {
     return rows;
   }
 
-  /** Returns the journals that have to be read; undefined if it is faster to read all. */
+  /**
+   * Removes the changed journals from the cache, and returns the ids of the journals to read.
+   * Returns undefined if it is faster to read all journals.
+   */
   async #removeChanged(rows: string, versions: string): Promise<InvocationId[] | undefined> {
     const connection = this.#connection;
     await connection.run(

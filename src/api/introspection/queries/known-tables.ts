@@ -8,9 +8,8 @@ const INFORMATION_SCHEMA = "information_schema";
 
 /**
  * Finds a table by its name, which may have a schema and a catalogue in front.
- *
- * @param view what is shown to those who ask
- * @throws QueryError if there is none, or none for them
+ * @param view defines what the caller may see
+ * @throws QueryError if the table does not exist, or the caller may not read it
  */
 export function findKnownTable(
   names: readonly string[],

@@ -14,42 +14,44 @@ import type { TableScan } from "./scan-plan.ts";
 import { type PreparedStatement, prepareStatement } from "./statement.ts";
 import type { QueryFormat } from "./worker-protocol.ts";
 
-/** Where rows are, and what they are shown with. */
+/** The sources and the context from which `lookUp` builds rows. */
 export interface LookUpOptions {
   readonly sources: TableSources;
   readonly facts: TableFacts;
-  /** What may be shown; `sources` keep to its limits. */
+  /** Defines what the caller may see. `sources` already apply its limits. */
   readonly view: View;
 }
 
-/** How far the event loop has come with a statement. */
+/** The result of trying to answer a statement on the node's event loop. */
 export interface LookedUp {
-  /** As it was sent, or read already: the query process goes on from there. */
+  /** The statement as text, or already prepared. The query process continues from this form. */
   readonly statement: string | PreparedStatement;
-  /** Undefined if the query process has to answer. */
+  /** The encoded response. Undefined if the query process has to run the statement. */
   readonly pieces?: readonly Uint8Array[];
 }
 
-/** A longer statement is read by the query process. */
+/** A longer statement is parsed by the query process. */
 const STATEMENT_LENGTH_MAX = 2_000;
-/** Rows and bytes of an answer that the event loop makes by itself. */
+/** The most rows and bytes of a response that the node's event loop builds itself. */
 const ROWS_MAX = 100;
 const BYTES_MAX = 64 * 1024;
-/** What a statement has to say to name its rows; the query process reads all others. */
+/**
+ * Matches a condition that selects rows by id or key. Statements without one go to the query
+ * process.
+ */
 const NAMES = /\b(?:id|canonical_id|service_key)"?\s*(?:=|in\b)/i;
-/** What no statement does that only names its rows. */
+/** Matches keywords that rule out a simple lookup. */
 const CALCULATES = /\b(?:join|group|order|union|with|count|explain|desc|describe|show)\b/i;
-/** The order of a journal, which needs no engine. */
+/** Matches ordering by journal index, which needs no engine. */
 const BY_INDEX = /\border by (?:\w+\.)?"?index"?(?: desc)?/i;
 const ATOMS: ReadonlySet<Expression["kind"]> = new Set(["column", "text", "number"]);
 /** The JSON of an entry has up to four bytes for each one that is stored. */
 const JOURNAL_BYTES_MAX = BYTES_MAX / 4;
 
 /**
- * Answers a statement that names a few rows by their id or their key, here and now: to tell the
- * query process of it, and to be told the answer, takes the event loop longer.
- *
- * @throws QueryError for one that names its rows, and is wrong
+ * Answers a statement that selects a few rows by id or key directly on the node's event loop. A
+ * round trip to the query process would cost the event loop more time.
+ * @throws QueryError if such a statement is invalid
  */
 export async function lookUp(
   sql: string,
@@ -79,7 +81,8 @@ export async function lookUp(
   let size = 0;
   let count = 0;
   for await (const rows of pages) {
-    // A scan may look at many rows and find none. In the query process it has a deadline.
+    // Empty pages count too, since a scan may examine many rows and match none. Long scans belong
+    // in the query process, which has a deadline.
     count += Math.max(1, rows.length);
     if (count > ROWS_MAX) return { statement };
     const cells = valuesOf(columns, rows, facts);
@@ -96,7 +99,7 @@ export async function lookUp(
   return { statement, pieces };
 }
 
-/** True for a statement that nests nothing. To translate another one may take seconds. */
+/** True for a statement without nesting. Translating a nested statement may take seconds. */
 function isFlat(sql: string): boolean {
   let query: Query;
   try {
@@ -126,7 +129,7 @@ function operandsOf(condition: Expression): readonly Expression[] {
   return [condition];
 }
 
-/** Pages of rows; undefined if there is more to decode than the event loop should. */
+/** Returns pages of journal rows, or undefined if there is too much to decode on the event loop. */
 async function readShortJournals(
   { filters, entries }: TableScan,
   sources: TableSources,
@@ -136,7 +139,7 @@ async function readShortJournals(
   const runs: StoredRun[] = [];
   let emptyCount = 0;
   for await (const page of sources.scanner.journal(filter)) {
-    // Those of other invocations, which a token with limits does not get.
+    // Pages are empty if they held only invocations that a token with limits may not see.
     if (page.length === 0 && ++emptyCount > ROWS_MAX) return undefined;
     runs.push(...page);
     const count = runs.reduce((sum, run) => sum + run.count, 0);
@@ -144,7 +147,7 @@ async function readShortJournals(
     if (count > ROWS_MAX || bytes > JOURNAL_BYTES_MAX) return undefined;
   }
   const decoder = new JournalDecoder(entries);
-  // They are rows of the table whose columns read them.
+  // The cast is safe, because only the columns of `sys_journal` read these rows.
   return [
     ...decoder.decode(runs, callTargetsOf(sources.schema())),
     ...decoder.finish(),

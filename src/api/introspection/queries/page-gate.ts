@@ -1,14 +1,16 @@
 import { Semaphore } from "#async/semaphore";
 
-/** A page that takes longer waits for something else than the event loop: others may go on. */
+/**
+ * A page that takes longer than this is not waiting for the event loop, so the next page may start.
+ */
 const TURN_MS_MAX = 100;
 
 /**
- * Lets one page be read at a time, over all queries, in the order in which they ask.
+ * Lets only one page be read at a time across all queries, first come, first served.
  *
  * Reading and sending a page runs on the event loop that serves the partitions. Pages of several
- * queries that follow each other without a gap would hold up every invocation for as many pages;
- * this way several queries cost invocations no more than one does.
+ * queries that follow each other without a gap would hold up every invocation for as many pages.
+ * With the gate, several queries delay invocations no more than one query does.
  */
 export class PageGate {
   readonly #turnMsMax: number;

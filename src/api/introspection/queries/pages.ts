@@ -8,11 +8,14 @@ import {
   type TableSources,
 } from "../table.ts";
 
-/** Scans that begin together: those of invocations have one row each, others may be large. */
+/**
+ * The number of scans that start concurrently. A scan of one invocation has a single row, while
+ * other scans may be large.
+ */
 const POINT_READS_AT_ONCE = 100;
 const SCANS_AT_ONCE = 8;
 
-/** Rows of a table that pass one of several filters, some at a time. */
+/** Yields, page by page, the rows of a table that pass any of the filters. */
 export async function* pagesOf(
   table: AnyTable,
   sources: TableSources,
@@ -23,7 +26,7 @@ export async function* pagesOf(
     yield* table.scan(sources, first);
     return;
   }
-  // Each id is a scan of its own, and the store reads what is asked for at the same time at once.
+  // Each id is a separate scan, and the store batches concurrent reads.
   const arePoints = table.indexed !== undefined && first?.invocationId !== undefined;
   const atOnce = arePoints ? POINT_READS_AT_ONCE : SCANS_AT_ONCE;
   for (let start = 0; start < filters.length; start += atOnce) {
@@ -32,7 +35,10 @@ export async function* pagesOf(
   }
 }
 
-/** The pages of one scan after those of the other. Scans of one page share a page. */
+/**
+ * Starts the scans concurrently, and yields their pages in order. Scans that have only one page are
+ * merged into one page.
+ */
 async function* inTurn<Row>(
   scans: readonly AsyncGenerator<readonly Row[]>[],
 ): AsyncGenerator<readonly Row[]> {

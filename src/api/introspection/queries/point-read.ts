@@ -17,19 +17,21 @@ import { sysJournal } from "../tables/sys-journal.ts";
 import type { TableScan } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 
-/** A statement that names the rows that it wants: the store has them, and no engine is needed. */
+/**
+ * The plan of a statement that selects rows by id or key. The store serves it without the engine.
+ */
 export interface PointRead {
   readonly scan: TableScan;
-  /** For each column of the answer, which one it is of those that are read. */
+  /** For each result column, its position among the columns that the scan reads. */
   readonly places: readonly { readonly place: number; readonly type: ColumnType }[];
-  /** What the columns that are read have to be, to the letter. */
+  /** Equality conditions: the column at each position must have exactly one of the values. */
   readonly conditions: readonly { readonly place: number; readonly values: ReadonlySet<unknown> }[];
   readonly rowsMax: number;
 }
 
 /**
- * Finds out whether a statement does nothing but read columns: of journals, or of rows that are
- * named by an id, or by service and key.
+ * Returns a plan if the statement only selects columns, either of journals, or of rows given by id
+ * or by service and key.
  */
 export function planPointRead({
   query,
@@ -51,7 +53,7 @@ export function planPointRead({
   const items = itemsOf(body.items, table);
   const { equalities = [], ranges = [] } = reading.tables[0] ?? {};
   const isJournal = table === sysJournal;
-  // The decoder of journals keeps to these.
+  // The journal decoder applies these ranges itself.
   const indexes = ranges.filter(({ column }) => isJournal && column === "index");
   if (conjuncts(body.where).length !== equalities.length + indexes.length) return undefined;
   const isNamed = areNamed(scan.filters, table);
@@ -62,10 +64,15 @@ export function planPointRead({
   return isOneJournal ? inOrder(read, body, orderBy) : undefined;
 }
 
-/** Entries at the end of a journal that are held, to be answered from the last to the first. */
+/**
+ * The most entries that are buffered from the end of a journal to return them in descending order.
+ */
 const LAST_ENTRIES_MAX = 100_000;
 
-/** The read of one journal, if that can give its entries in this order. */
+/**
+ * Returns the plan for reading one journal in the requested order, or undefined if a point read
+ * cannot produce that order.
+ */
 function inOrder(
   read: PointRead,
   { items, where }: Select,
@@ -73,7 +80,7 @@ function inOrder(
 ): PointRead | undefined {
   const { expression, isDescending } = order ?? {};
   const isByIndex = expression?.kind === "column" && expression.names.at(-1) === "index";
-  // An alias would come first.
+  // In `ORDER BY`, an alias named `index` takes precedence over the column.
   const isOther = items.some((item) => item.kind === "expression" && item.alias === "index");
   if (!isByIndex || isOther || others.length > 0) return undefined;
   if (isDescending !== true) return read;
@@ -109,7 +116,10 @@ function readOf(
   };
 }
 
-/** Rows of invocations by their ids, all others by service and key as well. */
+/**
+ * True if every filter has an invocation id or, for tables outside the SQL index, a service and a
+ * key.
+ */
 function areNamed(filters: readonly ScanFilter[], table: AnyTable): boolean {
   return filters.every(
     (filter) =>
@@ -128,7 +138,7 @@ function itemsOf(items: readonly SelectItem[], table: AnyTable): readonly string
   return names;
 }
 
-/** The rows of a page that were asked for; undefined if there are none. */
+/** Returns the rows of a page that meet the conditions, or undefined if there are none. */
 export function selectRows(
   { places, conditions }: PointRead,
   columns: readonly (readonly Cell[])[],
@@ -146,7 +156,7 @@ export function selectRows(
     const cells = columns[place];
     const isWhole = cells !== undefined && rows.length === all.length;
     const kept = isWhole ? cells : rows.map((row) => cells?.[row]);
-    // Encoders take the other types as tables have them.
+    // Only durations and lists need converting for the encoders.
     if (type !== "duration" && !type.endsWith("list")) return kept as readonly ResultValue[];
     return kept.map((cell) => toEngineValue(cell, type));
   });

@@ -37,19 +37,25 @@ export interface EngineColumn {
   readonly type: ColumnType;
 }
 
-/** Databases that wait for the next query; each takes some 100 KiB. */
+/** The most idle databases that are pooled. Each takes about 100 KiB. */
 const IDLE_MAX = 4;
-/** A database keeps journals for so long after it has first read them, and up to this size. */
+/** A database caches journals for this long after it first read them, and up to this size. */
 const KEPT_MS = 10 * 60_000;
 const KEPT_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 
-/** Databases in memory, each for one query at a time: making one takes longer than many a query. */
+/**
+ * A pool of in-memory databases, each used by one query at a time. Creating a database takes longer
+ * than many queries do.
+ */
 export class QueryDatabases {
   readonly #engine: () => Promise<QueryEngine>;
   readonly #idle: QueryDatabase[] = [];
-  /** The one that has journals, while no query uses it. */
+  /** The database with cached journals, while no query uses it. */
   #keeper: QueryDatabase | undefined;
-  /** The client has its answer, and may ask again, before that one is back. */
+  /**
+   * Resolves when the database with cached journals is back in the pool. The client may send its
+   * next query before that.
+   */
   #keeperReturn: Promise<unknown> | undefined;
   #keeperTimer: NodeJS.Timeout | undefined;
   #lastNumber = 0;
@@ -58,7 +64,9 @@ export class QueryDatabases {
     this.#engine = engine;
   }
 
-  /** Resolves with one that has no tables but kept journals, if those are wanted. */
+  /**
+   * Returns a database without tables, except for the cached journals if `wantsJournals` is set.
+   */
   async take(wantsJournals: boolean): Promise<QueryDatabase> {
     if (wantsJournals) await this.#keeperReturn;
     const idle = (wantsJournals ? this.#swapKeeper(undefined) : undefined) ?? this.#idle.pop();
@@ -71,9 +79,9 @@ export class QueryDatabases {
     return new QueryDatabase(engine, connection, name);
   }
 
-  /** @param isSound false if the query did not come to its end */
+  /** @param isSound false if the query did not run to completion */
   async giveBack(database: QueryDatabase, isSound: boolean): Promise<void> {
-    // Whatever is wrong with it goes with it.
+    // A database that may be broken is closed instead of reused.
     const isReused = isSound ? this.#reuse(database).catch(() => false) : undefined;
     if (database.keptSinceMs !== undefined) this.#keeperReturn = isReused;
     if (!(await isReused)) await database.close();
@@ -111,7 +119,7 @@ export class QueryDatabase {
   readonly #tables = new Set<string>();
   readonly #views = new Map<string, string>();
   readonly #journals: KeptJournals;
-  /** Undefined if it has no journals that stay. */
+  /** The time at which the database first cached journals, or undefined if it caches none. */
   keptSinceMs: number | undefined;
 
   constructor(engine: QueryEngine, connection: EngineConnection, name: string) {
@@ -123,10 +131,12 @@ export class QueryDatabase {
     );
   }
 
-  /** Forgets rows; views stay, since the next query may want the same. */
+  /**
+   * Drops the tables of the last query. Views stay, since the next query may need the same ones.
+   */
   async clear(): Promise<void> {
     for (const name of this.#tables) {
-      // A view of the table would go on naming it.
+      // A view on the table stays defined, and refers to the table by name.
       await this.#connection.run(`DROP TABLE "${name}"`);
     }
     this.#tables.clear();
@@ -137,12 +147,12 @@ export class QueryDatabase {
     await this.#engine.drop(this.#name);
   }
 
-  /** Does some work whose statements fail soon after a signal has aborted. */
+  /** Runs `work`, and makes its statements fail soon after `signal` aborts. */
   until<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     return this.#connection.until(signal, work);
   }
 
-  /** Lets a name stand for the rows of another statement. */
+  /** Creates or replaces a view, unless it already has this definition. */
   async createView(name: string, select: string): Promise<void> {
     if (this.#views.get(name) === select) return;
     await this.#connection.run(`CREATE OR REPLACE VIEW "${name}" AS ${select}`);
@@ -156,7 +166,10 @@ export class QueryDatabase {
     this.#tables.add(name);
   }
 
-  /** Lets a table stand for rows that stay for later queries; false if that does not pay. */
+  /**
+   * Serves the scan's table as a view of the cached journals. Returns false if caching does not pay
+   * off.
+   */
   async keepJournals(scan: TableScan, readInto: ReadInto): Promise<boolean> {
     const kept = await this.#journals.update(scan, readInto);
     if (kept === undefined) return false;
@@ -166,7 +179,7 @@ export class QueryDatabase {
     return true;
   }
 
-  /** What the tables of all queries take, in memory and on disk. */
+  /** Returns the bytes that the tables of all queries take, in memory and on disk. */
   async countTableBytes(): Promise<number> {
     const [[bytes] = []] = await this.#connection.read(
       `SELECT memory_usage_bytes + temporary_storage_bytes FROM duckdb_memory()
@@ -180,7 +193,7 @@ export class QueryDatabase {
     await this.#connection.run(`CREATE OR REPLACE TABLE "${name}" (${described.join(", ")})`);
   }
 
-  /** @param columns all that the table has */
+  /** @param columns all columns of the table */
   async appendTo(name: string, columns: readonly EngineColumn[]): Promise<TableFiller> {
     const appender = await this.#connection.appendTo(name, this.#name);
     const buffered = columns.flatMap(({ type }) => {

@@ -13,29 +13,31 @@ import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 import type { FromRequest, QueryFormat, ToWorker } from "./worker-protocol.ts";
 
-/** In the place of `rowsMax`: an entry of a journal costs far less than a row of another table. */
+/** Replaces `rowsMax` for journals, because an entry costs far less than a row of another table. */
 const ENTRIES_MAX = 20_000_000;
 
-/** An answer that is made while it is consumed; leaving early cancels the query. */
+/**
+ * A response that is produced while it is consumed. Ending the iteration early cancels the query.
+ */
 export interface QueryAnswer {
   readonly contentType: string;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** All of them together, if they are there. */
+  /** The whole response, if it is already available. */
   readonly whole?: Uint8Array;
   /** Frees the memory of a chunk that has been sent. */
   readonly release?: (chunk: Uint8Array) => void;
 }
 
-/** What a query needs of its surroundings. */
+/** The statement and the dependencies of a `QueryHandle`. */
 export interface QueryHandleOptions {
   readonly client: string;
   readonly statement: string | PreparedStatement;
   readonly format: QueryFormat;
-  /** They keep to the limits of `view`. */
+  /** The sources already apply the limits of `view`. */
   readonly sources: TableSources;
   readonly view: View;
   readonly facts: TableFacts;
-  /** Rows that may be read of one table. */
+  /** The most rows that the query may read from one table. */
   readonly rowsMax: number;
   /** Shared by all queries. */
   readonly gate: PageGate;
@@ -44,13 +46,16 @@ export interface QueryHandleOptions {
   readonly onGone: () => void;
 }
 
-/** The query in one process. */
+/** One attempt to run the query in a query process. */
 interface Attempt {
   readonly queryId: number;
   readonly post: (message: ToWorker) => void;
 }
 
-/** One query as the event loop sees it: serves scans, hands the answer on. */
+/**
+ * The node's side of one SQL query. It serves the table scans that the query process requests, and
+ * passes the response on to the client.
+ */
 export class QueryHandle implements Request {
   readonly kind = "statement";
   readonly client: string;
@@ -63,7 +68,9 @@ export class QueryHandle implements Request {
   #wakeReader: () => void = () => undefined;
   #wakeScan: () => void = () => undefined;
   #isDone = false;
-  /** Since when the reader has a chunk, and has not asked for the next one. */
+  /**
+   * The time at which the reader received its current chunk. Undefined once it requests the next.
+   */
   #handedOnAtMs: number | undefined;
   #failure: QueryError | undefined;
 
@@ -73,7 +80,7 @@ export class QueryHandle implements Request {
     this.onGone = options.onGone;
   }
 
-  /** Waits for the start of the answer. */
+  /** Waits for the start of the response. */
   async answer(): Promise<QueryAnswer> {
     const contentType = await this.#started.promise;
     return { contentType, chunks: this.#read(), release };
@@ -82,12 +89,12 @@ export class QueryHandle implements Request {
   start(queryId: number, post: Attempt["post"]): void {
     const { statement, format, view } = this.#options;
     this.#attempt = { queryId, post };
-    // A scan for the process before ends.
+    // Wakes a scan that still serves the previous process, so that it ends.
     this.#wakeScan();
     post({ kind: "query", queryId, statement, format, view });
   }
 
-  /** Takes a message of the query process. */
+  /** Handles a message from the query process. */
   accept(message: FromRequest): void {
     switch (message.kind) {
       case "scan":
@@ -154,7 +161,9 @@ export class QueryHandle implements Request {
     }
   }
 
-  /** True if the reader has taken nothing for that long, though there is more. */
+  /**
+   * True if the reader has not requested the next chunk for `stallMs`, and the query is not done.
+   */
   isStalled(stallMs: number): boolean {
     const sinceMs = this.#isDone ? undefined : this.#handedOnAtMs;
     return sinceMs !== undefined && performance.now() - sinceMs >= stallMs;
@@ -201,7 +210,7 @@ export class QueryHandle implements Request {
         if (taken === undefined) return;
         await taken.stored;
         if (this.#attempt !== attempt) return;
-        // The entry behind a call names its callee.
+        // A journal scan reads one more entry, because the entry after a call names its callee.
         if (scan.rowsMax !== undefined && rowCount >= scan.rowsMax + (isJournal ? 1 : 0)) return;
         if (rowCount > rowsMax) throw tooManyRows(asked, rowsMax);
       }

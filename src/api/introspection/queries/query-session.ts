@@ -28,34 +28,36 @@ import {
   type WorkerSettings,
 } from "./worker-protocol.ts";
 
-/** Between two reports of a statement that waits for the index. */
+/** The interval between progress reports while a statement waits for the index. */
 const REPORT_MS = 100;
 /**
- * The node takes a chunk in one turn of its event loop, and holds it until the client has read it.
+ * The node receives a chunk in one iteration of its event loop, and holds it until the client has
+ * read it.
  */
 const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /**
- * From so many invocations on, the index answers for a scope. It looks at the scope of every row,
- * but reads a row a hundred times faster than a store. To build it, all rows have to be read.
+ * The index serves scopes with at least this many invocations. It has to check the scope of every
+ * row, but reads a row a hundred times faster than a store. The threshold is higher for an unbuilt
+ * index, because building it reads all rows.
  */
 const SCOPE_ROWS_MAX = { ready: 1_000, unbuilt: 20_000 };
 
 type Pages = readonly (readonly Cell[][])[];
 
-/** What a session needs, beside its statement. */
+/** The dependencies of a `QuerySession`. */
 export interface Surroundings {
-  /** What its answer may show. */
+  /** Defines what the response may show. */
   readonly view: View;
   readonly settings: WorkerSettings;
   readonly databases: QueryDatabases;
-  /** Without one, all tables are filled with rows that the event loop reads. */
+  /** Without an index, all tables are filled with rows that the node reads. */
   readonly sqlIndex: SqlIndex | undefined;
   readonly watchdog: Pick<Watchdog, "except">;
   readonly send: (message: FromWorker) => void;
 }
 
-/** What the event loop tells a query that runs. */
+/** Messages from the node to a running query. */
 export type ToSession = Exclude<
   Extract<ToWorker, { readonly queryId: number }>,
   { readonly kind: "query" | "question" | "cancel" }
@@ -63,7 +65,11 @@ export type ToSession = Exclude<
 
 type ScanMessage = Exclude<ToSession, { readonly kind: "chunk-taken" }>;
 
-/** One query in the query process: plans, fills tables, runs, encodes. */
+/**
+ * Runs one query in the query process. It plans the statement, fills the tables that it reads (from
+ * the SQL index, from cached journals, or with pages from the node), runs it in the engine, and
+ * streams the encoded response to the node.
+ */
 export class QuerySession {
   readonly #queryId: number;
   readonly #settings: WorkerSettings;
@@ -93,7 +99,7 @@ export class QuerySession {
     this.#send = send;
   }
 
-  /** Takes a message of the event loop. */
+  /** Handles a message from the node. */
   accept(message: ToSession): void {
     if (message.kind === "chunk-taken") this.#wakeChunk();
     else {
@@ -102,12 +108,12 @@ export class QuerySession {
     }
   }
 
-  /** True while it may hold memory of the engine. */
+  /** True while the session may hold memory of the engine. */
   get hasDatabase(): boolean {
     return this.#database !== undefined;
   }
 
-  /** Stops as soon as possible; resolves when it has given back its memory. */
+  /** Stops the query as soon as possible, and resolves when its memory is freed. */
   cancel(reason: QueryError): Promise<void> {
     this.#cancelled.abort(reason);
     this.#wakeScan();
@@ -125,7 +131,7 @@ export class QuerySession {
         typeof statement === "string"
           ? await readStatement(statement, this.#view, signal)
           : statement;
-      // The watchdog would find it, at the price of a restart.
+      // The watchdog would catch this too, but at the cost of a restart.
       if (read.reading.valueBytes > memoryBytesMax) throw tooLarge(memoryBytesMax);
       await this.#answerSoundly(read, format);
       isDone = true;
@@ -142,7 +148,9 @@ export class QuerySession {
     }
   }
 
-  /** Answers once more if the index was damaged, which is built again then. */
+  /**
+   * Runs the statement, and retries it once if the index was corrupt. The index is then rebuilt.
+   */
   async #answerSoundly(statement: PreparedStatement, format: QueryFormat): Promise<void> {
     try {
       await this.#answer(statement, format);
@@ -177,7 +185,10 @@ export class QuerySession {
     else if (!(await this.#showKept(database, scan))) await this.#fill(database, scan);
   }
 
-  /** Reads the invocations of small scopes from the stores. False if the index has to answer. */
+  /**
+   * Reads the invocations of small scopes from the stores. Returns false if the index has to serve
+   * them.
+   */
   async #fillFromScopes(database: QueryDatabase, scan: TableScan): Promise<boolean> {
     const filters = scopeFiltersOf(scan, this.#view.limits);
     if (filters === undefined || this.#sqlIndex === undefined) return false;
@@ -189,7 +200,7 @@ export class QuerySession {
     return true;
   }
 
-  /** Rows as the stores have them. */
+  /** Yields rows straight from the stores, without the engine. */
   async *#readPoints(read: PointRead): AsyncGenerator<RowChunk> {
     let left = read.rowsMax;
     for await (const cells of this.#cellsOf(read.scan, "once")) {
@@ -200,7 +211,10 @@ export class QuerySession {
     }
   }
 
-  /** Journals are no reason to build an index. With encryption, tables cannot spill to disk. */
+  /**
+   * True if the scan should use cached journals. The cache needs the index, but does not justify
+   * building it. Encryption rules the cache out, because tables then cannot spill to disk.
+   */
   #keeps(scan: TableScan): boolean {
     const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
     return isForAll && this.#sqlIndex?.progress.state === "ready" && isWorthKeeping(scan);
@@ -211,12 +225,16 @@ export class QuerySession {
     return database.keepJournals(scan, (name, part) => this.#readInto(database, name, part));
   }
 
-  /** True once the index has all that was applied before. */
+  /**
+   * Waits until the index has every change that was applied before the call. Returns false if there
+   * is no usable index.
+   */
   async #refreshSqlIndex(): Promise<boolean> {
     const isCancelled = new Promise<void>((resolve) => {
       this.#wakeScan = resolve;
     });
-    // One that has failed begins anew. Without one, the stores answer, if there are few rows.
+    // A failed refresh is retried once. Without an index, the stores serve the query if it reads
+    // few rows.
     const refresh = () => this.#sqlIndex?.refresh();
     const isFresh = refresh()
       ?.catch(refresh)
@@ -226,7 +244,10 @@ export class QuerySession {
     return canAnswer === true;
   }
 
-  /** Tells the node, which keeps the deadline, as long as the index grows. */
+  /**
+   * Waits for the index, and reports its progress to the node, which extends the deadline while the
+   * index grows.
+   */
   async #awaitIndex<T>(waiting: Promise<T>): Promise<T> {
     const queryId = this.#queryId;
     let reportedRows = 0;
@@ -245,7 +266,7 @@ export class QuerySession {
     }
   }
 
-  /** Lets a table be a view of the index. */
+  /** Serves the scan's table as a view of the index. */
   async #showSqlIndex(database: QueryDatabase, scan: TableScan): Promise<void> {
     const { serverVersion: version } = this.#settings;
     const { derived } = tableNamed(scan.table);
@@ -278,9 +299,8 @@ export class QuerySession {
   }
 
   /**
-   * Values that the event loop reads, page by page and by column.
-   *
-   * @param use "once" if the caller is done with a page when it asks for the next one
+   * Requests a scan from the node, and yields its values page by page, by column.
+   * @param use "once" if the caller is done with a page when it requests the next one
    */
   async *#cellsOf(scan: TableScan, use: "once" | "kept"): AsyncGenerator<readonly Cell[][]> {
     const queryId = this.#queryId;
@@ -345,7 +365,10 @@ export class QuerySession {
   }
 }
 
-/** Rows that are named by their ids, or found by their keys, are read from the stores. */
+/**
+ * True if the SQL index serves the scan. Rows that are selected by id or key are read from the
+ * stores instead.
+ */
 function isIndexed(scan: TableScan): boolean {
   const { indexed, isReadByKey } = sourceOf(scan);
   const isNamed = scan.filters.every(
@@ -355,8 +378,8 @@ function isIndexed(scan: TableScan): boolean {
 }
 
 /**
- * Filters that read whole scopes, so that each row that is read is counted; undefined if neither
- * the statement nor the token keeps to a list of scopes.
+ * Returns filters that read whole scopes, so that every row that is read is counted. Returns
+ * undefined if neither the statement nor the token is restricted to a list of scopes.
  */
 function scopeFiltersOf(scan: TableScan, limits: View["limits"]) {
   const { filters } = scan;
@@ -379,7 +402,10 @@ async function* chunksOf(database: QueryDatabase, result: DuckDBResult): AsyncGe
   }
 }
 
-/** The first rows are fetched before the answer starts, so that most failures have a status. */
+/**
+ * Fetches the first rows before the response starts, so that most failures can still set the HTTP
+ * status.
+ */
 async function begun(rows: AsyncGenerator<RowChunk>): Promise<AsyncGenerator<RowChunk>> {
   const first = await rows.next();
   async function* all(): AsyncGenerator<RowChunk> {

@@ -1,7 +1,7 @@
 /**
- * The query process: owns the SQL engine, so that no statement can hold up the node or take its
- * memory. Asks the node for the rows that a statement needs, page by page, and sends the encoded
- * answer back in chunks.
+ * The entry point of the query process. This process owns the SQL engine, so that no statement can
+ * block the node or take its memory. It requests the rows that a statement needs from the node,
+ * page by page, and sends the encoded response back in chunks.
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { Socket } from "node:net";
@@ -22,7 +22,7 @@ import { QueryDatabases } from "./query-database.ts";
 import { QuerySession } from "./query-session.ts";
 import type { FromWorker, ToWorker, WorkerSettings } from "./worker-protocol.ts";
 
-/** The node has opened it, behind standard input, output and error. */
+/** The node passes the socket as the descriptor after standard input, output and error. */
 const SOCKET_DESCRIPTOR = 3;
 // The node starts this process with exactly these settings.
 const settings = JSON.parse(process.argv[2] ?? "") as WorkerSettings;
@@ -53,7 +53,8 @@ const sqlIndex =
         isQuerying: () => watchdog.isWatching,
         keepsPayloads: notSearched === undefined,
         send,
-        // The next process goes on with the file, which an index that has failed would delete.
+        // Kill the process: the next one resumes from the index file, which a failed index would
+        // delete.
         onMemoryFull: () => runningSessions().length > 0 && watchdog.endForMemory(),
       });
 const lists =
@@ -78,12 +79,13 @@ process.on("uncaughtException", (error) => {
   attempt(() => writeFileSync(process.stderr.fd, `${error.stack}\n`));
   die();
 });
-// Terminals and supervisors send these to all processes. This one ends with the node.
+// Terminals and service managers send these signals to all processes. This process ignores them,
+// and ends with the node.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1"])
   process.on(signal, () => undefined);
-// If the machine runs out of memory, Linux takes this process and not the node.
+// If the machine runs out of memory, Linux kills this process and not the node.
 operatingSystem.volunteerForKill();
-// A full heap ends it with a core dump, which must not put keys and contents on the disk.
+// A full heap ends the process with a core dump, which must not put keys and contents on the disk.
 if (isSecret) operatingSystem.hideMemoryFromDumps();
 // The first query fails with the same error, and reports it.
 void openEngine()
@@ -94,7 +96,8 @@ void openEngine()
   });
 
 function send(message: FromWorker): void {
-  // Before the answer ends, since the node may kill this process right after that.
+  // Save the compile cache before the response ends, since the node may kill this process right
+  // after that.
   if (message.kind === "end" && !hasAnswered) {
     hasAnswered = true;
     withUsualFlags(() => import.meta.keepCompiled?.("query"));
@@ -106,12 +109,12 @@ function attempt(step: () => void): void {
   try {
     step();
   } catch {
-    // Queries are answered without it.
+    // Queries work even if this step fails.
   }
 }
 
 function openEngine(): Promise<QueryEngine> {
-  // Where nothing can be written, statements are answered without the SQL index.
+  // If the folder is not writable, statements run without the SQL index.
   engine ??= openIn(folder).catch(() => openIn(undefined));
   return engine;
 }
@@ -125,7 +128,7 @@ async function openIn(place: string | undefined): Promise<QueryEngine> {
   });
 }
 
-/** Those that hold memory of the engine. */
+/** Returns the sessions that hold memory of the engine. */
 function runningSessions(): readonly QuerySession[] {
   return [...sessions.values()].filter(({ hasDatabase }) => hasDatabase);
 }
@@ -139,7 +142,7 @@ async function answer({ queryId, question, ...facts }: ToWorker & { kind: "quest
     const bytes = await ask().catch(async (error: unknown) => {
       const others = isMemoryFull(error) ? runningSessions() : [];
       if (others.length === 0) throw error;
-      // Lists go first when statements have taken all memory.
+      // Lists have priority: cancel the statements that have taken all memory, and retry.
       await Promise.all(others.map((session) => session.cancel(tooLarge(memoryBytesMax))));
       return ask();
     });

@@ -6,17 +6,17 @@ import type { View } from "#security/permissions/view";
 import { QueryError, type QueryFailure } from "../query-error.ts";
 import { type PreparedStatement, prepareStatement } from "./statement.ts";
 
-/** A statement that takes longer to translate gets a thread of its own. */
+/** A statement that takes longer than this to translate moves to a separate thread. */
 const TURN_MS = 100;
 const HEAP_MIB_MAX = 256;
-/** The bundle has it beside the file of the process. */
+/** In the bundle, the thread's file is next to the file of the query process. */
 const THREAD = `./statement-thread${import.meta.url.endsWith(".ts") ? ".ts" : ".mjs"}`;
 const CALL = new Script("read()");
 const context = createContext();
 
 /**
- * As `prepareStatement`, without keeping other requests waiting: each level of a nested statement
- * may double the work of its translation.
+ * Calls `prepareStatement` without blocking other requests for long. Each level of a nested
+ * statement may double the work of translating it.
  */
 export async function readStatement(
   text: string,
@@ -25,7 +25,8 @@ export async function readStatement(
 ): Promise<PreparedStatement> {
   const given = [text, Date.now(), view] as const;
   const startMs = cpuMs();
-  // On a busy machine the turn may pass without the processor. A thread would only add work then.
+  // On a busy machine the timeout may pass while the process gets no CPU. Retry here in that case,
+  // since a thread would only add work.
   for (let timeout = TURN_MS; cpuMs() - startMs < TURN_MS / 2; timeout *= 2) {
     context["read"] = () => prepareStatement(...given);
     try {

@@ -10,32 +10,32 @@ import { limitSlots } from "../tables/sys-limits.ts";
 import { sysRules } from "../tables/sys-rules.ts";
 import { INFORMATION_TABLES, pausedQueues } from "./information-schema.ts";
 
-/** What to read of one table. */
+/** Describes the rows and columns to read from one table. */
 export interface TableScan {
   readonly table: string;
   /** Names of the columns that are read, in the order of the table; at least one. */
   readonly columns: readonly string[];
-  /** One scan for each; several for `id IN (…)` and `scope IN (…)`. */
+  /** Each filter is scanned separately. `id IN (…)` and `scope IN (…)` produce several. */
   readonly filters: readonly ScanFilter[];
-  /** Rows after which the scan may stop; undefined reads all. */
+  /** The scan may stop after this many rows. If undefined, it reads all rows. */
   readonly rowsMax: number | undefined;
-  /** Numbers of the queues whose rows are wanted; undefined: all. */
+  /** Numbers of the queues whose rows are needed, or undefined for all queues. */
   readonly queueNumbers: readonly bigint[] | undefined;
   /** Set for the table of journals. */
   readonly entries?: WantedEntries;
 }
 
-/** Point reads into which an `IN` list is split; a longer list is filtered by the engine. */
+/** The longest `IN` list that is split into point reads. The engine filters by a longer list. */
 const POINT_READS_MAX = 1_000;
 const WHOLE = { filters: [{}], rowsMax: undefined, queueNumbers: undefined } as const;
 
-/** Finds a table that a statement may read, by the name that the engine has for it. */
+/** Finds a table that a statement may read, by its name in the engine. */
 export function tableNamed(name: string): AnyTable {
   const table = TABLES.get(name) ?? INFORMATION_TABLES.get(name);
   return assertPresent(table, "statements are translated for tables of the catalogue");
 }
 
-/** The table whose rows are read. */
+/** Returns the table that the scan actually reads, which for a derived table is its source. */
 export function sourceOf(scan: TableScan): AnyTable {
   const table = tableNamed(scan.table);
   return table.derived?.source ?? table;
@@ -61,7 +61,8 @@ export function planScans(readings: readonly TableReading[]): readonly TableScan
 }
 
 function planTable(readings: readonly TableReading[]): TableScan {
-  // A table that is named twice is read once, so that what holds for one use must hold for all.
+  // A table that the statement uses twice is read only once, so the conditions of one use cannot
+  // narrow the scan.
   const [first, ...others] = readings;
   const demands = first !== undefined && others.length === 0 ? first : ANY_ROW;
   const { equalities, rowsMax } = demands;
@@ -95,7 +96,7 @@ function entriesOf({ equalities, ranges }: Omit<TableReading, "table" | "columns
   };
 }
 
-/** Numbers of the queues that rows have to be in. */
+/** Returns the numbers of the queues to which the conditions restrict the rows, if any. */
 function queueNumbersOf(
   { queueId }: PushedColumns,
   equalities: readonly Equality[],
@@ -104,7 +105,7 @@ function queueNumbersOf(
   return ids?.map(queueNumberIn).filter((number) => number !== undefined);
 }
 
-/** What to read so that no row is missing that meets all of these. */
+/** Returns scan filters that together cover every row that meets all the equalities. */
 function filtersOf(
   pushed: PushedColumns,
   equalities: readonly Equality[],
@@ -133,7 +134,7 @@ function filtersOf(
   }
   return [...new Set(ids)].flatMap((id) => {
     const parsed = parseInvocationId(id);
-    // Nothing has such an id.
+    // An id that does not parse matches no row.
     return parsed.ok ? [{ ...filter, invocationId: parsed.value }] : [];
   });
 }

@@ -1,4 +1,4 @@
-/** Translates one statement that takes long; see `read-statement.ts`. */
+/** A worker thread that translates one slow statement for `read-statement.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
 import { toQueryFailure } from "../query-error.ts";
 import { prepareStatement } from "./statement.ts";

@@ -9,11 +9,14 @@ import { invalidStatement, QueryError, sqlError } from "../query-error.ts";
 import { findKnownTable } from "./known-tables.ts";
 import { planScans, type TableScan } from "./scan-plan.ts";
 
-/** A statement that was read, once for all who need to know of it; plain data. */
+/**
+ * A statement that has been parsed, translated and planned. It is plain data, so it can be sent to
+ * another thread or process.
+ */
 export interface PreparedStatement extends TranslatedStatement {
-  /** Asks how the engine would run it. */
+  /** True for an `EXPLAIN` statement. */
   readonly isExplained: boolean;
-  /** What has to be read before it can run. */
+  /** The scans that must run before the statement can. */
   readonly scans: readonly TableScan[];
 }
 
@@ -26,7 +29,7 @@ const EXPLAIN = /^explain\s+(?:analyze\s+)?(?:verbose\s+)?/i;
 const SELECT = /^(select|with|values|\()/i;
 const UTF8 = parseArrowType("Utf8");
 
-/** First words of statements that change something, and the name under which they are refused. */
+/** First words of statements that change something, each with the message that refuses it. */
 const REFUSED: readonly (readonly [pattern: RegExp, why: string])[] = [
   [/^set\b/i, "Statement not supported: SetVariable"],
   [/^reset\b/i, "Statement not supported: ResetVariable"],
@@ -40,11 +43,10 @@ const REFUSED: readonly (readonly [pattern: RegExp, why: string])[] = [
 ];
 
 /**
- * Reads a statement and translates it. Only those that read come out.
- *
- * @param nowMs the moment that `now()` stands for
- * @param view what the answer may show
- * @throws QueryError for everything else
+ * Parses, translates and plans a read-only statement.
+ * @param nowMs the value of `now()`
+ * @param view defines what the response may show
+ * @throws QueryError if the statement is invalid or not read-only
  */
 export function prepareStatement(
   text: string,
@@ -65,7 +67,7 @@ export function prepareStatement(
   const explained = sql.replace(EXPLAIN, "");
   if (explained !== sql) {
     refuseChanges(explained);
-    // Plans tell of the values of all rows.
+    // A plan reveals values of all rows, including those outside the token's limits.
     if (view.limits !== undefined) {
       throw new QueryError("ROLE_INSUFFICIENT", "EXPLAIN needs a token without limits");
     }
@@ -93,7 +95,7 @@ function refuseChanges(sql: string): void {
   throw sqlError("QUERY_INVALID", `SQL error: ParserError(${JSON.stringify(detail)})`);
 }
 
-/** Names and types of columns as rows. */
+/** Returns a statement that lists the names and types of the columns as rows. */
 function valuesOf(columns: readonly ResultColumn[]): string {
   const quoted = (value: string): string => `'${value.replaceAll("'", "''")}'`;
   const rows = columns.map(({ name, type }) => `(${quoted(name)}, ${quoted(type.name)}, 'YES')`);
@@ -125,7 +127,7 @@ function columnsOf(name: string): string {
   );
 }
 
-/** Removes comments in front of the statement, so that its first word can be looked at. */
+/** Removes comments in front of the statement, so that its first word can be matched. */
 function stripComments(text: string): string {
   return text.replace(/^(?:\s+|--[^\n]*(?:\n|$)|\/\*[\s\S]*?\*\/)+/, "");
 }

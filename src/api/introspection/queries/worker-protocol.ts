@@ -14,7 +14,7 @@ import type { PreparedStatement } from "./statement.ts";
 
 export type { ToSqlIndex };
 
-/** Form of the answer. */
+/** The encoding of a query's response. */
 export type QueryFormat = "json" | "arrow";
 
 export const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
@@ -22,44 +22,52 @@ export const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
   arrow: "application/vnd.apache.arrow.stream",
 };
 
-/** Invocations that wait in vain, as far as they are found. */
+/** The invocations found so far that wait for something that will never happen. */
 export interface FoundLost {
-  /** 24 bytes each. */
+  /** Concatenated invocation ids of 24 bytes each. */
   readonly ids: Uint8Array;
   /** Share of the search that is done. */
   readonly part: number;
 }
 
-/** What the event loop tells the query process. */
+/** Messages from the node to the query process. */
 export type ToWorker =
   | ToSqlIndex
-  /** The process before this one had an index. */
+  /**
+   * Tells a replacement process to build or resume the index, because the previous process had one.
+   */
   | { readonly kind: "build-index" }
   | {
       readonly kind: "question";
       readonly queryId: number;
       readonly question: Question;
-      /** Who asks. */
+      /** Identifies the client that sent the query. */
       readonly client: string;
-      /** Of the token that asks. */
+      /** The limits of the client's token. */
       readonly limits?: TokenRestrictions | undefined;
-      /** By `machineMs`: the process may only be starting. */
+      /**
+       * The time of the request by `machineMs`. The process may receive it much later if it is
+       * still starting.
+       */
       readonly askedAtMs: number;
-      /** Set if the question is about them. */
+      /** Set if the query is about lost invocations. */
       readonly lost?: FoundLost | undefined;
     }
   | {
       readonly kind: "query";
       readonly queryId: number;
-      /** As it was sent, or read already. */
+      /** The statement as text, or already prepared. */
       readonly statement: string | PreparedStatement;
-      /** What the answer may show. */
+      /** Defines what the response may show. */
       readonly view: View;
       readonly format: QueryFormat;
     }
   /** A page of a scan, by column. */
   | { readonly kind: "page"; readonly queryId: number; readonly columns: readonly Cell[][] }
-  /** A page of the journal, which is decoded on arrival; the first has what that takes. */
+  /**
+   * A page of journals, which is decoded on arrival. The first page carries the `callTargets` that
+   * decoding needs.
+   */
   | {
       readonly kind: "journal-page";
       readonly queryId: number;
@@ -68,25 +76,30 @@ export type ToWorker =
     }
   | { readonly kind: "scan-end"; readonly queryId: number }
   | { readonly kind: "scan-failed"; readonly queryId: number; readonly failure: QueryFailure }
-  /** A chunk of the answer was consumed; the next one may be sent. */
+  /** A chunk of the response was consumed, so the next one may be sent. */
   | { readonly kind: "chunk-taken"; readonly queryId: number }
-  /** The client does not wait for the answer any more. */
+  /** The client no longer waits for the response. */
   | { readonly kind: "cancel"; readonly queryId: number };
 
-/** What the query process tells the event loop. */
+/** Messages from the query process to the node. */
 export type FromWorker =
   | FromSqlIndex
   | FromRequest
-  /** It has loaded, and reads messages. */
+  /** The process has loaded, and reads messages. */
   | { readonly kind: "ready" }
-  /** The answer to `build-index`, also if that has failed. */
+  /** The response to `build-index`, sent even if the build failed. */
   | { readonly kind: "index-ready" };
 
-/** What the query process tells of one statement or question; `end` or `failed` is the last. */
+/**
+ * Messages from the query process about one statement or list query. The last is `end` or `failed`.
+ */
 export type FromRequest =
-  /** The answer to a question, in JSON. */
+  /** The JSON response to a list query. */
   | { readonly kind: "answer"; readonly queryId: number; readonly bytes: Uint8Array }
-  /** A statement waits for the index, which has grown; undefined: it is there. */
+  /**
+   * Reports progress while a statement waits for the index. `indexed` is undefined when the wait is
+   * over.
+   */
   | { readonly kind: "indexing"; readonly queryId: number; readonly indexed: Indexed | undefined }
   | { readonly kind: "scan"; readonly queryId: number; readonly scan: TableScan }
   /** The page is being stored; the next one may be sent. */
@@ -96,22 +109,31 @@ export type FromRequest =
   | { readonly kind: "end"; readonly queryId: number }
   | { readonly kind: "failed"; readonly queryId: number; readonly failure: QueryFailure };
 
-/** Facts that the query process is started with. */
+/** The settings with which the node starts the query process. */
 export interface WorkerSettings extends MemoryBudget {
   readonly serverVersion: string;
-  /** Folder for what does not fit into memory, and for the index; undefined: there is neither. */
+  /**
+   * The folder for the index and for data that spills from memory. If undefined, there is no index
+   * and no spilling.
+   */
   readonly folder: string | undefined;
-  /** Contents of users are encrypted on the disk: what does not fit into memory is refused. */
+  /**
+   * True if users' contents are encrypted on disk. A query that does not fit into memory is then
+   * refused.
+   */
   readonly isSecret: boolean;
-  /** False if an operator wants no inputs and results in the index. */
+  /** False if the operator has disabled the indexing of inputs and results. */
   readonly searchesPayloads: boolean;
   /** Whether an index in the folder may be used. */
   readonly mayResume: boolean;
-  /** Lists wait longer for the index, since clients have had it. */
+  /**
+   * True if this process replaces another. Lists then wait longer for the index, since clients have
+   * had results from it.
+   */
   readonly isReplacement: boolean;
 }
 
-/** A time that all processes of a machine agree on. */
+/** Returns a monotonic time that all processes of a machine share. */
 export function machineMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }

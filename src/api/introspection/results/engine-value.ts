@@ -1,7 +1,7 @@
 import type { DuckDBValue } from "@duckdb/node-api";
 import type { Cell, ColumnType } from "../table.ts";
 
-/** A value as the engine has it, made without loading the engine. */
+/** Converts a cell to the engine's representation, without loading the engine. */
 export function toEngineValue(cell: Cell, type: ColumnType): DuckDBValue | null {
   if (cell === undefined || cell === null) return null;
   // The classes of the engine have these fields, and the engine reads no others.

@@ -2,18 +2,18 @@ import { writeUtf8 } from "#base/utf8";
 
 const encoder = new TextEncoder();
 
-/** Longer texts are left to the runtime, whose calls cost more and whose loops cost less. */
+/** Longer strings use the built-in encoder, which costs more per call but less per character. */
 const SHORT_LENGTH_MAX = 200;
-/** Bytes of a value for which room is made at a time. */
+/** Buffer space is reserved for this many bytes of a value at a time. */
 const STEP_BYTES = 64 * 1024;
 const SPARE_BYTES_MAX = 1024 * 1024;
 const [QUOTE, BACKSLASH, COMMA, ZERO] = [0x22, 0x5c, 0x2c, 0x30];
-/** How control characters are written in a string. */
+/** The JSON escape of each control character. */
 const ESCAPES = Array.from({ length: 0x20 }, (_none, code) =>
   JSON.stringify(String.fromCharCode(code)).slice(1, -1),
 );
 const ESCAPE_BYTES_MAX = 6;
-/** For each byte, the characters that stand for it, as one little-endian number. */
+/** Lookup tables with the output characters for each byte, packed into one little-endian number. */
 const HEX = wordsOf((byte) => byte.toString(16).padStart(2, "0"));
 const IN_STRING = wordsOf((byte) => String.fromCharCode(byte).replace(/["\\]/, "\\$&"));
 const LISTED = wordsOf((byte) => `${byte},`);
@@ -24,7 +24,10 @@ function wordsOf(print: (byte: number) => string): Uint32Array {
   );
 }
 
-/** A text that is written often: four bytes at a time cost less than a call that copies them. */
+/**
+ * A frequently written text, stored as 32-bit words. Writing those is cheaper than a call that
+ * copies bytes.
+ */
 export interface Literal {
   readonly words: readonly number[];
   readonly length: number;
@@ -36,13 +39,13 @@ export function literalOf(text: string): Literal {
   return { words, length: bytes.length - 3 };
 }
 
-/** Writes JSON as UTF-8, the same as `JSON.stringify` would, without strings on the way. */
+/** Writes the same JSON as `JSON.stringify`, directly as UTF-8 and without intermediate strings. */
 export class JsonWriter {
-  /** Room that the next buffer has beyond what is needed. */
+  /** Extra capacity that the next buffer gets beyond what is needed. */
   #spareBytes: number;
   #bytes = new Uint8Array(0);
   #view = new DataView(this.#bytes.buffer);
-  /** What is before belongs to earlier results. */
+  /** The start of the current result. Bytes before it belong to earlier results. */
   #start = 0;
   #end = 0;
 
@@ -54,14 +57,16 @@ export class JsonWriter {
     return this.#end - this.#start;
   }
 
-  /** What was written since the last result. It shares its memory with others. */
+  /**
+   * Returns the bytes written since the last call. The result shares its buffer with other results.
+   */
   take(): Uint8Array {
     const result = this.#bytes.subarray(this.#start, this.#end);
     this.#start = this.#end;
     return result;
   }
 
-  /** Uses the memory of earlier results again; nothing may read those any more. */
+  /** Reuses the memory of earlier results, which must no longer be read. */
   rewind(): void {
     this.#start = 0;
     this.#end = 0;
@@ -92,7 +97,7 @@ export class JsonWriter {
     return this;
   }
 
-  /** Writes once more what was written between two lengths. */
+  /** Writes a copy of the bytes between two offsets of the current result. */
   repeat(from: number, to: number): this {
     this.#reserve(to - from + 3);
     const view = this.#view;
@@ -173,7 +178,7 @@ export class JsonWriter {
     return this.close("}");
   }
 
-  /** Writes a control character at a place; returns where it ends. */
+  /** Writes the escape of a control character at an offset, and returns the offset after it. */
   #escape(code: number, at: number): number {
     return writeUtf8(ESCAPES[code] as string, this.#bytes, at);
   }
@@ -191,13 +196,16 @@ export class JsonWriter {
     return this.close("]");
   }
 
-  /** Ends a list or an object, in the place of its last comma. */
+  /** Ends an array or object, overwriting its trailing comma. */
   close(bracket: string): this {
     if (this.#bytes[this.#end - 1] === COMMA) this.#end--;
     return this.ascii(bracket);
   }
 
-  /** False, with nothing written, if a character is not ASCII or needs an escape. */
+  /**
+   * Writes a string that needs no encoding. Returns false, with nothing written, if a character is
+   * not ASCII or needs an escape.
+   */
   #plainString(text: string): boolean {
     const bytes = this.#reserve(text.length + 2);
     let end = this.#end;
@@ -221,7 +229,7 @@ export class JsonWriter {
     return this.#bytes;
   }
 
-  /** Moves what is being written into other memory. */
+  /** Moves the current result into a new buffer. */
   #renew(size: number): void {
     const { length } = this;
     // Not zeroed, and not from the pool: a result may move to another thread with its memory.

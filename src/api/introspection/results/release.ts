@@ -1,6 +1,7 @@
 /**
- * Frees the whole buffer behind a view, which nothing may read afterwards. Left to V8, every few
- * megabytes of an answer start a full garbage collection, which costs more than making them.
+ * Frees the whole buffer behind a view, which must not be read afterwards. If this were left to V8,
+ * every few megabytes of a response would trigger a full garbage collection, which costs more than
+ * producing them.
  */
 export function release({ buffer }: ArrayBufferView): void {
   (buffer as ArrayBuffer).transfer(0);

@@ -1,4 +1,4 @@
-/** Answers as an Arrow IPC stream, with the types of the original. */
+/** Encodes query results as an Arrow IPC stream, with the same types as Restate. */
 import type {
   DuckDBDateValue,
   DuckDBDecimalValue,
@@ -42,16 +42,19 @@ import { release } from "./release.ts";
 import { microsOfInterval } from "./result-json.ts";
 import { bytesIn, isBinary, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
-/** Texts up to this length stand in their view. */
+/** Strings up to this length are stored inline in their Arrow view. */
 const VIEW_LENGTH_MAX = 12;
 const RELEASED_BYTES_MIN = 8 * 1024;
 const VIEW_SIZE = 16;
-/** Of one unit of a string. */
+/** The most UTF-8 bytes that one UTF-16 code unit needs. */
 const UTF8_BYTES_MAX = 3;
-/** What every stream ends with. */
+/** The size of the end-of-stream marker. */
 const END_SIZE = 8;
 
-/** The schema, batches of rows, the end. The caller may keep the memory of each piece. */
+/**
+ * Yields the schema, batches of rows, and the end marker. The caller may keep the memory of each
+ * piece.
+ */
 export async function* encodeArrow(
   chunks: AsyncIterable<RowChunk>,
   columns: readonly ResultColumn[],
@@ -63,7 +66,8 @@ export async function* encodeArrow(
   for await (const chunk of chunks) {
     const children = columns.map(({ type }, index) => encode(chunk[index] ?? [], type));
     const rows = make({ type: new Struct(schema.fields), length: chunk[0]?.length, children });
-    // The writer would collect all batches: each gets a stream, without its head and its end.
+    // One writer would buffer all batches, so each batch is written as a separate stream whose head
+    // and end are cut off.
     const batch = streamOf(schema, [rows]).subarray(headSize, -END_SIZE);
     for (const { values } of children) if (values?.byteLength > RELEASED_BYTES_MIN) release(values);
     yield batch;
@@ -85,7 +89,7 @@ const UNITS = {
   ns: { unit: TimeUnit.NANOSECOND, ofMicros: (micros: bigint) => micros * 1_000n },
 } as const;
 
-/** Types with one form of values, by name. */
+/** Arrow types without parameters, by name. */
 const NAMED: Readonly<Record<string, () => DataType>> = {
   Null: () => new Null(),
   Boolean: () => new Bool(),
@@ -124,7 +128,7 @@ function itemOf({ item }: ArrowType): ArrowType {
   return item ?? { name: "Null", kind: "null", engine: "INTEGER" };
 }
 
-/** The library knows by the type which buffers there have to be. */
+/** A loosely typed `makeData`. The library derives the required buffers from `type`. */
 const make = makeData as (buffers: {
   readonly type: DataType;
   readonly [name: string]: unknown;
@@ -175,14 +179,14 @@ function bitsOf<Value>(values: readonly Value[], isSet: (value: Value) => boolea
   return bits;
 }
 
-/** Where the first value begins, and each of them ends. */
+/** Returns 0, followed by the end offset of each value. */
 function endsOf(values: readonly { readonly length: number }[]): readonly number[] {
   const ends = [0];
   for (const { length } of values) ends.push((ends.at(-1) ?? 0) + length);
   return ends;
 }
 
-/** Texts or bytes one after the other; with where the first begins, and each of them ends. */
+/** Concatenates texts or bytes. `ends` has 0, followed by the end offset of each value. */
 function joined(values: readonly ResultValue[]): { ends: Int32Array; data: Uint8Array } {
   const ends = new Int32Array(values.length + 1);
   let room = 0;
@@ -207,14 +211,14 @@ function joined(values: readonly ResultValue[]): { ends: Int32Array; data: Uint8
   return { ends, data: data.subarray(0, ends[values.length]) };
 }
 
-/** Numbers that are not negative, with 64 bits each. */
+/** Widens non-negative numbers to 64 bits. */
 function widened(numbers: Int32Array): BigInt64Array {
   const halves = new Int32Array(2 * numbers.length);
   for (let index = 0; index < numbers.length; index++) halves[2 * index] = numbers[index] as number;
   return new BigInt64Array(halves.buffer);
 }
 
-/** Whole numbers with 64 bits each; null is 0. */
+/** Encodes integers with 64 bits each. Null becomes 0. */
 function longsOf(
   values: readonly ResultValue[],
   read: (value: never) => number | bigint,
@@ -231,7 +235,10 @@ function longsOf(
   return new BigInt64Array(view.buffer);
 }
 
-/** Short texts as they are; of long ones their beginning, and where the whole text is. */
+/**
+ * Builds Arrow string views. A short string is inline, and a long one has its prefix and its offset
+ * in a data buffer.
+ */
 function viewsOf(values: readonly Uint8Array[]): object {
   const views = new Uint8Array(VIEW_SIZE * values.length);
   const view = new DataView(views.buffer);
@@ -252,7 +259,7 @@ function viewsOf(values: readonly Uint8Array[]): object {
   return { views, variadicBuffers: long.length === 0 ? [] : [Buffer.concat(long)] };
 }
 
-/** Values of which each takes the same number of bits. */
+/** Encodes the values of a fixed-width type. */
 function numbersOf(values: readonly ResultValue[], type: ArrowType): ArrayBufferView {
   const { ofMicros } = UNITS[type.unit ?? "ms"];
   const pairs = (read: (value: never) => readonly [bigint, bigint]): BigInt64Array =>
@@ -270,7 +277,8 @@ function numbersOf(values: readonly ResultValue[], type: ArrowType): ArrayBuffer
       return Int32Array.from(values, (value) => (value as DuckDBDateValue | null)?.days ?? 0);
     case "time":
     case "timestamp":
-      // Timestamps of tables have milliseconds.
+      // A plain number is a timestamp in milliseconds that was read from a table without the
+      // engine.
       return longsOf(values, (value: DuckDBTimeValue | DuckDBTimestampTZValue | number) =>
         typeof value === "number" ? Math.floor(value) : ofMicros(value.micros),
       );

@@ -17,13 +17,18 @@ const MICROS_PER_HOUR = 60n * MICROS_PER_MINUTE;
 const MICROS_PER_DAY = 24n * MICROS_PER_HOUR;
 const DAYS_PER_MONTH = 30n;
 
-/** Bytes that are collected before they are sent: few at first, then more and more. */
+/**
+ * Bytes that are collected before they are sent. Pieces start small and double up to the maximum.
+ */
 const FIRST_PIECE_BYTES = 64 * 1024;
 const PIECE_BYTES_MAX = 512 * 1024;
-/** Most answers fit. */
+/** Most responses fit into a buffer of this size. */
 const FIRST_BUFFER_BYTES = 4 * 1024;
 
-/** The whole answer, `{"rows":[…]}`, in pieces; nulls are left out. The caller owns each piece. */
+/**
+ * Encodes the whole response, `{"rows":[…]}`, in pieces, and omits nulls. The caller owns each
+ * piece.
+ */
 export async function* encodeJson(
   chunks: AsyncIterable<RowChunk>,
   columns: readonly ResultColumn[],
@@ -63,7 +68,7 @@ class Field {
   readonly #write: ValueWriter;
   values: readonly ResultValue[] = [];
   #last: ResultValue;
-  /** Where the last member is. */
+  /** The writer, and the offsets in it, of the last member that was written. */
   #writer: JsonWriter | undefined;
   #from = 0;
   #to = 0;
@@ -73,14 +78,14 @@ class Field {
     this.#write = writerOf(type);
   }
 
-  /** Takes the values of the next rows; false if all are null. */
+  /** Sets the values of the next rows. Returns false if all are null. */
   begin(values: readonly ResultValue[]): boolean {
     this.values = values;
     return !values.every(isNull);
   }
 
   write(writer: JsonWriter, value: ResultValue): void {
-    // Zero is equal to its negative, which is printed with a sign.
+    // Zero is never copied, because 0 and -0 compare equal but print differently.
     if (value === this.#last && value !== 0 && writer === this.#writer) {
       writer.repeat(this.#from, this.#to);
       return;
@@ -93,7 +98,7 @@ class Field {
   }
 }
 
-/** Writes a value that is not null; the type says what the engine has. */
+/** Writes a non-null value. The column's type determines the value's representation. */
 type ValueWriter = (writer: JsonWriter, value: never) => void;
 
 function writerOf(type: ArrowType): ValueWriter {
@@ -126,7 +131,7 @@ function writerOf(type: ArrowType): ValueWriter {
   }
 }
 
-/** Of values that are printed in ASCII. */
+/** Returns the formatter for a type whose values print as ASCII. */
 function printerOf(type: ArrowType): (value: never) => string {
   switch (type.kind) {
     case "float":
@@ -152,7 +157,10 @@ function printerOf(type: ArrowType): (value: never) => string {
   }
 }
 
-/** Always with a point, so that readers see what it is; from 10^10 on with an exponent. */
+/**
+ * Formats a float, always with a decimal point so that parsers see a float. Magnitudes from 10^10
+ * up, or below 10^-5, get an exponent.
+ */
 function encodeFloat(value: number): string {
   if (!Number.isFinite(value)) return "null";
   if (Object.is(value, -0)) return "-0.0";
@@ -177,7 +185,7 @@ function formatMillis(timeMs: number): string {
   return formatSeconds(seconds, (Math.floor(timeMs) - seconds * 1_000) * 1_000);
 }
 
-/** The minute that was printed last: `Date` takes a microsecond for it. */
+/** Caches the last formatted minute, since `Date` takes a microsecond to format one. */
 const printed = { minute: Number.NaN, text: "" };
 
 function formatSeconds(seconds: number, micros: number): string {

@@ -1,20 +1,22 @@
 import type { DuckDBBlobValue, DuckDBDataChunk, DuckDBValue } from "@duckdb/node-api";
 
 /**
- * A value of the engine. What does not come from there may be cheaper: text as UTF-8, bytes as they
- * are, a timestamp as milliseconds, a number in the place of a bigint, and undefined for null.
+ * A value in a result. Values that do not come from the engine may use cheaper forms: UTF-8 for
+ * text, raw bytes, milliseconds for a timestamp, a number for a bigint, and undefined for null.
  */
 export type ResultValue = DuckDBValue | Uint8Array | undefined;
 
-/** Some rows of an answer, by column: of the engine, or made without it. */
+/** A batch of result rows, by column. */
 export type RowChunk = readonly (readonly ResultValue[])[];
 
-/** Characters and bytes of values after which a chunk ends. */
+/** A chunk ends once its values add up to this many characters and bytes. */
 const CHUNK_SIZE = 1_000_000;
-/** What an item of a list counts for, beside its own size. */
+/** The overhead that is counted for each item of a list. */
 const ITEM_SIZE = 8;
 
-/** The rows of the engine in pieces: it may have two thousand of a megabyte each. */
+/**
+ * Splits a chunk of the engine into smaller ones, since it may hold 2,000 rows of a megabyte each.
+ */
 export function* chunksIn(rows: DuckDBDataChunk): Iterable<RowChunk> {
   const { rowCount, columnCount } = rows;
   const vectors = Array.from({ length: columnCount }, (_none, at) => rows.getColumnVector(at));

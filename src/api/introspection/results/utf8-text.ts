@@ -1,11 +1,12 @@
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Decodes UTF-8; undefined when the bytes are something else, or absent. */
+/** Decodes UTF-8. Returns undefined if the bytes are absent or not valid UTF-8. */
 export function utf8OrAbsent(bytes: Uint8Array | undefined): string | undefined {
   try {
     return bytes && decoder.decode(bytes);
   } catch {
-    // Not text: the column is null, and the bytes are in the one beside it.
+    // The bytes are not text. The text column is null, and the binary column beside it has the
+    // bytes.
     return undefined;
   }
 }

@@ -6,7 +6,10 @@ import { TextBuffer } from "./text-buffer.ts";
 /** Rows that the engine takes at a time. */
 export const CHUNK_ROWS = 2_048;
 
-/** How a column is laid out; tables that are filled for a query have two more forms. */
+/**
+ * The memory layout of a column. Tables that are filled for a query have two more forms than the
+ * index.
+ */
 export interface BufferedColumn extends Pick<SqlIndexColumn, "words"> {
   readonly form: StoredForm | "bytes" | "interval";
 }

@@ -9,10 +9,10 @@ import {
 import { withinSql } from "../limits-sql.ts";
 import type { AnyTable, ColumnType } from "../table.ts";
 
-/** How the index stores the values of a column. */
+/** The form in which the index stores the values of a column. */
 export type StoredForm =
   | "text"
-  /** One of a few words, by number. */
+  /** An enum: one of a few words, stored by number. */
   | "word"
   | "boolean"
   | "uint32"
@@ -20,13 +20,12 @@ export type StoredForm =
   /** A time, or a length of time, in microseconds. */
   | "micros";
 
-/** A column of the index. */
 export interface SqlIndexColumn {
   readonly name: string;
   readonly form: StoredForm;
   /** Type in the engine. */
   readonly sqlType: string;
-  /** In the order of the alphabet, since the engine sorts them by number. */
+  /** The values of an enum column, in alphabetical order, since the engine sorts them by number. */
   readonly words: readonly string[];
   readonly value: InvocationColumn[2];
 }
@@ -50,13 +49,13 @@ const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
   boolean: "BOOLEAN",
   bytes: "VARCHAR",
   timestamp: "TIMESTAMPTZ",
-  // Lengths of time take 16 bytes in the engine, and are not compressed.
+  // The engine's INTERVAL type would take 16 bytes, and is not compressed.
   duration: "BIGINT",
   "uint32-list": "VARCHAR",
   "text-list": "VARCHAR",
 };
 
-/** What the index stores of each invocation: all columns that any table has of it. */
+/** The columns that the index stores for each invocation: those of all tables of invocations. */
 export const SQL_INDEX_COLUMNS: readonly SqlIndexColumn[] = Object.entries(INVOCATION_COLUMNS)
   .filter(([, [, , value, , sql]]) => value !== nothing && value !== serverVersion && !sql)
   .map(([name, [type, , value, words = []]]) => {
@@ -66,34 +65,32 @@ export const SQL_INDEX_COLUMNS: readonly SqlIndexColumn[] = Object.entries(INVOC
     return { name, form, sqlType, words: sorted, value };
   });
 
-/** The largest number that the engine takes. */
+/** The largest `LIMIT` that the engine accepts. */
 const ALL_ROWS = 2n ** 63n - 1n;
 
 /**
- * The rows of the index within some limits. The LIMIT keeps conditions of a statement behind those
- * of the limits: its errors would tell of values that are outside.
+ * Returns SQL for the rows of the index that are within a token's limits. The LIMIT makes the
+ * engine apply those limits before a statement's conditions, whose errors could otherwise reveal
+ * values of other rows.
  */
 export function sqlIndexWithin(limits: TokenRestrictions | undefined, from: string): string {
   const within = withinSql(limits);
   return within === undefined ? from : `(SELECT * FROM ${from} WHERE ${within} LIMIT ${ALL_ROWS})`;
 }
 
-/** What a table shows of the index. */
+/** Selects the rows of the index that a table shows. */
 export interface SqlIndexSelection {
-  /** The index. */
+  /** The name of the index table. */
   readonly from: string;
-  /** Of the server. */
+  /** The version of the server. */
   readonly version: string;
-  /** Only the rows of these queues. */
+  /** Restricts the rows to these queues. */
   readonly queueNumbers: readonly bigint[] | undefined;
-  /** Only the rows within them. */
+  /** Restricts the rows to those that a token may see. */
   readonly limits?: TokenRestrictions | undefined;
 }
 
-/**
- * The rows of a table, as a statement on the index.
- *
- */
+/** Returns a statement that selects the rows of a table from the index. */
 export function selectFromSqlIndex(
   { columns, indexed }: AnyTable,
   { from, version, queueNumbers, limits }: SqlIndexSelection,

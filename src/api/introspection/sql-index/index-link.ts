@@ -12,26 +12,35 @@ import {
   type ToSqlIndex,
 } from "./index-protocol.ts";
 
-/** What connects the index with the partitions. */
+/** The dependencies that connect the index with the partitions. */
 export interface SqlIndexLinkOptions {
   readonly feed: InvocationFeed;
   readonly logger: Logger;
-  /** What the keys of encrypted contents follow from. */
+  /** Returns the secrets from which the keys of encrypted contents are derived. */
   readonly keys?: (() => KeySecrets | undefined) | undefined;
-  /** How much of the time the event loop is at work. */
+  /** Returns the fraction of time that the event loop is busy. */
   readonly busyShare?: (() => number) | undefined;
   post(message: ToSqlIndex): void;
 }
 
-/** Changes that wait in the query process; beyond, the index is given up, and built again. */
+/**
+ * The most bytes of changes that may wait in the query process. Beyond that, the index is dropped
+ * and rebuilt.
+ */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** Beside a busier node, building rests after each stretch of work, three times as long. */
+/**
+ * When the node is busier than this, the index build pauses after each stretch of work, for three
+ * times as long.
+ */
 const BUSY_SHARE = 0.7;
 const REST_MS = 3 * STRETCH_MS;
 /** An index ends after that long without queries. */
 const UNUSED_MS = 7 * 24 * 3_600_000;
 
-/** The event loop's end of the index: passes changes on, as long as clients send queries. */
+/**
+ * The node's side of the SQL index. It forwards changes of invocations to the query process for as
+ * long as clients send queries, and serves the requests of the index.
+ */
 export class SqlIndexLink {
   readonly #options: SqlIndexLinkOptions;
   #waitingBytes = 0;
@@ -48,7 +57,7 @@ export class SqlIndexLink {
     return this.#isListening;
   }
 
-  /** Counts as a question. */
+  /** Resets the timer that ends an unused index, as a query does. */
   keep(): void {
     this.#unusedTimer?.refresh();
   }
@@ -57,7 +66,7 @@ export class SqlIndexLink {
     if (message.kind === "index-request") void this.#answer(message.requestId, message.request);
     else if (message.kind === "index-merged") this.#waitingBytes -= message.byteCount;
     else if (message.kind === "index-saved") {
-      // What cannot be written ends the process elsewhere.
+      // A failed write stops the process elsewhere, so the error is ignored here.
       this.#options.feed.noteSaved(message.places).catch(() => undefined);
     } else {
       const { reason } = message;
@@ -69,12 +78,12 @@ export class SqlIndexLink {
     }
   }
 
-  /** There is no file that a later process could go on with. */
+  /** Tells the feed that there is no index file from which a later process could resume. */
   forget(): void {
     this.#options.feed.forget().catch(() => undefined);
   }
 
-  /** Collects no more; what is saved stays. */
+  /** Stops collecting changes. The saved index stays. */
   close(): void {
     clearTimeout(this.#unusedTimer);
     this.#unusedTimer = undefined;
@@ -82,13 +91,16 @@ export class SqlIndexLink {
     this.#isListening = false;
   }
 
-  /** The query process has ended: the next one must not get answers to what that one has asked. */
+  /**
+   * Called when the query process has ended, so that the next process gets no responses to the old
+   * one's requests.
+   */
   detach(): void {
     this.#processCount++;
     this.close();
   }
 
-  /** Ends the index from here; the next query begins another one. */
+  /** Ends the index from the node's side. The next query starts a new one. */
   end(): void {
     this.close();
     this.#options.post({ kind: "index-end" });
@@ -117,7 +129,7 @@ export class SqlIndexLink {
       this.#isListening = true;
       const isBehind = () => this.#waitingBytes > WAITING_BYTES_MAX / 2;
       await feed.begin({ onChanges: (bytes) => this.#passOn(bytes), isBehind }, request.isResumed);
-      // It was closed meanwhile.
+      // The link was closed while the feed started.
       if (!this.#isListening) feed.end();
     } else if (request.ask === "catch-up") {
       this.keep();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 export const SQL_INDEX = "mirror";
 
 const FILES = ["invocations-1.db", "invocations-2.db"];
-/** What the engine writes beside a database file. */
+/** Suffixes of the database file and of the files that the engine writes beside it. */
 const COMPANIONS = ["", ".wal", ".wal.checkpoint", ".wal.recovery"];
 
 /**
@@ -16,12 +16,11 @@ export function sqlIndexPaths(folder: string): readonly string[] {
   return FILES.map((name) => join(folder, name));
 }
 
-/** A database with what may lie beside it. */
+/** Returns the paths of a database file and its write-ahead log files. */
 export function withCompanions(path: string): readonly string[] {
   return COMPANIONS.map((end) => `${path}${end}`);
 }
 
-/** Removes a database. */
 export function removeDatabase(path: string): void {
   for (const each of withCompanions(path)) rmSync(each, { force: true });
 }

@@ -1,62 +1,70 @@
-/** What the index, in the query process, and the event loop, which has the partitions, tell. */
+/** Messages between the SQL index in the query process and the node, which has the partitions. */
 
 import type { KeySecrets } from "#security/encryption/index";
 
-/** While it reads rows, the index works so long before it asks whether to rest. */
+/** While it reads rows, the index works this long before it asks the node whether to pause. */
 export const STRETCH_MS = 50;
 
-/** What the index asks for; each is answered by `SqlIndexAnswer`. */
+/** Requests from the index to the node. Each gets a `SqlIndexAnswer`. */
 export type SqlIndexRequest =
-  /** Begin to tell changes; resumed, what an earlier process has saved is there. */
+  /**
+   * Start sending changes. `isResumed` means that the index continues from an earlier process's
+   * file.
+   */
   | { readonly ask: "begin"; readonly isResumed: boolean }
-  /** Tell everything that is applied now. The index has to merge while it waits for the answer. */
+  /**
+   * Send all changes that have been applied so far. The index has to keep merging while it waits
+   * for the response.
+   */
   | { readonly ask: "catch-up"; readonly withAttempts: boolean }
-  /** Tell all rows of a partition that is in no store here. */
+  /** Send all rows of a partition that is not in this node's store. */
   | { readonly ask: "tell-all"; readonly partitionId: number }
-  /** Answer when calls can spare the processor for more rows. */
+  /** Respond when calls can spare the CPU for reading more rows. */
   | { readonly ask: "rest" }
-  /** Answer with the rows of what runs here, beside all changes. */
+  /**
+   * Respond with the rows of the invocations that run on this node, separately from the changes.
+   */
   | { readonly ask: "in-flight" };
 
-/** Where rows are. */
+/** The node's response to a request of the index. It says where the index finds the rows. */
 export interface SqlIndexAnswer {
-  /** Folder of the store of this node; undefined: it is in memory. */
+  /** The folder of this node's store, or undefined if the store is in memory. */
   readonly directory: string | undefined;
   /** Partitions whose rows are in that store. */
   readonly storedIds: readonly number[];
-  /** Partitions whose changes are told. */
+  /** Partitions whose changes the node sends. */
   readonly partitionIds: readonly number[];
-  /** False if other nodes know more of them, and cannot be asked now. */
+  /** False if other nodes have more changes of these partitions, and cannot be reached now. */
   readonly isWhole: boolean;
-  /** Rows that were asked for. */
+  /** The rows, in the response to an `in-flight` request. */
   readonly rows?: Uint8Array<ArrayBuffer>;
-  /** For errors, which are encrypted; missing if the cluster has no keys. */
+  /** The secrets for decrypting error messages. Missing if the cluster has no keys. */
   readonly keys?: KeySecrets;
 }
 
-/** From the query process. */
+/** Messages from the index in the query process to the node. */
 export type FromSqlIndex =
   | {
       readonly kind: "index-request";
       readonly requestId: number;
       readonly request: SqlIndexRequest;
     }
-  /** So many bytes of changes are merged. */
+  /** The index has merged this many more bytes of changes. */
   | { readonly kind: "index-merged"; readonly byteCount: number }
-  /** The index is saved up to these places of the logs, by partition. */
+  /** The index is saved up to these log positions, by partition. */
   | { readonly kind: "index-saved"; readonly places: ReadonlyMap<number, number> }
-  /** The index has failed and begins anew with the next query: send it no more changes. */
+  /** The index has failed, and restarts with the next query. The node must stop sending changes. */
   | { readonly kind: "index-ended"; readonly reason: string | undefined };
 
-/** To the query process. */
+/** Messages from the node to the index in the query process. */
 export type ToSqlIndex =
   | { readonly kind: "index-changes"; readonly bytes: Uint8Array<ArrayBuffer> }
   | {
       readonly kind: "index-answer";
       readonly requestId: number;
       readonly answer: SqlIndexAnswer | undefined;
-      /** Why there is none. */
+      /** The reason why there is no response. */
       readonly failure: string | undefined;
     }
-  /** Changes are no longer told: what is there is of no use. */
+  /** The node has stopped sending changes, so the current index is useless. */
   | { readonly kind: "index-end" };

@@ -20,19 +20,22 @@ import { withShownErrors } from "./shown-errors.ts";
 import { insertSorted, type SortMemory } from "./sorted-insert.ts";
 import { SLICE_MS, StateMarks } from "./state-marks.ts";
 
-/** The index, in any statement. */
+/** The qualified name of the index table, valid in any statement. */
 export const SQL_INDEX_TABLE = `${SQL_INDEX}.invocation`;
 
 /** Holds the log positions that the index has reached; the largest of each partition counts. */
 const STATES = `${SQL_INDEX}.states`;
 
-/** The row's part of the invocation's id, its partition, bits of `AWAITED`, and its payloads. */
+/**
+ * Internal columns: a key derived from the invocation's id, its partition, bits of `AWAITED`, and
+ * the key of its payloads.
+ */
 const OWN_COLUMNS = [
   { name: "row_key", form: "uint64", sqlType: "UBIGINT", words: [] },
   { name: "row_partition", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "awaits", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
-  // The bytes of the id have it, so it need not be parsed from the text.
+  // Read from the bytes of the id, so it need not be parsed from the text.
   { name: "partition_key", form: "uint64", sqlType: "UBIGINT", words: [] },
 ] as const;
 const COMPUTED_COLUMNS = SQL_INDEX_COLUMNS.filter(({ name }) => name !== "partition_key");
@@ -46,7 +49,7 @@ const GONE = [
   { form: "uint64", words: [] },
   { form: "micros", words: [] },
 ] as const;
-/** Raised when the same columns get other values of the same rows. */
+/** Increase this when the same columns get different values for the same rows. */
 const FORMAT = 2;
 const ID_BYTES = 24;
 /** An id begins with its partition key; the rest is random, or a digest. */
@@ -54,19 +57,32 @@ const PARTITION_KEY_BYTES = 8;
 /** Rows that were created further apart are removed by different statements. */
 const GROUP_SPAN_MS = 10 * 60_000;
 const GROUPS_MAX = 8;
-/** What a row, and a character of a payload with its signature, take before they are packed. */
+/**
+ * Approximate bytes, before compression, of a row, and of a payload character with its share of the
+ * signature.
+ */
 const ROW_BYTES = 600;
 const CHARACTER_BYTES = 1.25;
 const keyView = new DataView(new ArrayBuffer(8));
 
-/** The tables of the index, and what changes them; one call at a time. */
+/**
+ * Owns the tables of the SQL index, and writes to them. Callers must make one call at a time.
+ *
+ * `merge` applies changes as they arrive. Reading partitions again takes several steps.
+ * `beginReading` creates staging tables, `openFound` fills one with the scanned rows, and
+ * `mergeRecent` collects the changes that arrive meanwhile. `endReading` then swaps the rows into
+ * the index in one transaction, preferring changed rows to scanned ones.
+ */
 export class SqlIndexStore {
   readonly #connection: EngineConnection;
   readonly #facts: TableFacts;
   readonly #keepsPayloads: boolean;
   readonly payloads: PayloadTable;
   readonly marks = new StateMarks();
-  /** The last batch of payloads before partitions were read; undefined while none are. */
+  /**
+   * The last batch of payloads before the current read of partitions began. Undefined outside of
+   * such a read.
+   */
   #beforeReading: number | undefined;
   /** Rows that were added or removed since the file was written. */
   #unwrittenRows = 0;
@@ -79,7 +95,7 @@ export class SqlIndexStore {
     this.payloads = new PayloadTable(connection);
   }
 
-  /** About what the engine has to keep in memory until the next `checkpoint`. */
+  /** Estimates the memory that the engine has to hold until the next `checkpoint`. */
   get unwrittenBytes(): number {
     return this.#unwrittenRows * ROW_BYTES + this.payloads.characterCount * CHARACTER_BYTES;
   }
@@ -97,7 +113,10 @@ export class SqlIndexStore {
     await this.#createGone();
   }
 
-  /** What the database has of each partition; empty if another build has made it. */
+  /**
+   * Returns the log position that the database has reached for each partition. The map is empty if
+   * another version or format wrote the database.
+   */
   async resume(): Promise<ReadonlyMap<number, NotedState>> {
     const made = `SELECT name = ${this.#format()} FROM ${SQL_INDEX}.format`;
     const isOwn = (await this.#connection.read(made))[0]?.[0] === true;
@@ -112,7 +131,7 @@ export class SqlIndexStore {
     );
   }
 
-  /** Replaces older forms of rows by the newest ones, all at once for those who read. */
+  /** Replaces rows by their newest versions, in one transaction. */
   async merge({ rows, reached }: TakenChanges): Promise<void> {
     if (rows.length === 0 && reached.size === 0) return;
     const groups = groupsOf(rows.filter(({ isStored }) => isStored));
@@ -132,9 +151,9 @@ export class SqlIndexStore {
     return rows.map(([id]) => `${id}`);
   }
 
-  /** Makes room for the rows of partitions that are read anew. */
+  /** Creates the staging tables for partitions that are read again. */
   async beginReading(): Promise<void> {
-    // What is read may bring dropped invocations back.
+    // Sweep first, since the read may bring dropped invocations back.
     await this.payloads.sweep();
     this.#beforeReading = this.payloads.place.batch;
     await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.found (${DESCRIBED})`);
@@ -143,7 +162,10 @@ export class SqlIndexStore {
     await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.stale (row_key UBIGINT)`);
   }
 
-  /** Rows that were there before, and are found again if they still are. */
+  /**
+   * Marks rows as outdated. `endReading` removes them, and the read finds them again if they still
+   * exist.
+   */
   async addStale(ids: readonly Uint8Array[]): Promise<void> {
     const stale = new RowAppender(await this.#connection.appendTo("stale", SQL_INDEX), KEYS);
     for (const id of ids) {
@@ -153,7 +175,7 @@ export class SqlIndexStore {
     stale.close();
   }
 
-  /** Takes rows as they are found; they count when `endReading` is done. */
+  /** Opens a writer for scanned rows. They become visible with `endReading`. */
   async openFound(): Promise<{ add(change: RowChange): void; flush(): void; close(): void }> {
     const appender = await this.#openAppender("found");
     const payloads = await this.#openPayloads();
@@ -171,7 +193,10 @@ export class SqlIndexStore {
     };
   }
 
-  /** Takes what changes while rows are found: these are newer, whenever they are found. */
+  /**
+   * Stages the changes that arrive during a read. They take precedence over scanned rows, whichever
+   * arrives first.
+   */
   async mergeRecent(rows: readonly PendingRow[]): Promise<void> {
     if (rows.length === 0) return;
     await this.#transact(async () => {
@@ -182,11 +207,11 @@ export class SqlIndexStore {
   }
 
   /**
-   * Replaces all rows of the partitions, or only those that are stale, by those that were found, in
-   * order of time.
-   *
+   * Replaces all rows of the partitions, or only their stale rows, by the scanned rows, sorted by
+   * time.
    * @param keptIds partitions whose other rows stay
-   * @param states what the database has of the partitions then, as far as that can be resumed
+   * @param states the log positions that the database has then reached, for the partitions that can
+   *   be resumed
    */
   async endReading(
     partitionIds: readonly number[],
@@ -234,8 +259,7 @@ export class SqlIndexStore {
 
   /**
    * Writes the index to its file, and frees the space of removed rows.
-   *
-   * @returns how far that is, by partition
+   * @returns the saved log position of each partition
    */
   async checkpoint(): Promise<ReadonlyMap<number, number>> {
     this.#unwrittenRows = 0;
@@ -248,7 +272,8 @@ export class SqlIndexStore {
         `DELETE FROM ${STATES} AS old USING (${read}) AS newest(id, place)
          WHERE old.id = newest.id AND old.place < newest.place`,
       );
-      // Rows of invocations that were removed meanwhile may still be found.
+      // Do not sweep during a read, which may still find rows of invocations that were removed
+      // meanwhile.
       if (this.#beforeReading === undefined) await this.payloads.sweep();
     });
     await this.#connection.run(`CHECKPOINT ${SQL_INDEX}`);
@@ -329,7 +354,8 @@ export class SqlIndexStore {
     this.#unwrittenRows += rows.length;
     let count = 0;
     for (const { change, beforeMs, withInput } of rows) {
-      // The engine's appender would hold a second copy of all rows, outside of the budget.
+      // Without flushing, the engine's appender would hold a second copy of all rows, outside of
+      // the budget.
       if (count++ % CHUNK_ROWS === 0) appender.flush();
       const added = change.kind === "removed" ? undefined : this.#addRow(appender, change);
       if (added !== undefined) this.marks.noteAdded(added.state, added.completedAtMs);
@@ -360,7 +386,10 @@ export class SqlIndexStore {
   }
 }
 
-/** Fills a temporary table, with the columns of the index, with rows that were told. */
+/**
+ * Creates a temporary table with the columns of the index, and fills it with rows that the node has
+ * sent.
+ */
 export async function fillTable(
   connection: EngineConnection,
   rows: { readonly name: string; readonly bytes: Uint8Array; readonly facts: TableFacts },
@@ -371,7 +400,7 @@ export async function fillTable(
   appender.close();
 }
 
-/** Fills a temporary table with what stands for some ids in the index, 24 bytes each. */
+/** Fills a temporary table with the row keys of invocation ids. `ids` has 24 bytes for each. */
 export async function fillKeys(
   connection: EngineConnection,
   name: string,
@@ -414,7 +443,10 @@ function partitionKeyIn(id: Uint8Array): bigint {
   return keyView.getBigUint64(0);
 }
 
-/** A number for an id; two invocations that were created in one millisecond never share one. */
+/**
+ * Returns the 64-bit row key of an invocation id. Two invocations that were created in the same
+ * millisecond never share a key.
+ */
 export function keyOf(id: Uint8Array): bigint {
   for (let i = 0; i < 8; i++) {
     const at = PARTITION_KEY_BYTES + i;
@@ -423,7 +455,9 @@ export function keyOf(id: Uint8Array): bigint {
   return keyView.getBigUint64(0);
 }
 
-/** Rows that were created at about the same time, which lie together in the table. */
+/**
+ * Groups rows that were created at about the same time, and are therefore adjacent in the table.
+ */
 function groupsOf(rows: readonly PendingRow[]): readonly (readonly PendingRow[])[] {
   const unknown = rows.filter(({ beforeMs }) => beforeMs === 0);
   const known = rows.filter(({ beforeMs }) => beforeMs > 0);

@@ -10,7 +10,7 @@ export const PAYLOAD_TABLE = `${SQL_INDEX}.payload`;
 /** Keys whose rows are removed before the file is written. */
 const DROPPED = `${SQL_INDEX}.dropped`;
 
-/** The engine would choose the same, after trying all others. */
+/** The engine would choose the same compression, but only after trying all others. */
 const TEXT = "VARCHAR USING COMPRESSION fsst";
 const COLUMNS = [
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
@@ -20,41 +20,44 @@ const COLUMNS = [
   { name: "result", form: "text", sqlType: TEXT, words: [] },
 ] as const;
 export const PAYLOAD_COLUMNS = COLUMNS.map(({ name, sqlType }) => `${name} ${sqlType}`).join(", ");
-/** Texts that wait in memory for the table. */
+/** The most characters that are buffered in memory before they are flushed to the table. */
 const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
-/** A block that has kept less than one row in so many is searched without a signature. */
+/** A block loses its signature when fewer than one in this many of its rows remain. */
 const THINNED_OUT = 8;
 
-/** What a search has to know to go on from an earlier one. */
+/** A position in the payload table, from which a search continues an earlier one. */
 export interface PayloadPlace {
-  /** Another one whenever rows may have been added out of order. */
+  /** Changes whenever rows may have been added out of order. */
   readonly edition: symbol;
   /** All rows of batches up to this one are in the table. */
   readonly batch: number;
 }
 
-/** Takes the payloads of one batch. */
+/** Writes the payloads of one batch. */
 export interface PayloadWriter {
   add(key: bigint, input: Uint8Array | undefined, result: Uint8Array | undefined): void;
   close(): void;
 }
 
 /**
- * The key of the payloads of an invocation. A later invocation with the same id has another one,
- * and so has one whose input is no longer kept: no search finds what is left of the past.
+ * Returns the key of an invocation's payloads. The key differs for a later invocation with the same
+ * id, and changes when the input is no longer kept, so no search finds leftover payloads.
  */
 export function payloadKey(rowKey: bigint, createdAtMs: number, keepsInput: boolean): bigint {
   return rowKey ^ BigInt(Math.floor(createdAtMs) * 2 + (keepsInput ? 0 : 1));
 }
 
-/** A text as the table has it. The lower case of Σ and İ is not always what people type. */
+/**
+ * Normalizes a text to the lower case that the table stores. The lower case of Σ and İ is not
+ * always what people type.
+ */
 export function inOneCase(text: string): string {
   return text.toLowerCase().replaceAll("ς", "σ").replaceAll("i\u0307", "i");
 }
 
 /**
- * Rows are only added, each payload once, however often its invocation changes. They are removed
- * now and then, many at a time.
+ * The table of searchable inputs and results. Each payload is appended once, however often its
+ * invocation changes. Obsolete rows are removed occasionally, in bulk.
  */
 export class PayloadTable {
   readonly #connection: EngineConnection;
@@ -62,7 +65,7 @@ export class PayloadTable {
   #lastBatch = 0;
   #hasDropped = false;
   place: PayloadPlace = { edition: Symbol(), batch: 0 };
-  /** Added since the caller has last set it to 0. */
+  /** Characters added since the caller last set this to 0. */
   characterCount = 0;
 
   constructor(connection: EngineConnection) {
@@ -87,7 +90,7 @@ export class PayloadTable {
     this.publish();
   }
 
-  /** Lets searches have what was added; once it is committed. */
+  /** Makes the added rows visible to searches. Call it after the commit. */
   publish(edition = this.place.edition): void {
     this.place = { edition, batch: this.#lastBatch };
   }
@@ -132,7 +135,7 @@ export class PayloadTable {
     };
   }
 
-  /** Notes keys that no invocation has any more. */
+  /** Records keys that no invocation refers to any more, for the next `sweep`. */
   async drop(keys: readonly bigint[]): Promise<void> {
     if (keys.length === 0) return;
     const appender = await this.#connection.appendTo("dropped", SQL_INDEX);
@@ -145,7 +148,7 @@ export class PayloadTable {
     this.#hasDropped = true;
   }
 
-  /** Removes the rows of dropped keys, and signatures that are larger than what is left. */
+  /** Removes the rows of dropped keys, and the signatures of blocks that have few rows left. */
   async sweep(): Promise<void> {
     if (!this.#hasDropped) return;
     this.#hasDropped = false;
@@ -162,7 +165,7 @@ export class PayloadTable {
     );
   }
 
-  /** Removes what batches up to one have of the keys that a statement selects. */
+  /** Removes the rows, in batches up to `batch`, whose keys `keysSql` selects. */
   async removeUpTo(batch: number, keysSql: string): Promise<void> {
     // The next sweep removes their signatures.
     this.#hasDropped = true;

@@ -7,26 +7,29 @@ import {
 } from "#runtime/partition/feed/sql-index-source";
 import { release } from "../results/release.ts";
 
-/** What a table has to do to follow a row. */
+/** The pending update of one row of the index. */
 export interface PendingRow {
   /** The newest change. */
   readonly change: BufferedChange;
-  /** The table may hold an older form of the row. */
+  /** True if the table may hold an older version of the row. */
   readonly isStored: boolean;
-  /** When that form says that the invocation was created; 0 if that is not known. */
+  /** The creation time in that older version of the row, or 0 if unknown. */
   readonly beforeMs: number;
   /** The newest of the earlier changes that has the input. */
   readonly withInput: RowChange | undefined;
 }
 
-/** Changes, and what the table is like when it has followed all of them. */
+/** Changes to merge, and the log positions that the table reaches with them. */
 export interface TakenChanges {
   readonly rows: readonly PendingRow[];
-  /** By partition; only of those that were told to be complete up to a place of their log. */
+  /**
+   * By partition. Includes only the partitions that the node reported as complete up to a log
+   * position.
+   */
   readonly reached: ReadonlyMap<number, NotedState>;
 }
 
-/** Changes that wait to be merged, the newest of each row. */
+/** Buffers changes until they are merged into the index, and keeps only the newest of each row. */
 export class PendingChanges {
   /** The keys come from `#slotOf`. Rows stay in the order of their arrival. */
   #rows = new Map<number, PendingRow>();
@@ -35,7 +38,10 @@ export class PendingChanges {
   #resets = new Set<number>();
   /** Bytes of all buffers since the last `take`. */
   byteCount = 0;
-  /** True while rows may come as new that the table has got by reading their partition. */
+  /**
+   * True while rows that are reported as new may already be in the table from a read of their
+   * partition.
+   */
   mayRepeat = false;
 
   get rowCount(): number {
@@ -44,8 +50,7 @@ export class PendingChanges {
 
   /**
    * Adds a buffer, and owns its memory from then on.
-   *
-   * @param onFound is given the rows that are no changes
+   * @param onFound receives the rows that come from a scan rather than from a change
    */
   add(bytes: Uint8Array, onFound: (row: RowChange) => void): void {
     this.byteCount += bytes.length;
@@ -69,7 +74,7 @@ export class PendingChanges {
     return () => buffers.forEach(release);
   }
 
-  /** Partitions whose rows were replaced since the last call. */
+  /** Returns the partitions whose rows were replaced since the last call. */
   takeResets(): ReadonlySet<number> {
     const resets = this.#resets;
     this.#resets = new Set();
@@ -77,8 +82,8 @@ export class PendingChanges {
   }
 
   /**
-   * Takes what waits of the partitions that are wanted. What follows a reset stays until the rows
-   * of the partition are read again, since that forgets all that was taken before.
+   * Takes the pending changes of the wanted partitions. Changes that follow a reset stay until the
+   * partition is read again, since that read discards everything taken before it.
    */
   take(isWanted: (partitionId: number) => boolean): TakenChanges {
     const reached = new Map<number, NotedState>();

@@ -6,7 +6,7 @@ const BACKSLASH = 0x5c;
 const UPPER_A = 0x41;
 const UPPER_Z = 0x5a;
 
-/** Results share their memory, and each begins at a whole word. */
+/** Shared memory for the results of `lowerPlainText`. Each result starts at a word boundary. */
 const slab = { bytes: new Uint8Array(0), words: new Int32Array(0), usedWords: 0 };
 
 /**

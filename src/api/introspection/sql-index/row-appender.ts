@@ -4,7 +4,10 @@ import duckdb from "@duckdb/node-bindings";
 import type { Cell } from "../table.ts";
 import { type BufferedColumn, CHUNK_ROWS, ColumnBuffer } from "./column-buffer.ts";
 
-/** Texts and bytes after which `append` moves rows into the table, whose memory is bounded. */
+/**
+ * `append` flushes after this many bytes of texts and binary values, because only the table's
+ * memory is bounded.
+ */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 
 interface Memory {
@@ -36,7 +39,7 @@ export class RowAppender {
     this.#buffers = buffers;
   }
 
-  /** Sets a value of the row that `endRow` ends. */
+  /** Sets a value of the current row. */
   set(column: number, cell: Cell): void {
     if (cell !== undefined && cell !== null) this.#buffers[column]?.set(this.#rowCount, cell);
   }
@@ -73,7 +76,7 @@ export class RowAppender {
     for (const buffer of this.#buffers) buffer.byteCount = 0;
   }
 
-  /** Everything is in the table when it returns. */
+  /** Flushes all rows into the table, and closes the appender. */
   close(): void {
     this.#appendChunk();
     this.#appender.closeSync();

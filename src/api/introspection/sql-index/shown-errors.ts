@@ -1,18 +1,21 @@
 import type { Failure } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
 
-/** How an error is shown where contents are encrypted. Only stored ones are encrypted. */
+/** Converts an error for display in a cluster with encryption. Only stored errors are encrypted. */
 export type ShowError = (failure: Failure, isStored: boolean) => Failure;
 
-/** Stands for texts that would be on the disk in plain text. */
+/** Replaces error messages that would otherwise reach the disk in plain text. */
 const HIDDEN = "(encrypted: look at the invocation to read it)";
 
-/** Leaves the code alone, for rows that go to the disk. */
+/**
+ * Hides an error's message, metadata and stack trace, and keeps its code. Used for rows that go to
+ * the disk.
+ */
 export function hideError(failure: Failure): Failure {
   return { ...failure, message: HIDDEN, metadata: undefined, stacktrace: undefined };
 }
 
-/** A row with its errors as they may be shown. */
+/** Returns the row with `show` applied to its errors. */
 export function withShownErrors(row: InvocationRow, show: ShowError): InvocationRow {
   const { completionFailure, attempt } = row;
   const last = attempt?.lastFailure;

@@ -1,6 +1,6 @@
 /**
- * The index of payloads. Payloads that arrive one after the other form a block, and its signature
- * has a bit for the hash of every five characters in a row. A search reads only those blocks whose
+ * The search index of payloads. Consecutive payloads form a block, whose signature is a Bloom
+ * filter of every sequence of five characters in it. A search reads only the blocks whose
  * signatures have all the bits of its text.
  */
 import type { DuckDBAppender } from "@duckdb/node-api";
@@ -8,32 +8,39 @@ import { SQL_INDEX } from "./index-paths.ts";
 import { RowAppender } from "./row-appender.ts";
 
 export const SIGNATURE_TABLE = `${SQL_INDEX}.signature`;
-/** About 2,000 usual payloads: the engine unpacks no fewer at a time. */
+/** A block holds about 2,000 typical payloads, since the engine decompresses no fewer at a time. */
 const BLOCK_CHARACTERS = 768 * 1024;
-/** With fewer, an order number has candidates in nearly all blocks. */
+/**
+ * The length of the hashed sequences. With shorter ones, an order number would have candidates in
+ * nearly all blocks.
+ */
 const GRAM = 5;
 /** A signature is spread over rows and columns, so a search reads only a small part of it. */
 const WORDS_PER_ROW = 32;
-/** There is a bit for each result of `bitOf`. */
+/** The 32-bit words of a signature, which has one bit for each result of `bitOf`. */
 const WORDS = 2 ** 20 / 32;
-/** Bits of a text that are tested; more rule out little more. */
+/**
+ * The most bits of a search text that are tested. More bits would rule out few additional blocks.
+ */
 const TESTED_MAX = 12;
 
 const NAMES = ["block", "row_count", "slot"].concat(
   Array.from({ length: WORDS_PER_ROW }, (_, word) => `word_${word}`),
 );
 const COLUMNS = NAMES.map(() => ({ form: "uint32", words: [] }) as const);
-/** Words are random, and the engine would try to compress them. */
+/** The words are random, so compression is turned off for them. */
 export const SIGNATURE_COLUMNS = NAMES.map((name) =>
   name.startsWith("word") ? `${name} UINTEGER USING COMPRESSION uncompressed` : `${name} UINTEGER`,
 ).join(", ");
 
-/** Makes what `OpenBlock.seal` writes to. */
+/** Creates the appender that `OpenBlock.seal` writes to. */
 export function signatureRows(appender: DuckDBAppender): RowAppender {
   return new RowAppender(appender, COLUMNS);
 }
 
-/** The block that takes payloads now. It has no signature yet, so every search reads it. */
+/**
+ * The block that currently receives payloads. It has no signature yet, so every search reads it.
+ */
 export class OpenBlock {
   number = 0;
   readonly #words = new Int32Array(WORDS);
@@ -44,7 +51,7 @@ export class OpenBlock {
     return this.#characterCount >= BLOCK_CHARACTERS;
   }
 
-  /** Takes the texts of one row, as strings or as ASCII. */
+  /** Adds the texts of one row, as strings or as ASCII bytes. */
   add(input: string | Uint8Array, result: string | Uint8Array): void {
     setBits(this.#words, input);
     setBits(this.#words, result);
@@ -52,7 +59,7 @@ export class OpenBlock {
     this.#rowCount++;
   }
 
-  /** Writes its signature, and goes on as the next block. */
+  /** Writes the block's signature, and starts the next block. */
   seal(rows: RowAppender): void {
     for (let slot = 0; slot < WORDS / WORDS_PER_ROW; slot++) {
       rows.set(0, this.number);
@@ -71,10 +78,9 @@ export class OpenBlock {
 }
 
 /**
- * Selects the blocks in which no payload matches, in ascending order.
- *
- * @param alternatives a payload matches if it has all texts of one of them
- * @returns undefined if one of them is too short to rule out anything
+ * Returns SQL that selects the blocks in which no payload can match, in ascending order.
+ * @param alternatives a payload matches if it contains all texts of one alternative
+ * @returns undefined if an alternative is too short to rule out any block
  */
 export function selectBlocksWithout(
   alternatives: readonly (readonly string[])[],
@@ -133,8 +139,8 @@ function setBit(words: Int32Array, bit: number): void {
 }
 
 /**
- * The five following characters shift each character out of the hash. This runs for every byte, so
- * its numbers are literals: in the bundle, constants of a module are variables.
+ * A rolling hash: each character is shifted out by the five that follow it. This runs for every
+ * byte, so it uses literals, because module constants become variables in the bundle.
  */
 function nextHash(hash: number, code: number): number {
   return (hash << 7) ^ Math.imul(code, 0x2c1b3c6d);

@@ -1,13 +1,13 @@
 import type { EngineConnection } from "../engine/engine-connection.ts";
 
-/** The memory that a sort should keep to. */
+/** The memory budget of a sort. */
 export interface SortMemory {
   readonly bytesMax: number;
-  /** Gives back what the engine has cached beyond that. */
+  /** Frees whatever the engine has cached beyond the budget. */
   trim(): Promise<void>;
 }
 
-/** What an invocation takes while the engine sorts it. */
+/** The memory that one invocation takes while the engine sorts it. */
 const ROW_BYTES = 1_000;
 /** Each piece reads all rows again, so a very large index gets larger pieces instead of more. */
 const PIECES_MAX = 12;

@@ -25,60 +25,68 @@ import { PendingChanges, type TakenChanges } from "./pending-changes.ts";
 import { hideError, type ShowError } from "./shown-errors.ts";
 import type { StateChange } from "./state-marks.ts";
 
-/** What an index is made from. */
+/** The settings and dependencies of a `SqlIndex`. */
 export interface SqlIndexOptions {
   readonly engine: () => Promise<QueryEngine>;
-  /** Files that the index may have, one after the other. */
+  /** The files that successive builds of the index use in turn. */
   readonly paths: readonly string[];
   readonly facts: TableFacts;
   /**
-   * Set where contents are encrypted: the index is in memory, and has texts of errors. With more
-   * rows it is a file, and leaves them out.
+   * Set if contents are encrypted. Up to this many rows, the index stays in memory and includes
+   * error messages. With more rows it moves to a file and omits them.
    */
   readonly memoryRowsMax?: number | undefined;
   /** Memory that the engine keeps while no statement runs; the rest is in the file. */
   readonly bytesMax: number;
-  /** True while a statement or a list may need more. */
+  /** True while a statement or a list may need more memory. */
   isQuerying(): boolean;
-  /** Whether it has inputs and results; never where contents are encrypted. */
+  /** True if the index stores inputs and results. Always false if contents are encrypted. */
   readonly keepsPayloads: boolean;
   send(message: FromSqlIndex): void;
-  /** Told before an index ends because the engine has no memory left. */
+  /** Called before the index ends because the engine has run out of memory. */
   onMemoryFull(): void;
 }
 
-/** How far the index is. */
+/** The state of the index, and the progress of its build. */
 export interface SqlIndexProgress {
   readonly state: "off" | "building" | "ready";
-  /** Part of the partitions that were read, from 0 to 1. */
+  /** The fraction of the partitions that have been read, from 0 to 1. */
   readonly part: number;
   /** Rows that were read. */
   readonly rows: number;
 }
 
-/** What a file of an earlier process has, and how it is found out what has changed since. */
+/**
+ * The index file of an earlier process, with the log positions from which later changes are found.
+ */
 interface SavedCopy {
   readonly store: SqlIndexStore;
   readonly states: ReadonlyMap<number, NotedState>;
 }
 
-/** What reading partitions brings besides rows. */
+/** The outcome of reading partitions, apart from their rows. */
 interface ReadResult {
   /** All partitions that are read. */
   readonly partitionIds: ReadonlySet<number>;
-  /** Partitions that were read in part, since the index had the rest. */
+  /** Partitions of which only the changed rows were read, since the index had the rest. */
   readonly keptIds: Set<number>;
-  /** What the index has of each partition then. */
+  /** The log position that the index reaches for each partition. */
   readonly states: Map<number, NotedState>;
 }
 
 type FoundRows = Awaited<ReturnType<SqlIndexStore["openFound"]>>;
 
-/** Changed rows that wait at most. */
+/** A merge starts when more changed rows than this are pending. */
 const WAITING_ROWS_MAX = 25_000;
-/** Their bytes: the event loop gives the index up at four times as many. */
+/**
+ * A merge also starts beyond this many pending bytes. The node drops the index at four times as
+ * many.
+ */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
-/** What waits in memory for the file, whatever the budget: a crash loses it. */
+/**
+ * The most data that may wait in memory for a checkpoint, whatever the budget, because a crash
+ * loses it.
+ */
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
 /**
  * The engine keeps two unfinished blocks of each column in memory, and unpacks whole groups of rows
@@ -87,31 +95,38 @@ const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
 const FILE_LAYOUT = "BLOCK_SIZE 65536, ROW_GROUP_SIZE 40960";
 /** The file is written when new rows take this share of the budget. */
 const UNWRITTEN_SHARE = 3 / 4;
-/** Blocks that were just written keep only this share, so that the next rows fit beside them. */
+/**
+ * After a checkpoint, cached blocks keep only this share of the budget, so that the next rows fit
+ * beside them.
+ */
 const WRITTEN_SHARE = 1 / 8;
-/** An idle index leaves the rest of its budget to the heap and the buffers of the process. */
+/**
+ * The share of the budget that an idle index keeps. The rest is left to the heap and the buffers of
+ * the process.
+ */
 const IDLE_SHARE = 1 / 3;
-/** Between a use of the index and giving back the memory beyond its budget. */
+/** The delay between a use of the index and freeing the memory beyond its budget. */
 const TRIM_MS = 1_000;
 /** The file is written when nothing was merged for that long. */
 const IDLE_MS = 30_000;
 const REST_MS = 30_000;
-/** Rows that are read before others have a turn. */
+/** The number of rows that are read before the build yields to other work. */
 const TURN_ROWS = 200;
 const NO_PARTITIONS: ReadonlySet<number> = new Set();
 const NO_STATES: ReadonlyMap<number, NotedState> = new Map();
 const NO_CHANGES: TakenChanges = { rows: [], reached: NO_STATES };
 const EMPTY = new Uint8Array(0);
 const TOO_LARGE = new Error("There are too many invocations for an SQL index in memory");
-/** What the engine says of a block that is not as it was written. */
+/** Matches the engine's error for a corrupt block. */
 const DAMAGED = /Corrupt database file/;
 
 /**
- * The SQL index holds all invocations in columns, ordered by time, and answers statements.
+ * Maintains the SQL index, a columnar copy of all invocations in order of time, which serves
+ * statements and lists. It runs in the query process.
  *
- * Follows what the stores write. Nothing happens before the first `refresh`, which reads the store
- * of this node beside its owner. What goes wrong ends the index, and the next `refresh` begins
- * anew: no call and no store ever waits for it.
+ * Nothing happens before the first `refresh`, which reads the node's store while the node keeps it
+ * open. From then on the index merges the changes that the node sends. Any failure ends the index,
+ * and the next `refresh` rebuilds it. No call and no store ever waits for the index.
  */
 export class SqlIndex {
   readonly #options: SqlIndexOptions;
@@ -123,21 +138,23 @@ export class SqlIndex {
   #store: SqlIndexStore | undefined;
   #found: FoundRows | undefined;
   #foundCount = 0;
-  /** What the index had of each partition when an earlier process saved it. */
+  /** The log position of each partition in the file that an earlier process saved. */
   #saved = NO_STATES;
-  /** Partitions whose rows are all there. */
+  /** Partitions whose rows are all in the index. */
   #complete = new Set<number>();
   #refresh: Promise<boolean> | undefined;
   #isMergeDue = false;
   #onChanges: (() => void) | undefined;
   #others: Promise<unknown> | undefined;
-  /** It has shown to be too large for memory. */
+  /**
+   * True if the index is a file. An in-memory index becomes a file once it has proved too large.
+   */
   #isFile: boolean;
-  /** Undefined as long as there are no keys, and no errors that need them. */
+  /** Decrypts an error. Undefined while there are no keys, and so no encrypted errors. */
   #openError: ((failure: Failure) => Failure) | undefined;
-  /** After a beginning that has failed, as on a full disk. */
+  /** No new build starts before this time. Set after a failed build, for example on a full disk. */
   #restsUntilMs = 0;
-  /** When the last rest of the reading of rows ended. */
+  /** The time at which the build last resumed after a pause. */
   #restedAtMs = 0;
   #trimTimer: NodeJS.Timeout | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
@@ -149,17 +166,17 @@ export class SqlIndex {
       options.memoryRowsMax === undefined || options.paths.some((path) => existsSync(path));
   }
 
-  /** How far the table of payloads is; undefined if there is none to search. */
+  /** The current position of the payload table, or undefined if payloads are not searchable. */
   get payloads(): PayloadPlace | undefined {
     return this.#options.keepsPayloads ? this.#store?.payloads.place : undefined;
   }
 
-  /** The same as long as no such change has reached the index. */
+  /** Returns a symbol that stays the same until a change of this kind reaches the index. */
   markOf(change: StateChange): symbol {
     return this.#store?.marks.of(change) ?? Symbol();
   }
 
-  /** Takes a message of the event loop. */
+  /** Handles a message from the node. */
   accept(message: ToSqlIndex): void {
     if (message.kind === "index-changes") this.#addChanges(message.bytes);
     else if (message.kind === "index-end") void this.#turns.run(() => this.#end(undefined));
@@ -172,9 +189,9 @@ export class SqlIndex {
   }
 
   /**
-   * Brings the index up to everything that was applied before the call.
-   *
-   * @returns false if it cannot answer, since other nodes know more
+   * Brings the index up to date with everything that was applied before the call.
+   * @returns false if the index is unusable: other nodes have changes that it lacks, or a build has
+   *   just failed
    */
   refresh(): Promise<boolean> {
     if (performance.now() < this.#restsUntilMs) return Promise.resolve(false);
@@ -186,32 +203,35 @@ export class SqlIndex {
     return this.#refresh;
   }
 
-  /** Rows of what runs on this node, as `readChanges` reads them; at once, also while it builds. */
+  /**
+   * Fetches the rows of the invocations that run on this node, encoded for `readChanges`. It does
+   * not wait for a build of the index.
+   */
   async readInFlight(): Promise<Uint8Array> {
     return (await this.#ask({ ask: "in-flight" })).rows ?? EMPTY;
   }
 
-  /** Lets other work have the thread for a moment, while rows are read. */
+  /** Pauses the reading of rows until `work` has settled. */
   giveWay(work: Promise<unknown>): void {
     this.#others = work.catch(() => undefined);
   }
 
   /**
-   * Gives up a file that a reader has found to be damaged; the next `refresh` begins anew.
-   *
-   * @returns false if the failure is another one
+   * Discards the index if a reader's failure shows that its file is corrupt. The next `refresh`
+   * rebuilds it.
+   * @returns false if the failure has another cause
    */
   async giveUpDamaged(failure: unknown): Promise<boolean> {
     if (!(failure instanceof Error && DAMAGED.test(failure.message))) return false;
     const store = this.#store;
     await this.#turns.run(async () => {
-      // Several readers may have found it.
+      // Several readers may have detected the same corruption.
       if (store !== undefined && this.#store === store) await this.#end(failure);
     });
     return true;
   }
 
-  /** A failure ends the index, since its contents are uncertain then. */
+  /** Runs a step exclusively. A failure ends the index, since its contents are uncertain then. */
   #guarded<T>(step: () => Promise<T>): Promise<T> {
     return this.#turns.run(async () => {
       try {
@@ -242,7 +262,10 @@ export class SqlIndex {
     return true;
   }
 
-  /** Asks the node for its changes, and merges whenever many have come: the node waits for that. */
+  /**
+   * Requests the node's changes, and merges whenever many have arrived, because the node waits for
+   * that before it sends more.
+   */
   async #takeChanges(withAttempts: boolean, merge: () => Promise<unknown>) {
     const asked = this.#ask({ ask: "catch-up", withAttempts });
     for (;;) {
@@ -290,7 +313,8 @@ export class SqlIndex {
   }
 
   async #open(connection: EngineConnection, path: string): Promise<SqlIndexStore> {
-    // The file is a cache: what was merged since it was written may be lost.
+    // The file is a cache and needs no write-ahead log: merges since the last checkpoint may be
+    // lost.
     const options = `RECOVERY_MODE no_wal_writes, ${FILE_LAYOUT}`;
     await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX} (${options})`);
     const { facts, memoryRowsMax, keepsPayloads } = this.#options;
@@ -301,7 +325,10 @@ export class SqlIndex {
     );
   }
 
-  /** Opens what an earlier process has left, if it says of itself what it has. */
+  /**
+   * Opens the index file of an earlier process, if that file records which log positions it has
+   * reached.
+   */
   async #openSaved(connection: EngineConnection): Promise<SavedCopy | undefined> {
     if (this.#beginnings > 0) return undefined;
     for (const [index, path] of this.#options.paths.entries()) {
@@ -312,7 +339,7 @@ export class SqlIndex {
         this.#beginnings = index + 1;
         if (states.size > 0) return { store, states };
       } catch {
-        // Not a file of this engine, or not a whole one.
+        // The file is incomplete, or this engine cannot read it.
       }
       await connection.run(`DETACH DATABASE IF EXISTS ${SQL_INDEX}`);
       removeDatabase(path);
@@ -343,7 +370,8 @@ export class SqlIndex {
         else await this.#ask({ ask: "tell-all", partitionId });
         if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
-      // What was new while rows were read may be among them: all of it has to be there first.
+      // Rows that were created during the read may also have been read, so their changes must all
+      // arrive before the read ends.
       const merge = () => this.#mergeWhileReading(store, result);
       this.#pending.mayRepeat = !(await this.#takeChanges(false, merge)).isWhole;
     } finally {
@@ -411,8 +439,10 @@ export class SqlIndex {
   }
 
   /**
-   * @param reading partitions whose rows are being read: what changes there counts later
-   * @returns how far the changes there go
+   * Merges the pending changes.
+   * @param reading partitions whose rows are being read; their changes are staged until the read
+   *   ends
+   * @returns the log positions that the staged changes reach
    */
   async #merge(store: SqlIndexStore, reading = NO_PARTITIONS) {
     const { byteCount } = this.#pending;
@@ -461,7 +491,10 @@ export class SqlIndex {
     ).unref();
   }
 
-  /** Call this within a turn, so that the index needs no memory meanwhile. */
+  /**
+   * Frees cached blocks beyond a share of the budget. Call it while holding `#turns`, so that the
+   * index needs no memory meanwhile.
+   */
   async #trim(share = 1): Promise<void> {
     const { engine, bytesMax, isQuerying } = this.#options;
     if (!this.#isFile) return;
@@ -471,7 +504,7 @@ export class SqlIndex {
   }
 
   #isCheckpointDue({ unwrittenBytes }: SqlIndexStore): boolean {
-    // An index in memory needs its budget for the rows that are packed.
+    // An in-memory index needs most of its budget for the compressed rows.
     const bytesMax = this.#options.bytesMax * (this.#isFile ? UNWRITTEN_SHARE : 1 / 4);
     return unwrittenBytes > Math.min(bytesMax, UNWRITTEN_BYTES_MAX);
   }
@@ -507,7 +540,8 @@ export class SqlIndex {
   async #end(error: unknown): Promise<void> {
     clearTimeout(this.#idleTimer);
     this.#idleTimer = undefined;
-    // What an earlier process has left may be at fault.
+    // A new build may start right away if the index outgrew its memory, had been ready, or was
+    // resumed from a file that may be at fault. After other failures the index backs off.
     const isTooLarge = !this.#isFile && (error === TOO_LARGE || isMemoryFull(error));
     if (isTooLarge) this.#isFile = true;
     const mayBeginAgain = isTooLarge || this.progress.state === "ready" || this.#saved.size > 0;

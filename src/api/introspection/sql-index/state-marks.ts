@@ -1,21 +1,27 @@
 import type { State } from "#core/filter-words/index";
 
 /**
- * A change among the invocations in a state, only that some have left it, or any change at all. A
- * number comes from `sliceOf`, and means a change among those that ended in this slice of time.
+ * A kind of change that a reader can watch: any change among the invocations in a state, only
+ * departures from a state, or any change at all. A number comes from `sliceOf`, and means a change
+ * among the invocations that ended in that slice of time.
  */
 export type StateChange = State | `no longer ${State}` | "any" | number;
 
 /** The length of a slice of time; it divides a minute. */
 export const SLICE_MS = 15_000;
-/** Numbers of slices repeat, which bounds the marks. A shared number only costs another read. */
+/**
+ * Slice numbers wrap around, which bounds the number of marks. A collision only costs another read.
+ */
 const SLICES = 1_009;
 
 export function sliceOf(timeMs: number): number {
   return Math.floor(timeMs / SLICE_MS) % SLICES;
 }
 
-/** Tells readers whether what they have counted of a state is still true. */
+/**
+ * Tracks which invocation states have changed, so that readers can tell whether their cached
+ * results are still valid.
+ */
 export class StateMarks {
   #all = Symbol();
   readonly #marks = new Map<StateChange, symbol>();
@@ -42,7 +48,7 @@ export class StateMarks {
     this.#noted.clear();
   }
 
-  /** Anything may have changed. */
+  /** Invalidates all marks, for when anything may have changed. */
   publishAll(): void {
     this.#all = Symbol();
     this.#marks.clear();

@@ -8,7 +8,9 @@ import duckdb, { type Vector } from "@duckdb/node-bindings";
 const HANDLE_WORDS = 4;
 const HANDLE_BYTES = 4 * HANDLE_WORDS;
 const INLINE_BYTES_MAX = 12;
-/** For a longer value, a call of its own into the engine costs less than another copy. */
+/**
+ * A longer value gets a separate call into the engine, which costs less than copying it once more.
+ */
 const JOINED_LENGTH_MAX = 1_024;
 /** Up to this length, a loop copies a text faster than native code does. */
 const LOOPED_LENGTH_MAX = 64;
@@ -92,7 +94,7 @@ export class TextBuffer {
     }
   }
 
-  /** Writes a text behind the joined values, and returns its length in bytes. */
+  /** Writes a text after the joined values, and returns its length in bytes. */
   #write(text: string): number {
     const joined = this.#joined;
     const start = this.#length;
@@ -106,7 +108,7 @@ export class TextBuffer {
     return length;
   }
 
-  /** Makes the handle of the value that was just written behind the joined ones. */
+  /** Builds the handle of the value that was just written after the joined values. */
   #endValue(row: number, byteCount: number): void {
     const handles = this.#handles;
     const view = this.#view;

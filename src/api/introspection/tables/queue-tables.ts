@@ -11,7 +11,7 @@ import {
 } from "../table.ts";
 import { limitSlots } from "./sys-limits.ts";
 
-/** What the queue tables are made of. */
+/** The source table from which the queue tables are derived. */
 const entries = table({
   name: "queue_entries",
   description: "Invocations, as the queue tables need them",
@@ -26,7 +26,7 @@ const entries = table({
   scan: ({ scanner }, filter) => scanner.invocations(filter),
 });
 
-/** The same, which are found by the lock that they hold. */
+/** A variant of `entries` that finds invocations by the lock that they hold. */
 const holders: AnyTable = {
   ...entries,
   name: "lock_holders",
@@ -44,7 +44,9 @@ async function* holdersOf(
   }
 }
 
-/** A column: `type name`, what users should know of it, and how it follows from the source. */
+/**
+ * A column: `type name`, its description for users, and the SQL that derives it from the source.
+ */
 type QueueColumn = readonly [column: `${ColumnType} ${string}`, description: string, sql: string];
 
 interface QueueTable {
@@ -52,7 +54,10 @@ interface QueueTable {
   readonly description: string;
   readonly pushed: PushedColumns;
   readonly columns: readonly QueueColumn[];
-  /** What stands before the columns, and behind FROM; `@` is the source. */
+  /**
+   * `before` is SQL that precedes SELECT, and `from` follows FROM. In both, `@` stands for the
+   * source table.
+   */
   readonly before?: string;
   readonly from?: string;
   readonly needsRules?: true;
@@ -85,7 +90,7 @@ const RUN_AT = "coalesce(next_retry_at, scheduled_start_at, created_at)";
 const LAST_START_AT = "coalesce(last_start_at, running_at)";
 const ZERO = "to_microseconds(0)";
 
-/** Time between two columns; none if the second comes first. */
+/** Returns SQL for the time between two columns, which is zero if the second is earlier. */
 function span(from: string, to: string): string {
   return `to_microseconds(greatest(epoch_us(${to}) - epoch_us(${from}), 0))`;
 }
@@ -134,7 +139,10 @@ const CANONICAL_ID: QueueColumn = [
   "canonical_id",
 ];
 
-/** What can hold up an invocation, in the order of the columns, with what it is called inside. */
+/**
+ * The causes that can block an invocation, in column order: the name in columns, words for the
+ * description, and the internal name.
+ */
 const CAUSES: readonly (readonly [name: string, words: string, cause: string | undefined])[] = [
   ["invoker_concurrency", "for capacity of the node", "slot"],
   ["throttling_rules", "", undefined],
@@ -209,7 +217,7 @@ const sysVqueueEntryStatus = queueTable({
   ],
 });
 
-/** The engine keeps what is the same in all rows of a group. */
+/** All rows of a group have the same queue id, so any one will do. */
 const ANY_QUEUE_ID = `any_value(vqueue_id)`;
 const IS_PAUSED = "(queue_number IN (SELECT number FROM stet_paused_queues))";
 const LOCK_NAME = `CASE WHEN target_service_ty = 'virtual_object' AND cause = 'lock'
@@ -284,9 +292,9 @@ const sysLocks = queueTable({
 });
 
 /**
- * For each scope in use, and each part of its limit keys: how many run, what the most specific rule
- * allows, and how many wait for it. Where rules have turns, the homes of the limits know who holds
- * a slot, and what else is lacking.
+ * Computes, for each scope in use and each part of its limit keys, how many invocations run, how
+ * many the most specific rule allows, and how many wait. For limits that have a coordinator, the
+ * slots in use and the blocking rule come from it, through `stet_limit_slots`.
  */
 const LIMITS = `
   WITH entry AS (
@@ -413,7 +421,7 @@ const sysScheduler = queueTable({
   ],
 });
 
-/** Queues, and who waits in them. */
+/** The tables about queues and the invocations that wait in them. */
 export const QUEUE_TABLES: readonly AnyTable[] = [
   sysLocks,
   sysVqueueMeta,

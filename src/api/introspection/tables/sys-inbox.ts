@@ -10,7 +10,7 @@ export const sysInbox = table<InboxRow>({
     ["text service_key", "Key of the object", "serviceKey"],
     ["text id", "Id of the invocation that waits", "invocationId"],
     ["uint64 sequence_number", "Place in the queue; lower ones come first", "sequence"],
-    // Null in the original too.
+    // This column is always null in Restate too.
     ["timestamp created_at", "Always null"],
     ["text scope", "Scope of the object", "scope"],
   ]),

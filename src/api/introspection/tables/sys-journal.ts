@@ -6,7 +6,7 @@ import type { JournalRow } from "../journal-decoder.ts";
 import { journalEntryJson } from "../journal-entry-json.ts";
 import { columnsOf, PARTITION_KEY, table } from "../table.ts";
 
-/** Checking fewer bytes here costs less than a call to the runtime. */
+/** Up to this length, checking for ASCII in a loop is cheaper than calling `isUtf8`. */
 const SHORT_BYTES_MAX = 64;
 
 /** The scan reads encoded entries; `JournalDecoder` makes rows of them. */
@@ -23,7 +23,7 @@ export const sysJournal = table<JournalRow, StoredRun>({
       "Name that the handler gave the step",
       ({ entry }) => (isNotificationType(entry.type) ? undefined : nameOfCommand(entry.body)),
     ],
-    // Filled by protocol versions that are not spoken any more.
+    // Only protocol versions that are no longer supported filled these columns.
     ["boolean completed", "Always null"],
     ["text invoked_id", "Always null"],
     ["text invoked_target", "Always null"],

@@ -1,4 +1,4 @@
-/** What limits have in use, who holds their slots, and who waits for them. */
+/** Tables that show the usage of limits, the holders of their slots, and the calls that wait. */
 import type { AmountUse, LevelUse } from "#core/api-types/limits";
 import type { LimitHolderRow, LimitWaitRow } from "#runtime/partition/index";
 import { type ColumnLine, columnsOf, table } from "../table.ts";
@@ -118,7 +118,10 @@ export const sysLimitHolders = table<LimitHolderRow>({
 
 type Slots = Pick<LevelUse, "path" | "running" | "cause" | "rule">;
 
-/** For the queue tables. If rules have turns, it has a row even while no level is in use. */
+/**
+ * An internal table for the queue tables. If limits have coordinators, it has a row even while no
+ * level is in use.
+ */
 export const limitSlots = table<Slots>({
   name: "stet_limit_slots",
   description: "Slots in use, as the homes of limits count them",

@@ -17,7 +17,7 @@ export const sysRules = table<Rule>({
   scan: ({ rules }) => [rules().rules],
 });
 
-/** A table of its own, since tools of the original expect `sys_rules` to have only its columns. */
+/** A separate table, since Restate's tools expect `sys_rules` to have only Restate's columns. */
 export const sysRuleLimits = table<Rule>({
   name: "sys_rule_limits",
   description: "One row for each rule, with everything that it sets; null where it sets nothing",

@@ -9,7 +9,7 @@ const OF_PAIRS = (
 export const AGGREGATE_FUNCTIONS: readonly FunctionRow[] = [
   ...OF_PAIRS.map((name): FunctionRow => [`${name}(float, float)`, "Float64", `@${name}($1, $2)`]),
   ["any_value(any)", "$1", "@any_value($1)"],
-  // Exact, since the engine has room for all values.
+  // The count is exact, since the engine has enough memory for all values.
   ["approx_distinct(any)", "UInt64", "@count(DISTINCT $1)"],
   ["approx_median(float)", "Float64", "@quantile_cont($1, 0.5)"],
   ["approx_percentile_cont(float, float)", "Float64", "@quantile_cont($1, $2)"],

@@ -1,4 +1,7 @@
-/** Second names of functions; `list_…` stands for `array_…`, too. */
+/**
+ * Maps the aliases of functions to their canonical names. In addition, `list_…` is an alias of
+ * `array_…`.
+ */
 export const SECOND_NAMES: ReadonlyMap<string, string> = new Map([
   ["array_cat", "array_concat"],
   ["array_contains", "array_has"],
@@ -33,7 +36,7 @@ export const SECOND_NAMES: ReadonlyMap<string, string> = new Map([
   ["var_sample", "var"],
 ]);
 
-/** Functions of the original that there are not here, by what to do instead. */
+/** Restate's functions that Stet lacks, grouped by the advice that the error gives. */
 const REFUSED: readonly (readonly [instead: string, names: string])[] = [
   ["use percentile_cont", "approx_percentile_cont_with_weight"],
   ["use array_length", "array_dims"],

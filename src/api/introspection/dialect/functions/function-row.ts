@@ -1,26 +1,30 @@
 /**
- * A function: how it is called, the type of its result, and how the engine calculates it.
+ * A function: its signature, the type of its result, and its SQL for the engine.
  *
  * The signature names a kind of value for each parameter:
  *
  * | kind | takes |
  * |---|---|
  * | `text`, `boolean`, `bytes`, `interval`, `list` | only that |
- * | `string` | anything that has a text |
+ * | `string` | anything that converts to text |
  * | `int`, `float` | numbers, converted |
- * | `number`, `unsigned`, `decimal`, `duration` | numbers or lengths of time, as they are |
+ * | `number`, `unsigned`, `decimal`, `duration` | numbers or durations, unconverted |
  * | `day` | only a date |
  * | `time`, `date` | points in time, also as text |
- * | `item` | what fits into the `list` beside it |
+ * | `item` | a value that fits into the call's `list` |
  * | `floats` | a list of numbers |
  * | `any` | everything |
  *
- * `...` stands for more of the last one. The result is a type by its name, or `text` (the form of
- * the first text), `length` (a number as long as lengths of that form), `float` (short if the first
- * parameter is), `total` (a decimal with more digits), `instant` (a time in the zone of the second
- * parameter), `list`, `item`, or `$1` for the type of a parameter, perhaps as in `List($1)`.
+ * `...` repeats the last parameter. The result is a type name, or one of:
+ * - `text`: the string type of the first string argument
+ * - `length`: Int64 if that type is a large one, otherwise Int32
+ * - `float`: Float32 if the first argument is, otherwise Float64
+ * - `total`: the first argument's decimal type, with more digits
+ * - `instant`: a timestamp in the zone of the second argument
+ * - `list`, `item`: the common list type, or its element type
+ * - `$1`: the type of the first argument, also as in `List($1)`
  *
- * In the SQL, `$1` stands for a parameter and `$*` for all of them. `@` marks the call that
- * DISTINCT, ORDER BY, FILTER and OVER belong to.
+ * In the SQL, `$1` stands for an argument and `$*` for all of them. `@` marks the call to which
+ * DISTINCT, ORDER BY, FILTER and OVER belong.
  */
 export type FunctionRow = readonly [signature: string, result: string, sql: string];

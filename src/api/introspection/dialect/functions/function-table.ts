@@ -29,7 +29,7 @@ import { TIME_FUNCTIONS } from "./time-functions.ts";
 
 interface Definition {
   readonly parameters: readonly string[];
-  /** The last parameter may come more than once. */
+  /** True if the last parameter may be repeated. */
   readonly isVariadic: boolean;
   readonly result: string;
   readonly sql: string;
@@ -57,19 +57,19 @@ const SCALARS = tableOf([
 const AGGREGATES = tableOf(AGGREGATE_FUNCTIONS);
 const WINDOWS = tableOf(WINDOW_FUNCTIONS);
 
-/** A function that was found, in the language of the engine. */
+/** A resolved function call, in the engine's SQL. */
 export interface FoundFunction {
   readonly sql: string;
   readonly type: ArrowType;
-  /** It looks at many rows. */
+  /** True for an aggregate or window function. */
   readonly isAggregate: boolean;
 }
 
 /**
- * Finds a function by name and parameters.
+ * Resolves a function by its name and arguments.
  *
- * @returns undefined if there is none of this name
- * @throws QueryError if there is one, but not for these parameters
+ * @returns undefined if no function has this name
+ * @throws QueryError if the function exists, but does not accept these arguments
  */
 export function findFunction(
   name: string,
@@ -104,7 +104,10 @@ function fill(template: string, parameters: readonly Typed[]): string {
     .replace(/\$(\d)/g, (_whole, place: string) => parameters[Number(place) - 1]?.sql ?? "");
 }
 
-/** The parameters as the definition wants them; undefined if they do not fit. */
+/**
+ * Converts the arguments to the definition's parameter kinds. Returns undefined if they do not
+ * match.
+ */
 function accept(definition: Definition, given: readonly Typed[]): readonly Typed[] | undefined {
   const { parameters: kinds, isVariadic } = definition;
   const fits = isVariadic ? given.length >= kinds.length : given.length === kinds.length;
@@ -121,7 +124,7 @@ function present(value: Typed | undefined): Typed {
   return value;
 }
 
-/** The type of list in which all lists and items of a call fit. */
+/** Returns the list type that fits all list and item arguments of a call. */
 function commonList(
   given: readonly Typed[],
   kindAt: (index: number) => string,
@@ -140,7 +143,7 @@ function commonList(
 
 type Acceptance = (value: Typed) => Typed | undefined;
 
-/** @param type what null becomes */
+/** @param type the type to which a null argument is converted */
 const isA =
   (type: ArrowType, ...kinds: readonly string[]): Acceptance =>
   (value) => {
@@ -195,7 +198,7 @@ function acceptOne(kind: string, value: Typed, list: ArrowType | undefined): Typ
   return ACCEPTANCE[kind]?.(value);
 }
 
-/** @param accepted the parameters, converted; of lists, the type that they have in common */
+/** @param accepted the converted arguments; lists have their common type */
 function resultOf(
   { result, isVariadic }: Definition,
   given: readonly Typed[],

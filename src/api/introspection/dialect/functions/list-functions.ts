@@ -1,11 +1,14 @@
 import type { FunctionRow } from "./function-row.ts";
 
-/** The first of equal items is kept, and the order with it. */
+/**
+ * Returns the SQL that removes duplicates from a list. It keeps the first of equal items, and their
+ * order.
+ */
 function distinct(list: string): string {
   return `list_filter(${list}, lambda item, place: list_position(${list}, item) = place)`;
 }
 
-/** Numbers of two lists, taken together place by place. */
+/** Returns the SQL that combines two lists of numbers element by element. */
 function zipped(operator: string): string {
   return `list_transform($1, lambda item, place: item ${operator} $2[place])`;
 }

@@ -3,12 +3,12 @@ import type { FunctionRow } from "./function-row.ts";
 /** Functions of one number that the engine has under the same name. */
 const SAME = "asinh atan cos cosh cot degrees exp radians sin sinh sqrt tan tanh".split(" ");
 
-/** The engine fails where the original has no number to answer with. */
+/** Returns -inf for 0 and NaN for negative numbers, as Restate does. The engine would fail. */
 function logarithm(name: string): string {
   return `CASE WHEN $1 > 0 THEN ${name}($1) WHEN $1 = 0 THEN -1e0 / 0 ELSE 0e0 / 0 END`;
 }
 
-/** Functions of numbers up to 1, below which and beyond which they have no value. */
+/** Defines a function whose result is NaN outside the range from -1 to 1. */
 function bounded(name: string): FunctionRow {
   return [`${name}(float)`, "float", `CASE WHEN abs($1) > 1 THEN 0e0 / 0 ELSE ${name}($1) END`];
 }
@@ -18,7 +18,7 @@ export const NUMBER_FUNCTIONS: readonly FunctionRow[] = [
   ...["acos", "asin", "atanh"].map(bounded),
   ["abs(number)", "$1", "abs($1)"],
   ["acosh(float)", "float", "CASE WHEN $1 < 1 THEN 0e0 / 0 ELSE acosh($1) END"],
-  // Exact where there is an exact answer.
+  // The cube root of a perfect cube is exact.
   [
     "cbrt(float)",
     "float",

@@ -24,7 +24,9 @@ import { JSON_FUNCTIONS } from "../json-path.ts";
 import { exact, exactSql, quoteText, type Typed } from "../typed.ts";
 import { engineFormat } from "./time-format.ts";
 
-/** The value of a call; its name is printed by others, unless it has one of its own. */
+/**
+ * The translated value of a call. It has `print` only if the call is not printed in the usual way.
+ */
 export type CallValue = Omit<Typed, "print"> & Partial<Pick<Typed, "print">>;
 
 type SpecialFunction = (
@@ -33,13 +35,15 @@ type SpecialFunction = (
   nowMs: number,
 ) => CallValue;
 
-/** A parameter that has to be known before the query runs. */
+/** Returns the text of an argument that must be a string constant. */
 function constantOf(value: Typed | undefined, name: string, what: string): string {
   if (value?.constant !== undefined) return value.constant;
   throw executionError(`${name} needs a text in quotes as ${what}`);
 }
 
-/** The engine answers with the first, greatest or least that is not null, as the original. */
+/**
+ * Translates coalesce, nvl, greatest and least. The engine ignores nulls in them, as Restate does.
+ */
 const choose: SpecialFunction = (parameters, name) => {
   const values = unify(parameters, `'${name}'`);
   const type = name === "nvl" ? viewOf(values[0]?.type ?? NULL) : (values[0]?.type ?? NULL);
@@ -68,7 +72,10 @@ const PARTS: Readonly<Record<string, string>> = {
   ...{ dow: "dow", isodow: "isodow", doy: "doy", isoyear: "isoyear" },
 };
 
-/** All times are in UTC, and the engine is 15 times faster where it does not look for the zone. */
+/**
+ * Drops the time zone. All times are in UTC, and the engine is 15 times faster without looking up a
+ * zone.
+ */
 function withoutZone(time: Typed): string {
   const sql = exactSql(time);
   return time.type.zone === undefined ? sql : `make_timestamp(epoch_us(${sql}))`;
@@ -130,7 +137,10 @@ const toDate: SpecialFunction = ([value, format], name) => {
   return { sql: `strptime(${asText(value).sql}, ${text})`, type: DATE };
 };
 
-/** Flags of regular expressions that the engine knows by the same letter. */
+/**
+ * Translates the flags of a regular expression. Only those that have the same letter in the engine
+ * are allowed.
+ */
 function flagsOf(value: Typed | undefined, name: string): string {
   if (value === undefined) return "";
   const flags = constantOf(value, name, "flags");
@@ -139,7 +149,7 @@ function flagsOf(value: Typed | undefined, name: string): string {
 }
 
 const regexpReplace: SpecialFunction = ([text, pattern, replacement, flags], name) => {
-  // Groups are \1 here; $1 and ${1} there as well.
+  // The engine refers to groups as \1. Restate also accepts $1 and ${1}.
   const by = replacement?.constant?.replace(/\$(?:(\d+)|\{(\d+)\})/g, "\\$1$2");
   const bySql = by === undefined ? asText(replacement ?? text).sql : quoteText(by);
   const patternSql = asText(pattern ?? text).sql;
@@ -161,7 +171,10 @@ const regexpMatch: SpecialFunction = ([text, pattern, flags], name) => {
   return { sql: `CASE WHEN ${matches} THEN [${parts.join(", ")}] END`, type: listOf(item) };
 };
 
-/** The text from a place on; all of it without one. */
+/**
+ * Returns the SQL for the text from position `start` on, or for the whole text if there is no
+ * start.
+ */
 function tailOf(text: Typed, start: Typed | undefined): string {
   const { sql } = asText(text);
   return start === undefined ? sql : `substr(${sql}, ${exactSql(start)})`;
@@ -182,7 +195,7 @@ const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) =
   }
   const tail = tailOf(text, start);
   const patternSql = asText(pattern ?? text).sql;
-  // As few characters as possible in front of the pattern.
+  // The shortest prefix before a match gives its position.
   const before = `regexp_extract(${tail}, '(?s)^(.*?)(?:' || ${patternSql} || ')', 1)`;
   const offset = start === undefined ? "1" : exactSql(start);
   const matches = `regexp_matches(${tail}, ${patternSql})`;
@@ -247,7 +260,7 @@ const makeArray: SpecialFunction = (parameters) => {
   return { sql: `[${items.map(({ sql }) => sql).join(", ")}]`, type, isExact: true };
 };
 
-/** Numbers that are whole have no point there. */
+/** Translates array_to_string, which prints whole floats without a decimal point. */
 const joinItems: SpecialFunction = ([list, separator, forNull]) => {
   if (list.type.item === undefined) throw notAList(list.type);
   const items = exactSql(convert(list, listOf(UTF8)));
@@ -268,7 +281,7 @@ function dimensionsOf(type: ArrowType): number {
   return type.item === undefined ? 0 : 1 + dimensionsOf(type.item);
 }
 
-/** Functions whose result or language follows from more than the kinds of their parameters. */
+/** Functions whose result type or SQL depends on more than the kinds of their arguments. */
 export const SPECIAL_FUNCTIONS: ReadonlyMap<string, SpecialFunction> = new Map<
   string,
   SpecialFunction
@@ -335,7 +348,10 @@ function unnest(list: Typed): CallValue {
   return { sql: `unnest(${exact(list).sql})`, type: list.type.item, print };
 }
 
-/** Functions without parameters that depend on the moment. */
+/**
+ * Translates `now()` and the other functions that return the current time. Returns undefined for
+ * any other name.
+ */
 export function momentOf(name: string, nowMs: number): CallValue | undefined {
   const time = new Date(nowMs).toISOString().slice(0, -1);
   const [day = "", hour = ""] = time.split("T");

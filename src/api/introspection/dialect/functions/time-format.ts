@@ -1,6 +1,6 @@
 import { executionError } from "../../query-error.ts";
 
-/** What the engine prints for the same letters, or for others. */
+/** Maps Restate's format specifiers to those of the engine. */
 const PARTS: ReadonlyMap<string, string> = new Map([
   ...[..."aAbBcdHIjmMpSuUVwWyYGzZ%"].map((letter) => [`%${letter}`, `%${letter}`] as const),
   ...[..."dHIjmMSy"].map((letter) => [`%-${letter}`, `%-${letter}`] as const),
@@ -22,9 +22,9 @@ const PARTS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * A format of times for the engine.
+ * Translates a time format for the engine.
  *
- * @throws QueryError for a part that it cannot print
+ * @throws QueryError for a specifier that the engine lacks
  */
 export function engineFormat(format: string): string {
   return format.replace(/%(?:\.?\d?f|-?.)/g, (part) => {
