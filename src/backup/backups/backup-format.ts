@@ -1,11 +1,11 @@
-/** The objects in the folder of a cluster: their keys, and their JSON. */
+/** The format of a cluster's backup folder: the keys of its objects, and their JSON schemas. */
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import type { MetadataDocument } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
 
-/** Below a destination; each cluster has a folder in it, named by its fingerprint. */
+/** The folder of a destination in which each cluster has a subfolder, named by its fingerprint. */
 export const CLUSTERS_FOLDER = "backups";
 export const CATALOG_KEY = "catalog.json";
 export const KEYS_KEY = "keys.json";
@@ -16,31 +16,40 @@ export const LOG_FOLDER = "log";
 
 const VERSION = 1;
 const FILE_BYTES_MAX = 256 * 1024 * 1024;
-/** A folder is listed whole, and each partition may add objects to each of its segments. */
+/**
+ * Keeps listings short: a folder is always listed whole, and each partition may add objects to each
+ * segment.
+ */
 const SEGMENTS_PER_FOLDER = 100;
 
 const count = z.number().int().nonnegative();
 
-/** Bytes: an object with its checksum, or so few that they stand in the file that names them. */
+/** A piece of data: either a reference to an object with its checksum, or a few bytes inline. */
 const part = z.union([
   z.object({ key: z.string(), bytes: count, sha256: z.string() }),
   z.object({ base64: z.string() }),
 ]);
 
-/** A place in the log of each partition, such that nothing before depends on anything after. */
+/**
+ * A consistent cut: a log index for each partition, such that nothing before the cut depends on
+ * anything after it.
+ */
 const cut = z.object({
   number: count,
   timeMs: count,
   indexes: z.array(count),
-  /** Terms of the leaders that have answered; they tell the history that an index belongs to. */
+  /**
+   * The terms of the leaders that reported the indexes. They identify the history that each index
+   * belongs to.
+   */
   terms: z.array(count),
 });
 
-/** Where the archived log goes on after a backup. */
+/** A position in the log archive, such as the segment at which it continues after a backup. */
 const logPlace = z.object({ chain: count, segment: count });
 
 const entry = z.object({
-  /** Grows from backup to backup. */
+  /** Increases with each backup. */
   id: count,
   summary: z.object({
     name: z.string(),
@@ -53,7 +62,9 @@ const entry = z.object({
     format: count,
   }),
   log: logPlace.optional(),
-  /** It was made since the archive had a gap, and does not count for `keep-last`. */
+  /**
+   * Set if the backup was made because the archive had a gap. It does not count for `keep-last`.
+   */
   isRepair: z.literal(true).optional(),
 });
 
@@ -62,7 +73,7 @@ const origin = { clusterName: z.string(), clusterFingerprint: z.string() };
 export const manifestSchema = entry.extend({
   ...origin,
   cut,
-  /** A restore needs `keys.json`. */
+  /** True if a restore needs `keys.json`. */
   hasKeys: z.boolean(),
   documents: part,
   /** For each partition an image, and the records from its index to the cut. */
@@ -74,7 +85,7 @@ export const catalogSchema = z.object({
   lastId: count,
   /** Oldest first. */
   backups: z.array(entry),
-  /** The only backup that may be added next. */
+  /** The backup in progress. Only this backup may be added next. */
   running: z
     .object({
       id: count,
@@ -83,17 +94,20 @@ export const catalogSchema = z.object({
       isRepair: z.literal(true).optional(),
     })
     .optional(),
-  /** The last gap in the archive, until an operator has asked for a backup. */
+  /** The last gap in the archive. Cleared when an operator requests a backup. */
   gap: z.object({ time: z.string(), reason: z.string() }).optional(),
   failure: z.object({ name: z.string(), time: z.string(), reason: z.string() }).optional(),
-  /** Backups that were removed or given up, whose objects may still be there. */
+  /** Ids of removed or abandoned backups whose objects may still be in the store. */
   removing: z.array(count),
 });
 
 export const segmentSchema = z.object({
   format: count,
   hasKeys: z.boolean(),
-  /** Of each partition: its records are those from behind this index to the last cut. */
+  /**
+   * For each partition, the index after which the segment's records start. They end at the last
+   * cut.
+   */
   after: z.array(count),
   /** A cut has documents if they differ from those of the cut before it. */
   cuts: z.array(cut.extend({ documents: part.optional() })).min(1),
@@ -102,12 +116,15 @@ export const segmentSchema = z.object({
 
 export const documentsSchema = z.array(z.object({ name: z.string(), base64: z.string() }));
 
-/** The cluster that writes to a folder: the one that it is named after, or its successor. */
+/**
+ * Names the cluster that writes to a folder: the cluster that the folder is named after, or its
+ * successor.
+ */
 export const ownerSchema = z.object({
   clusterFingerprint: z.string(),
-  /** Changes regularly. A copy of that cluster does not know the later ones. */
+  /** Changes regularly, so that a copy of the owning cluster soon has an outdated token. */
   token: z.string(),
-  /** Fingerprint of the cluster that it was restored from. */
+  /** The fingerprint of the cluster from which the owner was restored. */
   restoredFrom: z.string().optional(),
 });
 
@@ -125,7 +142,7 @@ export function manifestKey(id: number): string {
   return `${MANIFESTS_FOLDER}/${id}.json`;
 }
 
-/** Start of the keys of the parts of a partition that one backup has written. */
+/** Returns the key prefix of the parts that one backup has written for a partition. */
 export function partsPrefix(partitionId: number | string, id: number): string {
   return `${PARTS_FOLDER}/${partitionId}/${id}-`;
 }
@@ -135,7 +152,7 @@ export function prefixOfPart(key: string): string {
   return key.slice(0, key.lastIndexOf("-") + 1);
 }
 
-/** Start of the keys of a segment and its parts. Keys sort as the segments do. */
+/** Returns the key prefix of a segment and its parts. Keys sort in the order of the segments. */
 export function segmentPrefix({ chain, segment }: LogPlace): string {
   const first = segment - (segment % SEGMENTS_PER_FOLDER);
   const padded = (number: number) => `${number}`.padStart(10, "0");
@@ -165,7 +182,7 @@ export function sha256Of(bytes: Uint8Array | string): string {
 
 const FILE = /^\{"version":(\d+),"sha256":"([0-9a-f]{64})","contents":(.*)\}\s*$/s;
 
-/** JSON whose contents have a checksum. */
+/** Encodes contents as JSON, in an envelope with a version and a checksum. */
 export function encodeFile(contents: unknown): Uint8Array {
   const json = JSON.stringify(contents);
   return Buffer.from(`{"version":${VERSION},"sha256":"${sha256Of(json)}","contents":${json}}\n`);
@@ -181,7 +198,7 @@ export function decodeFile<T>(bytes: Uint8Array, key: string, schema: z.ZodType<
   return data;
 }
 
-/** Reads an object that must not be larger than it was written. */
+/** Reads an object, and treats it as damaged if it exceeds `bytesMax`. */
 export async function getObject(store: ObjectStore, key: string, bytesMax = FILE_BYTES_MAX) {
   try {
     return await store.get(key, bytesMax);
@@ -190,7 +207,7 @@ export async function getObject(store: ObjectStore, key: string, bytesMax = FILE
   }
 }
 
-/** Reads a file that has to be there. */
+/** Reads and decodes a file. A missing file counts as damaged. */
 export async function readFile<T>(
   store: ObjectStore,
   key: string,

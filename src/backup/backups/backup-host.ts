@@ -8,17 +8,17 @@ import type { PartitionHost } from "#runtime/partition/index";
 import type { Origin } from "./backup-format.ts";
 
 export interface BackupSettings {
-  /** Undefined: only on request. */
+  /** The time between automatic backups. If undefined, backups are made only on request. */
   readonly intervalMs: number | undefined;
-  /** Undefined: the log is not archived. */
+  /** The time between two segments of the archive. If undefined, the log is not archived. */
   readonly archiveIntervalMs: number | undefined;
   readonly keptCount: number;
   readonly keptMs: number | undefined;
 }
 
-/** What backups take from their node. */
+/** The settings and dependencies that the backup code gets from its node. */
 export interface BackupHost {
-  /** The destination. */
+  /** The root of the backup destination. */
   readonly root: ObjectStore;
   /** The folder of this cluster. */
   readonly store: ObjectStore;
@@ -31,15 +31,15 @@ export interface BackupHost {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly logger: Logger;
-  /** While it is, the cluster makes backups only on request. */
+  /** True while the cluster is paused. It then makes backups only on request. */
   isPaused(): boolean;
   /** Rejects if the cluster must not be copied even on request. */
   requireRestorable(metadata: Cluster["metadata"]): Promise<void>;
-  /** How much of its time the node works, from 0 to 1. */
+  /** Returns the fraction of time that the node is busy, from 0 to 1. */
   busyShare(): number;
 }
 
-/** Whether the cluster makes backups and archives its log without being asked. */
+/** True if the cluster makes backups and archives its log automatically. */
 export function isAutomatic({ cluster, isPaused }: BackupHost): boolean {
   return !isPaused() && allows(cluster.format, "cuts");
 }

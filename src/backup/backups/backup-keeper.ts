@@ -15,24 +15,28 @@ import { findExpired, removeBackup, without, withoutRunning } from "./retention.
 export interface Order {
   readonly name: string;
   readonly isFull: boolean;
-  /** It is made only since the archive has a gap. */
+  /** Set if the backup is made only because the archive has a gap. */
   readonly isRepair?: true | undefined;
 }
 
-/** How often the keeper attempts a backup while nodes or the store fail. */
+/** The most attempts that the controller makes at one backup while nodes or the store fail. */
 const ATTEMPTS_MAX = 5;
 const ATTEMPT_PAUSE_MS = 2_000;
 /**
- * How long the keeper waits after a failure before it starts the next backup by itself. Each
- * attempt may write all data, so the delay doubles, up to `maxMs` or the backup interval.
+ * The backoff after a failure, before the controller starts the next automatic backup. Each attempt
+ * may write all data, so the delay doubles, up to `maxMs` or the backup interval.
  */
 const FAILURE_BACKOFF = { firstMs: 60_000, maxMs: 3_600_000 };
-/** How long operators are told of a gap, unless one of them asks for a backup. */
+/** A gap is reported to operators for this long, or until one of them requests a backup. */
 const GAP_REPORT_MS = 24 * 3_600_000;
 
 /**
- * Makes and removes the backups of the cluster, and archives its log. The node that leads partition
- * 0 has one, until it stops leading; the next keeper begins again what this one leaves unfinished.
+ * The backup controller: schedules, makes and removes the backups of the cluster, and archives its
+ * log.
+ *
+ * `BackupNode` creates it on the leader of partition 0, calls `tick` regularly, and closes it when
+ * the node stops leading. The catalog in the store names the backup in progress, so the next
+ * controller restarts a backup that this one leaves unfinished.
  */
 export class BackupKeeper {
   readonly ownership: Ownership;
@@ -50,14 +54,16 @@ export class BackupKeeper {
   #endedId = 0;
   #failure: BackupFailure | undefined;
   #pausedUntilMs = 0;
-  /** Backups that were given up since the last one that has succeeded. */
+  /** The number of backups that were abandoned since the last successful one. */
   #givenUp = 0;
-  /** The last chain for whose gap this keeper has begun a backup. */
+  /** The last chain for whose gap this controller has started a backup. */
   #notedChain: number | undefined;
-  /** Nodes that have said that they know nothing of backups. */
+  /** Ids of the nodes that have no backup destination, and so rejected the last sync. */
   strangers: readonly number[] = [];
 
-  /** @param announce notes in the store that the cluster works, so that a restored copy waits */
+  /**
+   * @param announce writes the cluster's heartbeat to the store, which makes a restored copy wait
+   */
   constructor(host: BackupHost, announce: () => Promise<void>) {
     this.#host = host;
     this.#announce = announce;
@@ -69,7 +75,10 @@ export class BackupKeeper {
     this.#startMs = host.clock.nowMs();
   }
 
-  /** What the other nodes are told; undefined until the keeper has an opinion. */
+  /**
+   * The update that each sync sends to all nodes. Undefined until the catalog has loaded or failed
+   * to load.
+   */
   get news() {
     if (!this.#isLoaded && this.#failure === undefined) return undefined;
     const { releasedIndexes: released, archivedIndexes: archived } = this.#archiver ?? {};
@@ -106,7 +115,7 @@ export class BackupKeeper {
     };
   }
 
-  /** @param applied index of each partition, as far as the nodes have told */
+  /** @param applied the highest applied index of each partition that the nodes have reported */
   tick(applied: readonly number[]): void {
     const { archiveIntervalMs: intervalMs } = this.#host.settings;
     const { signal } = this.#closing;
@@ -133,12 +142,15 @@ export class BackupKeeper {
     );
   }
 
-  /** A document has changed of which the folders have the newest version. */
+  /** Called when a document changes whose newest version the backup folders keep. */
   onDocument(): void {
     void this.#care.look();
   }
 
-  /** Resolves when the catalog was read, once. */
+  /**
+   * Loads the catalog on first use, and restarts a backup that the previous controller left
+   * unfinished.
+   */
   async load(): Promise<void> {
     await this.#care.load();
     if (this.#isLoaded) return;
@@ -148,12 +160,12 @@ export class BackupKeeper {
       this.#begin(running).catch(() => undefined);
   }
 
-  /** Resolves when the catalog says that the backup is under way. */
+  /** Starts a backup. Resolves when the catalog lists it as running. */
   async create(order: Order): Promise<void> {
     requireCuts(this.#host.cluster.format);
     await this.load();
     if (this.ownership.isOwner === false) await this.ownership.require();
-    // The same request may come again.
+    // The request may be a retry.
     if (this.#running?.name === order.name) return;
     this.#requireNoneRunning();
     if (this.#editor.catalog.backups.some(({ summary }) => summary.name === order.name)) {
@@ -162,7 +174,10 @@ export class BackupKeeper {
     await this.#begin(order, { gap: undefined });
   }
 
-  /** Lets this copy of the cluster write to its folder, or to that of another cluster as well. */
+  /**
+   * Takes ownership of this cluster's folder, or adopts the folder of the cluster with this
+   * fingerprint.
+   */
   async takeOver(fingerprint: string | undefined): Promise<void> {
     await this.load();
     const { ownership } = this;
@@ -172,7 +187,8 @@ export class BackupKeeper {
       await ownership.takeOver();
       await this.#editor.load();
       await ownership.own.newest.save(true);
-      // Until then, the newest backup is one of the other copy. An archive makes one by itself.
+      // Make a backup, because the newest one is still from the other copy. With archiving, a
+      // backup starts automatically.
       const isArchived = this.#host.settings.archiveIntervalMs && isAutomatic(this.#host);
       if (!isArchived) await this.create({ name: nameAt(this.#host.clock.nowMs()), isFull: false });
     }
@@ -204,14 +220,17 @@ export class BackupKeeper {
     throw new ServerError("BACKUP_CONFLICT", `Backup "${this.#running.name}" is under way`);
   }
 
-  /** Undefined if backups are made only on request. */
+  /**
+   * Returns the time at which the next backup is due, or undefined if backups are made only on
+   * request.
+   */
   #dueMs(): number | undefined {
     const { intervalMs } = this.#host.settings;
     const isOff = !isAutomatic(this.#host) || this.ownership.isOwner === false;
     if (intervalMs === undefined || isOff) return undefined;
     const last = this.#editor.catalog.backups.findLast(({ isRepair }) => !isRepair);
     const lastMs = last && Date.parse(last.summary.time);
-    // One from the future was made by a node with a wrong clock.
+    // A backup from the future was made by a node with a wrong clock.
     const isValid = lastMs !== undefined && lastMs < this.#host.clock.nowMs() + intervalMs;
     return isValid ? lastMs + intervalMs : this.#startMs;
   }
@@ -223,7 +242,7 @@ export class BackupKeeper {
     if (this.ownership.isOwner === false) return;
     const archiver = this.#archiver;
     const chain = archiver?.next?.chain;
-    // The archive is about to say where it goes on.
+    // Wait until the archiver knows in which chain it continues.
     if (archiver !== undefined && chain === undefined && !archiver.status.failure) return;
     const hasBase = chain === undefined || backups.some(({ log }) => log?.chain === chain);
     const isDue = nowMs >= (this.#dueMs() ?? Number.POSITIVE_INFINITY);
@@ -236,7 +255,7 @@ export class BackupKeeper {
     this.#begin({ name, isFull: false, isRepair }, gap && { gap }).catch(() => undefined);
   }
 
-  /** The gap that lies before a chain, as long as no backup leads to that. */
+  /** Returns the gap before a chain, if earlier chains have backups and this chain has none yet. */
   #gapBefore(chain: number | undefined): Catalog["gap"] {
     const chains = this.#editor.catalog.backups.flatMap(({ log }) => log?.chain ?? []);
     if (chain === undefined || chains.length === 0 || chains.includes(chain)) return undefined;
@@ -244,7 +263,9 @@ export class BackupKeeper {
     return { time: isoTime(this.#host.clock.nowMs()), reason };
   }
 
-  /** Resolves when the catalog says that the backup is under way; it goes on by itself. */
+  /**
+   * Resolves when the catalog lists the backup as running. The backup continues in the background.
+   */
   async #begin(order: Order, notes: Pick<Catalog, "gap"> = {}): Promise<void> {
     const { clock, partitions } = this.#host;
     const partitionCount = partitions.allPartitionIds.length;
@@ -267,7 +288,7 @@ export class BackupKeeper {
         await this.#attempt(order, attempt === 1 ? claimed : await this.#claim(order));
         break;
       } catch (error) {
-        // The answer to the last write may be all that was lost.
+        // The last write may have succeeded, with only its response lost.
         await this.#editor.load().catch(() => undefined);
         const last = this.#editor.catalog.backups.at(-1);
         if (last?.summary.name === order.name) {
@@ -285,7 +306,10 @@ export class BackupKeeper {
     this.#care.clean();
   }
 
-  /** Takes the next id. A backup that was under way can no longer be added. */
+  /**
+   * Registers the backup as running under a new id. An earlier running backup can then no longer be
+   * added.
+   */
   async #claim({ name, isFull, isRepair }: Order, notes = {}): Promise<Catalog> {
     await this.ownership.require();
     return this.#editor.edit((catalog) => {
@@ -329,7 +353,7 @@ export class BackupKeeper {
         throw error;
       });
       this.#givenUp = 0;
-      // The archive may have begun anew since this backup was ordered.
+      // The archive may have started a new chain since this backup was requested.
       const isNoted = isRepair || entry.log?.chain === this.#notedChain;
       const gap = isNoted ? undefined : this.#gapBefore(entry.log?.chain);
       await this.#editor.edit((catalog) => {
@@ -364,7 +388,7 @@ export class BackupKeeper {
       this.#closing.signal.throwIfAborted();
       return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
     };
-    // The store may be what has failed.
+    // Ignore errors, since the store itself may be the cause of the failure.
     if (this.ownership.isOwner) await this.#editor.edit(note).catch(() => undefined);
   }
 
@@ -381,12 +405,15 @@ export class BackupKeeper {
   /** Removes what an attempt has written, without a write to the catalog: the store may be full. */
   async #discard(id: number): Promise<void> {
     if (this.#closing.signal.aborted) return;
-    // What stays, or arrives late, is removed as that of any backup that was given up.
+    // Objects that remain or arrive late are removed later, like those of any abandoned backup.
     await removeBackup(this.#host.store, this.#editor.catalog, id).catch(() => undefined);
   }
 }
 
-/** Such as `2026-03-01T130500Z`: it sorts by time, and needs no quotes in a shell. */
+/**
+ * Returns the default name of a backup, such as `2026-03-01T130500Z`. It sorts by time, and needs
+ * no quotes in a shell.
+ */
 export function nameAt(timeMs: number): string {
   return isoTime(timeMs).replace(/:|\.\d+/g, "");
 }

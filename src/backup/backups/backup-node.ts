@@ -16,7 +16,7 @@ import { MoveGate } from "./move-gate.ts";
 import { PartitionWork } from "./partition-work.ts";
 import { describeFolder } from "./restore-point.ts";
 
-/** The node that leads it keeps the backups. */
+/** The leader of this partition runs the backup controller. */
 const KEEPER_PARTITION = 0;
 const SYNC_SERVICE = "backups.sync";
 /** Time between two cuts while the log is archived, and between two syncs otherwise. */
@@ -44,11 +44,21 @@ const EXPECTED: Readonly<Record<string, string>> = {
   fingerprint: "the number that the folder of a cluster is named by",
 };
 
-/** A partition, how far a node has applied it, and whether a move waits for its next cut. */
+/**
+ * A partition, the index that a node has applied, and whether a replica move waits for the next
+ * cut.
+ */
 type Progress = [partitionId: number, appliedIndex: number, wantsCut?: boolean];
 type News = Partial<NonNullable<BackupKeeper["news"]>>;
 
-/** The part of backups that every node has: it answers operators and the keeper, or is that. */
+/**
+ * The part of backups that runs on every node. It serves operators' requests by forwarding them to
+ * the backup controller, and does the work that the controller requests for local partitions.
+ *
+ * While the node leads partition 0, it also runs the controller. It then regularly syncs with all
+ * nodes: it sends them the backup status and the progress of the archive, and collects their
+ * applied indexes.
+ */
 export class BackupNode {
   readonly #host: BackupHost;
   readonly #work: PartitionWork;
@@ -57,7 +67,7 @@ export class BackupNode {
   #unwatch: readonly (() => void)[] = [];
   readonly #closing = new AbortController();
   readonly #startedAt: string;
-  /** With the leadership that it belongs to. */
+  /** The controller that this node runs, with the leadership term that it belongs to. */
   #keeping: { readonly term: number; readonly keeper: BackupKeeper } | undefined;
   #status: BackupStatus | undefined;
   #released: readonly number[] = [];
@@ -71,7 +81,7 @@ export class BackupNode {
       ...host,
       folder: async () => (this.#ownership()?.isOwner === true ? host.store : undefined),
       inherited: () => this.#ownership()?.inherited.map(({ store }) => store) ?? [],
-      // A node that stops has handed its leadership over, unless it is the last one.
+      // A stopping node has already handed over its leadership, unless it is the last node.
       isWriting: () => this.#leadingTerm() !== undefined,
     });
     this.#answerAsKeeper();
@@ -81,7 +91,10 @@ export class BackupNode {
     );
   }
 
-  /** As of a few seconds ago. A node that has heard nothing expects a backup since its start. */
+  /**
+   * The backup status as of a few seconds ago. Before its first sync, a node reports a backup as
+   * due since its start.
+   */
   get status(): BackupStatus {
     const { store, settings } = this.#host;
     const intervalMs = isAutomatic(this.#host) ? settings.intervalMs : undefined;
@@ -89,14 +102,19 @@ export class BackupNode {
     return this.#status ?? { location: store.location, count: 0, intervalMs, dueAt };
   }
 
-  /** Index up to which the log of a partition may be cut; undefined if backups have no say. */
+  /**
+   * Returns the index up to which a partition's log may be compacted, or undefined if backups set
+   * no limit.
+   */
   archivedIndex(partitionId: number): number | undefined {
     const archived = this.#isArchived() ? (this.#released[partitionId] ?? 0) : undefined;
     const needed = this.#work.neededIndex(partitionId);
     return needed === undefined ? archived : Math.min(needed - 1, archived ?? needed);
   }
 
-  /** Whether a partition that this node leads may lose a replica, and its log with it. */
+  /**
+   * True if a partition that this node leads may drop a replica, and that replica's log with it.
+   */
   mayShrink(partitionId: number, change: string): boolean {
     return !this.#isArchived() || this.#moves.isOpen(partitionId, change, this.#status?.archive);
   }
@@ -146,7 +164,10 @@ export class BackupNode {
     return this.#keeping?.keeper.ownership;
   }
 
-  /** Undefined unless this node is the keeper now. */
+  /**
+   * Returns the controller if this node leads partition 0. Creates or closes it when the leadership
+   * has changed.
+   */
   #keeper(): BackupKeeper | undefined {
     if (this.#closing.signal.aborted) return undefined;
     const term = this.#leadingTerm();
@@ -164,7 +185,10 @@ export class BackupNode {
     return processor?.isLeader === true ? processor.log.term : undefined;
   }
 
-  /** Tells all nodes the news; resolves with the highest applied index of each partition. */
+  /**
+   * Sends the controller's update to all live nodes, and resolves with the highest applied index of
+   * each partition.
+   */
   async #sync(keeper: BackupKeeper): Promise<number[]> {
     const { calls, membership } = this.#host.cluster;
     const news = encodeJson(keeper.news ?? {});
@@ -175,11 +199,12 @@ export class BackupNode {
         const target = { nodeId, service: SYNC_SERVICE };
         const answer = await calls.call(target, news, { timeoutMs: CUT_MS });
         for (const [id, index, wantsCut] of decodeJson<Progress[]>(answer)) {
-          // The archiver makes a cut whenever a partition is ahead of the last one.
+          // Infinity forces a cut, since the archiver makes one whenever a partition is ahead of
+          // the last.
           applied[id] = Math.max(wantsCut ? Number.POSITIVE_INFINITY : index, applied[id] ?? 0);
         }
       } catch (error) {
-        // A node that cannot be reached hears the next news.
+        // A node that cannot be reached gets the next update.
         if ((error as { code?: string }).code === "SERVICE_UNKNOWN") strangers.push(nodeId);
       }
     };
@@ -216,7 +241,8 @@ export class BackupNode {
     );
     STATUS.answer(this.#host, () =>
       asKeeper(async (keeper) => {
-        // What is wrong with the store may be in the status already.
+        // Load only if there is no status yet. An existing one may already describe the store's
+        // failure.
         if (keeper.news === undefined) await keeper.load();
         return keeper.status;
       }),

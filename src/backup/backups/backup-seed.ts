@@ -11,15 +11,19 @@ import { readArchived, walkArchive } from "./point-reader.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
 export interface BackupSeedOptions {
-  /** For what waits to be read; it is made only if that is much. */
+  /**
+   * The folder for the list of archived parts that are still to be read. It is created only if that
+   * list is large.
+   */
   readonly spoolFolder: string;
   readonly addedDocuments: ClusterSeed["documents"];
   readonly logger: Logger;
 }
 
 /**
- * What a new cluster starts with: for each partition its image, and the records up to the cut.
- * Nothing is read before the first of them is; a node that joins a restored cluster reads none.
+ * Returns the seed of a new cluster: for each partition its image, and the records up to the cut.
+ * Nothing is read until the first partition's chunks are requested, so a node that joins a restored
+ * cluster reads nothing.
  */
 export function backupSeed(point: RestorePoint, options: BackupSeedOptions): ClusterSeed {
   const { store, manifest, target, timeMs } = point;

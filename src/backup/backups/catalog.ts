@@ -1,4 +1,4 @@
-/** The list of the backups of a cluster. A backup counts once it is in there. */
+/** The catalog lists the backups of a cluster. A backup is valid once the catalog has it. */
 
 import { Semaphore } from "#async/semaphore";
 import { sleep } from "#async/sleep";
@@ -28,7 +28,7 @@ interface StoredCatalog {
   readonly version: string | undefined;
 }
 
-/** Reads the catalog. One that is damaged or missing is made again from the manifests. */
+/** Reads the catalog. A damaged or missing catalog is rebuilt from the manifests. */
 export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
   const object = await getObject(store, CATALOG_KEY);
   const version = object?.version;
@@ -48,7 +48,7 @@ export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
   return { catalog, version };
 }
 
-/** Undefined if it is damaged or missing. */
+/** Reads a manifest. Returns undefined if it is damaged or missing. */
 export async function findManifest(store: ObjectStore, key: string): Promise<Manifest | undefined> {
   try {
     return await readFile(store, key, manifestSchema);
@@ -72,7 +72,7 @@ export class CatalogEditor {
     this.#catalog = { ...origin, lastId: 0, backups: [], removing: [] };
   }
 
-  /** As it was read or written last. */
+  /** The catalog as it was last read or written. */
   get catalog(): Catalog {
     return this.#catalog;
   }
@@ -86,8 +86,9 @@ export class CatalogEditor {
   }
 
   /**
-   * @param change may throw. It is called again if another write came first; that may have been
-   *        its own, whose answer was lost.
+   * Applies a change to the stored catalog, and retries on conflicts.
+   * @param change may throw. It is called again if another write came first, which may have been
+   *   this edit's own write with a lost response.
    */
   edit(change: (catalog: Catalog) => Catalog): Promise<Catalog> {
     return this.#turns.run(async () => {

@@ -1,4 +1,7 @@
-/** Any node can read in the store whether the backups have the last change of a document. */
+/**
+ * Checks in the store whether the backups have the latest change of a document. Any node can do
+ * this.
+ */
 
 import { forEachLimited } from "#async/for-each-limited";
 import { type Metadata, seedOriginOf } from "#cluster";
@@ -12,7 +15,7 @@ import { keysIdOf, readFollowed, readNewest } from "./newest-documents.ts";
 
 const FOLDERS_AT_ONCE = 8;
 
-/** Where a cluster keeps its backups. */
+/** Identifies the destination and the folder in which a cluster keeps its backups. */
 export interface BackupPlace {
   readonly root: ObjectStore;
   readonly origin: Origin;
@@ -20,7 +23,10 @@ export interface BackupPlace {
 
 const MISSING = 'the backups are missing there: mount the folder, or run "stet backup create"';
 
-/** Rejects while the store or the metadata does not answer. */
+/**
+ * Returns, for each backup folder, why it lacks the latest version of a document, or undefined if
+ * it has that version. Rejects if the store or the metadata is unavailable.
+ */
 export async function checkCopies(
   { root, origin }: BackupPlace,
   metadata: Metadata,
@@ -35,7 +41,7 @@ export async function checkCopies(
     const [{ owner }, { catalog }, { documents }] = await Promise.all(reads);
     return { location: store.location, owner, catalog, documents };
   };
-  // All at once, so that a slow store answers while the command waits.
+  // Read concurrently, so that even a slow store responds before the command times out.
   const [own, replaced, ...others] = await Promise.all([
     read(origin.clusterFingerprint),
     original === undefined ? undefined : read(original),
@@ -50,7 +56,7 @@ export async function checkCopies(
     const isSame = latest === undefined || stored?.contents.equals(latest.contents) === true;
     copies.set(location, isSame ? undefined : "the cluster has not written the change yet");
   };
-  // A folder that is not mounted looks empty, and has its backups all the same.
+  // A folder that is not mounted looks empty, although it still has its backups.
   if (own.catalog === undefined && own.location in book.tokens) copies.set(own.location, MISSING);
   else if (own.owner !== undefined || own.catalog !== undefined) check(own);
   for (const folder of others) {
@@ -63,8 +69,8 @@ export async function checkCopies(
 }
 
 /**
- * Locations of all folders that have a version of this cluster's keys: its own, and those of any
- * cluster that it descends from, or that was restored from it.
+ * Returns the locations of all folders that have a version of this cluster's keys: its own folder,
+ * and those of any cluster that it descends from or that was restored from it.
  */
 export async function findKeyHolders(
   { root, origin }: BackupPlace,
@@ -73,7 +79,7 @@ export async function findKeyHolders(
   const id = keysIdOf(await readFollowed(metadata));
   const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
   const { inherited = [] } = (await readFolderBook(metadata)).book;
-  // These need not be read, which a slow store would not do in time.
+  // These folders are known to have the keys. Reading them too could time out on a slow store.
   const known = [origin.clusterFingerprint, ...inherited.map(({ fingerprint }) => fingerprint)];
   const found: string[] = [];
   await forEachLimited(names, FOLDERS_AT_ONCE, async (name) => {

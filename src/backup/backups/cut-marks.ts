@@ -1,7 +1,7 @@
 /**
- * Tells whether records continue the history that a cut belongs to. An index alone cannot: a copy
- * of a disk reaches the same indexes with other records. But the record right behind a cut carries
- * its number, and no other history has made that number.
+ * Checks whether records continue the history that a cut belongs to. An index alone cannot show
+ * that, because a copy of a disk reaches the same indexes with other records. But the record right
+ * after a cut carries the cut's number, which no other history has generated.
  */
 
 import { decodeRecord } from "#core/records/command-codec";
@@ -16,8 +16,8 @@ export interface CutMark {
 }
 
 /**
- * Whether these blocks of records continue from the cut; undefined if they end before it.
- *
+ * Returns whether these blocks of records continue from the cut, or undefined if they end before
+ * it.
  * @throws WireFormatError
  */
 export async function continuesFrom(

@@ -9,7 +9,10 @@ import type { BackupHost } from "./backup-host.ts";
 import { KEY_DOCUMENT } from "./newest-documents.ts";
 import { MARK } from "./partition-work.ts";
 
-/** The documents of the cluster at a cut. The same object as long as they do not change. */
+/**
+ * The documents of the cluster at a cut. Cuts share one object for as long as the documents do not
+ * change.
+ */
 export interface CutDocuments {
   readonly versions: string;
   readonly bytes: Uint8Array;
@@ -20,13 +23,20 @@ export interface WholeCut {
   readonly documents: CutDocuments;
 }
 
-/** The number of a cut is a time and a node, so that no two nodes make the same. */
+/** A cut's number combines a time and a node id, so that no two nodes generate the same number. */
 const NODES = 1_024;
 const TRIES_MAX = 5;
-/** A cut that took longer contains too much of what came after its time: it is made again, once. */
+/**
+ * A cut that takes longer includes too much that happened after its timestamp, so it is retried
+ * once.
+ */
 const SLOW_MS = 1_000;
 
-/** Makes cuts through all partitions, one at a time. */
+/**
+ * Makes consistent cuts across all partitions, one at a time, for backups and the log archive. It
+ * sends a new cut number to the leader of each partition, which responds with the cut's log index.
+ * If any partition already has a higher number, it retries with a number above that.
+ */
 export class Cutter {
   readonly #host: BackupHost;
   #lastNumber = 0;
@@ -37,18 +47,22 @@ export class Cutter {
     this.#host = host;
   }
 
-  /** The cut contains everything that was acknowledged before the call. */
+  /** Makes a cut that contains everything that was acknowledged before the call. */
   make(): Promise<WholeCut> {
     return this.#turns.run(async () => {
       requireCuts(this.#host.cluster.format);
       const cut = await this.#mark();
-      // Read after the cut, they know every deployment that an invocation before it has used.
+      // The documents are read after the cut, so they include every deployment that an invocation
+      // before it has used.
       await this.#host.cluster.metadata.getLatest(KEY_DOCUMENT);
       return { cut, documents: await this.documents() };
     });
   }
 
-  /** As this node knows them. */
+  /**
+   * Returns this node's view of the cluster's documents, except those of which restores take the
+   * newest version.
+   */
   async documents(): Promise<CutDocuments> {
     const all = await readDocuments(this.#host.cluster.metadata);
     const documents = all.filter(({ name }) => !takesNewest(name));

@@ -1,4 +1,7 @@
-/** What a cluster knows of its folders in the store, and what those say of their owner. */
+/**
+ * Reads and writes the cluster's registry of its backup folders, and reads the owner file of a
+ * folder.
+ */
 
 import { seeBeat } from "#backup/snapshots/index";
 import type { Clock } from "#base/clock";
@@ -24,7 +27,9 @@ export function folderOf(root: ObjectStore, fingerprint: string): ObjectStore {
   return new FolderStore(root, `${CLUSTERS_FOLDER}/${fingerprint}`);
 }
 
-/** The document that a cluster starts with, which is about to be restored from this folder. */
+/**
+ * Returns the initial folder registry of a cluster that is about to be restored from this folder.
+ */
 export async function firstFolderBook(store: ObjectStore, clock: Clock) {
   const [heartbeat, keysDigest] = [await seeBeat(store, clock), await digestKeys(store)];
   return {
@@ -50,7 +55,10 @@ export async function editFolderBook(
   throw new Error("Another node keeps the backups at the same time");
 }
 
-/** There is no owner if the file is damaged, or only earlier releases have written there. */
+/**
+ * Reads a folder's `owner.json`. There is no owner if the file is damaged, or if only earlier
+ * versions have written to the folder.
+ */
 export async function readOwner(
   store: ObjectStore,
 ): Promise<{ readonly owner?: Owner | undefined; readonly version: string | undefined }> {
@@ -65,8 +73,9 @@ export async function readOwner(
 }
 
 /**
- * Whether this copy of the cluster has written `owner.json` of its own folder last. Read that file
- * before the book, which gets each token first.
+ * True if this copy of the cluster was the last to write the `owner.json` of its own folder, or if
+ * there is no owner. Read that file before the registry, because each token is written to the
+ * registry first.
  */
 export function knowsToken({ tokens }: FolderBook, owner: Owner | undefined): boolean {
   // Nodes may mount one shared folder under different paths.

@@ -5,16 +5,22 @@ import { findExpired, without, withoutRunning } from "./retention.ts";
 
 export interface FolderCareOptions {
   readonly signal: AbortSignal;
-  /** Notes in the folders that the cluster works. */
+  /** Writes the cluster's heartbeat to the folders. */
   announce(): Promise<void>;
 }
 
-/** The store can lose a write: a folder that was not mounted comes back as it was before. */
+/**
+ * `keys.json` is checked again at this interval, because the store can lose a write: a folder that
+ * was not mounted comes back in its earlier state.
+ */
 const REREAD_KEYS_MS = 60_000;
 
-/** What the keeper does for its folders between backups: their keys, their owner, their remains. */
+/**
+ * Maintains the controller's folders between backups: saves the newest keys, renews the ownership,
+ * and removes obsolete objects.
+ */
 export class FolderCare {
-  /** Why a folder lacks the newest keys or tokens, if one does. */
+  /** The reason why a folder lacks the newest keys or tokens, if any folder does. */
   keysFailure: string | undefined;
   readonly #host: BackupHost;
   readonly #ownership: Ownership;
@@ -33,7 +39,10 @@ export class FolderCare {
     this.#rereadMs = host.clock.monotonicMs() + REREAD_KEYS_MS;
   }
 
-  /** Resolves when the catalog was read once, and it is known whether the folder is taken. */
+  /**
+   * Resolves when the catalog has been loaded and, if the folder is in use, its owner has been
+   * checked.
+   */
   load(): Promise<void> {
     this.#loading ??= this.#load().catch((error: unknown) => {
       this.#loading = undefined;
@@ -57,12 +66,15 @@ export class FolderCare {
       this.#announcedCount = folders.length;
       this.keysFailure = await this.#saveKeys();
     } catch {
-      // The keeper reports that it cannot read the catalog.
+      // The controller itself reports that it cannot read the catalog.
     }
     this.#isLooking = false;
   }
 
-  /** Lets the new backups of this cluster replace the inherited ones, as they would its own. */
+  /**
+   * Applies the retention policy to the inherited backups, as if they were older backups of this
+   * cluster.
+   */
   expireInherited(): void {
     this.#later(async () => {
       const { own, inherited } = this.#ownership;
@@ -80,7 +92,10 @@ export class FolderCare {
     });
   }
 
-  /** Removes what the catalogs no longer have; what is left over goes after the next backup. */
+  /**
+   * Removes the objects that the catalogs no longer need. Leftovers are removed after the next
+   * backup.
+   */
   clean(): void {
     const ownership = this.#ownership;
     this.#later(async () => {

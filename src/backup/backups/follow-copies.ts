@@ -1,4 +1,4 @@
-/** Tells commands whether backups and snapshots have followed a change of keys or tokens. */
+/** Reports to commands whether backups and snapshots have picked up a change of keys or tokens. */
 
 import { sleep, withTimeout } from "#async/sleep";
 import { REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
@@ -17,7 +17,7 @@ interface Destination {
   findKeyHolders?(cluster: Cluster): Promise<readonly string[]>;
 }
 
-/** This is shorter than the time that a command waits for its answer. */
+/** Shorter than the time that a command waits for its response. */
 const PATIENCE_MS = 4_000;
 const LOOK_MS = 200;
 
@@ -32,7 +32,7 @@ export function openCopies(
     const holders = new Map<Destination, readonly string[]>();
     const search = async (destination: Destination): Promise<void> => {
       if (name !== "schema/keys" || looksOnce || destination.findKeyHolders === undefined) return;
-      // Unless the search comes to an end, any folder there may have them.
+      // Until the search succeeds, assume that any folder of the destination may hold the keys.
       const anywhere = [destination.location];
       holders.set(destination, anywhere);
       holders.set(destination, await destination.findKeyHolders(cluster).catch(() => anywhere));
@@ -53,7 +53,7 @@ export function openCopies(
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
     const pending = [...kept].flatMap(([place, why]) => (why ? [`${place} (${why})`] : []));
-    // A destination that has not answered stands for the folders in it.
+    // A pending destination covers all folders in it.
     const isPending = (place: string) =>
       kept.entries().some(([folder, why]) => why && place.startsWith(folder.replace(/\/?$/, "/")));
     const known = [...new Set([await knownPlaces(cluster.metadata), ...holders.values()].flat())];
@@ -62,7 +62,7 @@ export function openCopies(
   return { follow };
 }
 
-/** Every place that this cluster has written backups to, or was restored from. */
+/** Returns every location that this cluster has written backups to, or was restored from. */
 async function knownPlaces(metadata: Metadata): Promise<readonly string[]> {
   const read = async <T>(name: string) => {
     const document = await metadata.get(name);

@@ -1,6 +1,6 @@
 /**
- * Backups of a whole cluster, each of one moment, and the archive of its log; and reading them back
- * for a new cluster. The caller opens the object store, and closes it.
+ * Writes consistent backups of a whole cluster and the archive of its log, and reads them back for
+ * a new cluster. The caller opens and closes the object store.
  */
 export { BackupNode } from "./backup-node.ts";
 export { backupSeed } from "./backup-seed.ts";

@@ -6,7 +6,7 @@ import { folderOf } from "./folder-book.ts";
 import { NewestCopy } from "./newest-documents.ts";
 import { deleteAll, removeBackup, removeLog } from "./retention.ts";
 
-/** A folder that the keeper looks after: that of its cluster, or an inherited one. */
+/** A backup folder that the controller manages: the cluster's own, or an inherited one. */
 export class KeptFolder {
   readonly fingerprint: string;
   readonly store: ObjectStore;
@@ -14,7 +14,7 @@ export class KeptFolder {
   readonly newest: NewestCopy;
   readonly #isOwn: boolean;
 
-  /** @param confirm resolves if the folder may get other keys and tokens */
+  /** @param confirm resolves if the keys and tokens in the folder may be overwritten */
   constructor(host: BackupHost, fingerprint: string, confirm: () => Promise<void>) {
     const { root, origin, scheduler, cluster } = host;
     this.fingerprint = fingerprint;
@@ -40,7 +40,10 @@ export class KeptFolder {
     await removeLog(this.store, this.editor.catalog, this.#isOwn);
   }
 
-  /** Removes all that is left. The owner goes last, so that an interrupted removal continues. */
+  /**
+   * Removes the whole folder. The owner file is deleted last, so that an interrupted removal can
+   * continue.
+   */
   async remove(): Promise<void> {
     const last = [CATALOG_KEY, OWNER_KEY];
     const keys = (await this.store.list("")).map(({ key }) => key);

@@ -4,7 +4,7 @@ import { notLeader } from "#runtime/partition/inspection/leader-question";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { BackupHost } from "./backup-host.ts";
 
-/** Questions that the leader of a partition answers, each with its request and its answer. */
+/** A typed remote call that the leader of a partition serves. */
 export class LeaderCall<Request, Answer> {
   readonly #name: string;
 
@@ -12,7 +12,10 @@ export class LeaderCall<Request, Answer> {
     this.#name = `backups.${name}`;
   }
 
-  /** The answer may be asked for twice. Its errors reach the caller with their codes. */
+  /**
+   * Registers the handler, which may get the same request twice. Its errors reach the caller with
+   * their codes.
+   */
   answer(
     { partitions }: Pick<BackupHost, "partitions">,
     find: (request: Request, processor: PartitionProcessor) => Promise<Answer>,

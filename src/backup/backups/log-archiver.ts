@@ -25,22 +25,36 @@ export interface LogArchiverOptions {
   saveKeys(): Promise<boolean>;
 }
 
-/** An idle cluster makes a cut that often, which shows that nothing has happened until then. */
+/**
+ * An idle cluster still makes a cut at this interval, which shows that nothing has happened until
+ * then.
+ */
 const IDLE_CUT_MS = 30_000;
 const CUTS_PER_SEGMENT_MAX = 300;
-/** Cuts that wait for the store; beyond, every other one is dropped. */
+/** The most cuts that wait to be written. Beyond that, every second one is dropped. */
 const WAITING_CUTS_MAX = 3_600;
-/** Records of all partitions, and of one, that stand in a segment instead of objects. */
+/**
+ * The most bytes of records, for all partitions and for one, that a segment holds inline instead of
+ * in separate objects.
+ */
 const INLINE_BYTES = 2 * 1024 * 1024;
 const PARTITION_INLINE_BYTES = 128 * 1024;
-/** A chain whose end is further ahead was written by a node with a wrong clock. */
+/** A chain that ends further in the future than this was written by a node with a wrong clock. */
 const AHEAD_MS_MAX = 60_000;
 /**
- * How long the archive waits for a replica that may have its records, and a move for the archive.
+ * The longest that the archive waits for a replica that may have missing records, and that a
+ * replica move waits for the archive.
  */
 export const PATIENCE_MS = 5 * 60_000;
 
-/** Makes a cut whenever something has happened, and writes the log up to the last one. */
+/**
+ * Archives the log of all partitions for the backup controller. On each tick it makes a cut, unless
+ * the cluster is idle. At each archive interval it writes a segment with the waiting cuts and the
+ * records up to the last of them.
+ *
+ * Segments form a chain without gaps. If the records that continue the chain are lost, the archiver
+ * starts a new chain, for which the controller then makes a new backup.
+ */
 export class LogArchiver {
   readonly #host: BackupHost;
   readonly #options: LogArchiverOptions;
@@ -56,11 +70,11 @@ export class LogArchiver {
   #missingSinceMs: number | undefined;
   readonly #failures: { cut?: string | undefined; write?: string | undefined } = {};
   /**
-   * Up to where nodes may cut their logs. It is one segment behind, since a cut may pass through a
-   * large record that the log has in parts.
+   * The indexes up to which nodes may compact their logs. They lag one segment behind, since a cut
+   * may pass through a large record that the log has in parts.
    */
   releasedIndexes: readonly number[] | undefined;
-  /** Why this archiver has given up a chain last, if it has. */
+  /** The reason why this archiver last abandoned a chain, if it has. */
   gapReason: string | undefined;
 
   constructor(host: BackupHost, options: LogArchiverOptions) {
@@ -68,12 +82,12 @@ export class LogArchiver {
     this.#options = options;
   }
 
-  /** Where the next segment goes; undefined while that is unknown. */
+  /** The position of the next segment, or undefined while that is unknown. */
   get next(): LogPlace | undefined {
     return this.#end && { chain: this.#end.chain, segment: this.#end.segment + 1 };
   }
 
-  /** Up to where the store has the log of each partition; undefined while that is unknown. */
+  /** The index up to which each partition's log is archived, or undefined while that is unknown. */
   get archivedIndexes(): readonly number[] | undefined {
     return this.#end?.cut.indexes;
   }
@@ -87,7 +101,7 @@ export class LogArchiver {
     };
   }
 
-  /** @param applied index of each partition, as far as the nodes have told */
+  /** @param applied the highest applied index of each partition that the nodes have reported */
   async tick(applied: readonly number[]): Promise<void> {
     if (!this.#isCutting) {
       this.#isCutting = true;
@@ -123,7 +137,7 @@ export class LogArchiver {
     const isIdle =
       last !== undefined &&
       clock.monotonicMs() - last.madeMs < IDLE_CUT_MS &&
-      // Behind the cut is only its mark.
+      // The only record after the cut is the cut's own mark.
       last.cut.indexes.every((index, partitionId) => applied[partitionId] === index + 1) &&
       last.documents === (await cutter.documents());
     if (isIdle) return;
@@ -140,7 +154,7 @@ export class LogArchiver {
   async #write(): Promise<void> {
     await this.#options.prepare();
     const end = this.#end ?? (await this.#findEnd());
-    // The keeper before this one may have written later cuts meanwhile.
+    // The previous controller may have written later cuts meanwhile.
     this.#forget(end?.cut.number ?? 0);
     const cuts = this.#waiting.slice(0, CUTS_PER_SEGMENT_MAX);
     const last = cuts.at(-1)?.cut;
@@ -152,7 +166,8 @@ export class LogArchiver {
         await this.#put({ chain: end.chain, segment: end.segment + 1 }, { end, cuts, records });
         return;
       }
-      // While this node stood still, another keeper may have archived and released the records.
+      // While this node was stalled, another controller may have archived the records and allowed
+      // their compaction.
       const newest = await this.#findEnd();
       if (newest?.chain !== end.chain || newest.segment !== end.segment) {
         [this.#end, this.#documents] = [undefined, undefined];
@@ -172,7 +187,10 @@ export class LogArchiver {
     return chain === undefined ? undefined : findEnd(store, chain);
   }
 
-  /** Has the replicas write their records, unless the chain cannot go on. */
+  /**
+   * Has the replicas write the records of the next segment. Returns the reason instead if the chain
+   * cannot continue.
+   */
   async #records(end: ArchivedCut, last: Cut): Promise<Part[][] | MissingRecords> {
     const { number: cut, indexes, terms, timeMs } = end.cut;
     if (timeMs > last.timeMs + AHEAD_MS_MAX) {
@@ -192,7 +210,7 @@ export class LogArchiver {
     return missing.find(({ mayAppear }) => !mayAppear) ?? missing[0] ?? (answers as Part[][]);
   }
 
-  /** Ends a chain; throws as long as it is worth waiting for its records. */
+  /** Abandons a chain. Throws instead for as long as its missing records may still appear. */
   #giveUp(end: ArchivedCut, { reason, mayAppear }: MissingRecords): void {
     const { clock, logger } = this.#host;
     this.#missingSinceMs ??= clock.monotonicMs();
@@ -216,7 +234,8 @@ export class LogArchiver {
     for (const { cut, documents } of cuts) {
       const options = { store, prefix, inlineBytesMax: 0 };
       const part = documents === before ? undefined : await writePart(options, documents.bytes);
-      // Restores search by time, which the clocks of two keepers may disagree about.
+      // Times must never decrease, because restores search by time and the clocks of two
+      // controllers may disagree.
       timeMs = Math.max(timeMs, cut.timeMs);
       written.push({ ...cut, timeMs, documents: part });
       before = documents;
@@ -229,7 +248,8 @@ export class LogArchiver {
     try {
       await store.put(segmentKey(place), encodeFile(segment), { replaces: { version: undefined } });
     } catch (error) {
-      // It may be there all the same, or one of another node.
+      // The write may have succeeded anyway, or another node may have written this segment. Find
+      // the end again.
       [this.#end, this.#documents] = [undefined, undefined];
       if (hasCode(error, "OBJECT_CHANGED")) return;
       throw error;

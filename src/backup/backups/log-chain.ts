@@ -20,7 +20,7 @@ export interface ArchivedCut extends LogPlace {
   readonly cut: Cut;
 }
 
-/** Oldest first. */
+/** Returns the numbers of all chains, oldest first. */
 export async function listChains(store: ObjectStore): Promise<number[]> {
   const names = await store.listFolders(LOG_FOLDER);
   const chains = names.map(Number).filter(Number.isSafeInteger);
@@ -52,15 +52,21 @@ export async function findEnd(store: ObjectStore, chain: number): Promise<Archiv
   return last instanceof ServerError ? undefined : { chain, segment, cut: last.cuts.at(-1) as Cut };
 }
 
-/** Where a search by time has ended. */
+/** The result of searching the archive by time. */
 export interface FoundCut {
-  /** The last cut at or before that time. */
+  /** The last cut at or before the requested time. */
   readonly found?: ArchivedCut;
-  /** What comes behind it: a later cut, the end of the chain, or a segment that is damaged. */
+  /**
+   * The next thing in the chain: a later cut, the end of the chain, or the error of a damaged
+   * segment.
+   */
   readonly next: "later" | "end" | ServerError;
 }
 
-/** Searches from a segment to the end of its chain. Damage hides only what lies behind it. */
+/**
+ * Finds the last cut at or before `atMs`, by binary search from a segment to the end of its chain.
+ * A damaged segment hides only the cuts from there on.
+ */
 export async function findCut(store: ObjectStore, from: LogPlace, atMs: number): Promise<FoundCut> {
   let result: FoundCut = { next: "end" };
   const last = (await findLastSegment(store, from.chain)) ?? -1;
@@ -81,7 +87,7 @@ export async function findCut(store: ObjectStore, from: LogPlace, atMs: number):
   return result;
 }
 
-/** Says how far a restore gets in spite of an error. */
+/** Appends to an error's message the time up to which the archive was readable. */
 export function readableUntil(error: unknown, timeMs: number): unknown {
   (error as Error).message += `. The archive could be read up to ${isoTime(timeMs)}`;
   return error;

@@ -21,15 +21,15 @@ import { saveRecords } from "./save-records.ts";
 export interface BackupOrder {
   readonly id: number;
   readonly name: string;
-  /** The backup whose parts are used again. */
+  /** The backup whose parts are reused. */
   readonly parentId: number | undefined;
   /** The next segment of the archive, as of before the backup. */
   readonly log: LogPlace | undefined;
   readonly cutter: Cutter;
-  /** It is made only since the archive has a gap. */
+  /** Set if the backup is made only because the archive has a gap. */
   readonly isRepair: true | undefined;
   readonly signal: AbortSignal;
-  /** Resolves with whether the cluster has documents for `keys.json`, once the store has them. */
+  /** Saves `keys.json`, and resolves with whether the cluster has any documents for that file. */
   saveKeys(): Promise<boolean>;
   onPartition(bytes: number): void;
 }
@@ -38,10 +38,11 @@ const INLINE_BYTES = 1024;
 const LISTINGS_AT_ONCE = 8;
 
 /**
- * Writes the parts and the manifest of a backup; the caller adds it to the catalog.
+ * Writes the parts and the manifest of a backup. The caller adds it to the catalog.
  *
- * The leaders take snapshots of their engines, and go on applying records. A cut follows at once,
- * so that few records lie between the images and it. Only then are the images read.
+ * The leaders take snapshots of their engines, and keep applying records. A cut follows
+ * immediately, so that there are few records between the images and the cut. Only then are the
+ * images read.
  */
 export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<CatalogEntry> {
   const { store, clock, cluster } = host;
@@ -111,10 +112,11 @@ export function partsOf({ partitions, documents }: Pick<Manifest, "partitions" |
   return [...partitions.flatMap(({ image, records }) => [...image, ...records]), documents];
 }
 
-/** Those of the parts of a partition that are objects in the store, with the right size. */
+/** Returns the parts that exist as objects in the store, with the right size. */
 async function stored({ store }: BackupHost, parts: readonly Part[] = []): Promise<Part[]> {
   const sizes = new Map<string, number>();
-  // Writer by writer: all backups together may have more parts than one listing can.
+  // List the parts of each backup separately, since all backups together may have more parts than
+  // one listing can return.
   await forEachLimited(
     new Set(keysOf(parts).map(prefixOfPart)),
     LISTINGS_AT_ONCE,

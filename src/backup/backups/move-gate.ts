@@ -4,14 +4,19 @@ import { PATIENCE_MS } from "./log-archiver.ts";
 
 interface WaitingMove {
   readonly change: string;
-  /** No replica that stays has started from a later snapshot. */
+  /**
+   * The index that the archive must reach. No remaining replica has started from a later snapshot.
+   */
   readonly index: number;
   readonly untilMs: number;
 }
 
-/** Keeps a replica in its partition until the archive has the records that new replicas lack. */
+/**
+ * Delays the removal of a replica from its partition until the archive has the records that new
+ * replicas lack.
+ */
 export class MoveGate {
-  /** Up to where the store has the log of each partition, as the keeper has told. */
+  /** The index up to which each partition's log is archived, as the controller last reported. */
   archived: readonly number[] = [];
   readonly #host: Pick<BackupHost, "clock" | "partitions">;
   /** By partition. */
@@ -21,7 +26,10 @@ export class MoveGate {
     this.#host = host;
   }
 
-  /** An archive that stands still does not hold up the repair of a cluster for long. */
+  /**
+   * True if the move may proceed. The wait is limited, so that a stalled archive does not hold up
+   * the repair of a cluster for long.
+   */
   isOpen(partitionId: number, change: string, archive: ArchiveStatus | undefined): boolean {
     const { clock, partitions } = this.#host;
     if (this.#moves.get(partitionId)?.change !== change) {

@@ -1,6 +1,6 @@
 /**
- * The documents of which a folder has the newest version, which all of its backups share: a
- * destroyed key or a revoked token is gone from every one of them.
+ * Handles the documents of which a folder keeps only the newest version, shared by all its backups.
+ * A destroyed key or a revoked token is thus gone from every backup.
  */
 
 import { Semaphore } from "#async/semaphore";
@@ -35,7 +35,10 @@ const MERGES: Readonly<Record<string, Merge>> = {
   "schema/events": withNewestWebhooks,
 } satisfies Record<MergedDocumentName, Merge>;
 
-/** What a restored cluster starts with, given the documents of its moment and the newest ones. */
+/**
+ * Returns the initial documents of a restored cluster, from those at the restore point and the
+ * newest ones.
+ */
 export function combineDocuments(restored: Documents, newest: Documents): Documents {
   const byName = new Map(restored.map(({ name, contents }) => [name, contents]));
   for (const { name, contents } of newest) {
@@ -58,7 +61,7 @@ export async function readNewest(store: ObjectStore) {
   }
 }
 
-/** Changes with the keys, tokens and revocations of a folder. */
+/** Returns a digest of the keys, tokens and revocations in a folder. */
 export async function digestKeys(store: ObjectStore): Promise<string> {
   const documents = (await readNewest(store)).documents.filter(({ name }) => takesNewest(name));
   return sha256Of(documents.map(({ name, contents }) => `${name} ${sha256Of(contents)}`).join());
@@ -69,13 +72,16 @@ export function hasOtherKeys(stored: Documents, own: Documents): boolean {
   return keysIdOf(stored) !== undefined && keysIdOf(stored) !== keysIdOf(own);
 }
 
-/** The key for receipts, which is made with the others and never changes. */
+/**
+ * Identifies a set of keys by its public key for receipts, which is created with the other keys and
+ * never changes.
+ */
 export function keysIdOf(documents: Documents): string | undefined {
   const found = documents.find(({ name }) => name === KEY_DOCUMENT);
   return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
 }
 
-/** The scopes whose keys a folder has lost, and this cluster still has. */
+/** Returns the scopes whose keys are destroyed in a folder, but not in this cluster. */
 export function findUndestroyed(stored: Documents, own: Documents): string[] {
   type Book = { readonly destroyed: readonly { readonly scope: string }[] };
   const scopesOf = (documents: Documents) => {
@@ -110,9 +116,8 @@ export class NewestCopy {
   }
 
   /**
-   * Resolves with whether the cluster has any such document, once the store has them.
-   *
-   * @param isChecked looks at the store even if this node has written them
+   * Saves the documents, and resolves with whether the cluster has any.
+   * @param isChecked checks the store even if this node has already written these versions
    */
   save(isChecked = false): Promise<boolean> {
     return this.#saves.run(() => this.#save(isChecked));
@@ -123,7 +128,8 @@ export class NewestCopy {
     if (known.length === 0) return false;
     if (!isChecked && versionsOf(known) === this.#savedVersions) return true;
     const { object: before, documents: stored } = await readNewest(this.#store);
-    // Read after the copy, they are as new or newer. Versions cannot tell: recoveries reset them.
+    // Documents that are read after the stored copy are at least as new. Versions cannot show that,
+    // because recoveries reset them.
     const latest = await readFollowed({ get: (name) => this.#metadata.getLatest(name) });
     if (hasOtherKeys(stored, latest)) {
       throw new Error(

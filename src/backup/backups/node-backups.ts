@@ -1,4 +1,7 @@
-/** Puts together backups and the archive of the log. A node loads it only with a destination. */
+/**
+ * Sets up backups and the log archive on a node. A node loads this module only if it has a backup
+ * destination.
+ */
 
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import type { Cluster } from "#cluster";
@@ -31,12 +34,17 @@ export class NodeBackups {
     return this.#node?.status;
   }
 
-  /** Index up to which the log of a partition may be cut; undefined if backups have no say. */
+  /**
+   * Returns the index up to which a partition's log may be compacted, or undefined if backups set
+   * no limit.
+   */
   archivedIndex(partitionId: number): number | undefined {
     return this.#node?.archivedIndex(partitionId);
   }
 
-  /** Whether a partition that this node leads may lose a replica, and its log with it. */
+  /**
+   * True if a partition that this node leads may drop a replica, and that replica's log with it.
+   */
   mayShrink(partitionId: number, change: string): boolean {
     const isArchived = this.#options.configuration.backup.archiveIntervalMs !== undefined;
     return this.#node?.mayShrink(partitionId, change) ?? !isArchived;
@@ -46,7 +54,7 @@ export class NodeBackups {
     return this.#root.location;
   }
 
-  /** Reads whether the backups have the last change of a document. */
+  /** Checks in the store whether the backups have the latest change of a document. */
   checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<KeptCopies> {
     const place = { root: this.#root, origin: this.#originOf(cluster) };
     return checkCopies(place, cluster.metadata, name);

@@ -19,28 +19,31 @@ import {
 
 const RENEW_MS = 20_000;
 const TOKEN_BYTES = 12;
-/** Writes of earlier keepers may still arrive. */
+/** Several earlier tokens stay valid, because writes of previous controllers may still arrive. */
 const TOKENS_KEPT = 16;
 const LOCATIONS_KEPT = 32;
 
 /**
- * Decides which folders the keeper may write to.
+ * Decides which folders the backup controller may write to.
  *
- * A copy of the disks has the fingerprint of its original, and so the same folder. The keeper
- * therefore keeps replacing a token there, which it notes in the metadata first. A copy, or a node
- * that starts from an older disk, finds a token that it does not know, and writes nothing.
+ * A cluster that starts from a copy of the disks has the same fingerprint as its source, and so the
+ * same folder. The controller therefore keeps replacing a token in the folder, and records each
+ * token in the metadata first. A copy, or a node that starts from an older disk, finds an unknown
+ * token there, and writes nothing.
  */
 export class Ownership {
   readonly own: KeptFolder;
   /** The folders of the clusters that this one has replaced. */
   inherited: readonly KeptFolder[] = [];
-  /** Undefined until the store was asked. */
+  /**
+   * True if this copy of the cluster owns its folder. Undefined until the store has been checked.
+   */
   isOwner: boolean | undefined;
   readonly #host: BackupHost;
   #checkedMs = Number.NEGATIVE_INFINITY;
   #checking: Promise<void> | undefined;
   #isProbed = false;
-  /** Why the store has not taken the last token. */
+  /** The error with which the store refused the last token, if it did. */
   #refusal: unknown;
 
   constructor(host: BackupHost) {
@@ -48,12 +51,14 @@ export class Ownership {
     this.own = this.#keep(host.origin.clusterFingerprint);
   }
 
-  /** Those that the keeper writes to now, the cluster's own one last. */
+  /** The folders that the controller currently writes to, with the cluster's own folder last. */
   get folders(): readonly KeptFolder[] {
     return this.isOwner === true ? [...this.inherited, this.own] : [];
   }
 
-  /** Asks the store, unless it was asked a moment ago; claims a folder that has no owner. */
+  /**
+   * Checks and renews the ownership, at most once in `RENEW_MS`. Claims a folder that has no owner.
+   */
   async check(): Promise<void> {
     if (this.#host.clock.monotonicMs() - this.#checkedMs < RENEW_MS) return;
     this.#checking ??= this.#renew({ isForced: false }).finally(() => {
@@ -71,8 +76,7 @@ export class Ownership {
   }
 
   /**
-   * Makes this copy the owner of its folder, whoever has written there last.
-   *
+   * Makes this copy of the cluster the owner of its folder, even if another copy wrote there last.
    * @throws ServerError `BACKUP_CONFLICT`
    */
   async takeOver(): Promise<void> {
@@ -82,8 +86,8 @@ export class Ownership {
   }
 
   /**
-   * Lets a restored cluster decide, once, whether it replaces its original: it does if that has the
-   * same name and destination, and nothing speaks against it.
+   * Decides, once, whether a restored cluster inherits the backups of its source cluster. It does
+   * if the source has the same name and destination, and `#findObjection` finds nothing.
    */
   async inherit(signal: AbortSignal): Promise<void> {
     const { root, cluster, origin, logger } = this.#host;
@@ -107,14 +111,13 @@ export class Ownership {
   }
 
   /**
-   * Takes the folder of another cluster, and all that have the same owner.
-   *
+   * Takes over the folder of another cluster, and all folders that have the same owner.
    * @throws ServerError `BACKUP_NOT_FOUND`, `BACKUP_CONFLICT`, `BACKUP_FOLDER_TAKEN`
    */
   async adopt(fingerprint: string): Promise<void> {
     const { root, cluster, logger } = this.#host;
     await this.require();
-    // Nodes take a folder of their own without a catalog for one that is not mounted.
+    // Store a catalog, because nodes assume that their own folder is not mounted if it has none.
     if (!this.own.editor.isStored) await this.own.editor.edit((catalog) => catalog);
     const named = folderOf(root, fingerprint);
     if ((await readCatalog(named)).catalog === undefined) {
@@ -128,7 +131,8 @@ export class Ownership {
       (name) => name !== fingerprint && name !== this.own.fingerprint,
     );
     const taken: InheritedFolder[] = [];
-    // The named one comes last: until then it tells the next keeper whose folders are meant.
+    // The named folder comes last, so that after an interruption its owner still tells the next
+    // controller which folders to take.
     for (const name of [...others, fingerprint]) {
       if (!owners.includes(await ownerOf(name))) continue;
       const store = folderOf(root, name);
@@ -158,8 +162,8 @@ export class Ownership {
   }
 
   /**
-   * Each change of keys or tokens gets a new token before it reaches a folder. So a disk from
-   * before that change cannot undo it there, however young it is.
+   * Creates a managed folder that renews the ownership token before each change of keys or access
+   * tokens is written. A disk from before that change, however recent, then cannot undo it.
    */
   #keep(fingerprint: string): KeptFolder {
     return new KeptFolder(this.#host, fingerprint, async () => {
@@ -178,7 +182,8 @@ export class Ownership {
     const startMs = clock.monotonicMs();
     const { owner, version } = await readOwner(store);
     const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);
-    // A folder that is not mounted keeps its token, which new ones would push out of the book.
+    // Do not renew while the folder is not mounted. It keeps its old token, which new tokens would
+    // push out of the registry.
     const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
     if (isMissing) await this.#findInherited();
     else if (isKnown || isForced) {
@@ -200,7 +205,10 @@ export class Ownership {
     [this.isOwner, this.#checkedMs] = [isKnown || isForced, startMs];
   }
 
-  /** The token that the store has stays known until the next one has replaced it there. */
+  /**
+   * Records the next token in the metadata. The token in the store stays valid until the next one
+   * has replaced it there.
+   */
   #note(stored: string | undefined, next: string): Promise<void> {
     const { location } = this.own.store;
     return editFolderBook(this.#host.cluster.metadata, (book) => {
@@ -218,7 +226,10 @@ export class Ownership {
     await store.put(OWNER_KEY, encodeFile(owner), { replaces: { version } });
   }
 
-  /** A cluster that has come back may have taken its folder again. */
+  /**
+   * Refreshes the list of inherited folders, since a cluster that came back may have reclaimed its
+   * folder.
+   */
   async #findInherited(): Promise<void> {
     const { book } = await readFolderBook(this.#host.cluster.metadata);
     const listed = (book.inherited ?? []).filter(({ isRemoved }) => !isRemoved);
@@ -234,14 +245,18 @@ export class Ownership {
     this.inherited = found;
   }
 
-  /** Why only an operator can give this cluster the folder of its original. */
+  /**
+   * Returns the reason, if any, why only an operator may give this cluster the folder of its source
+   * cluster.
+   */
   async #findObjection(store: ObjectStore, book: FolderBook): Promise<string | undefined> {
     if (!(await hasStopped(store, book.heartbeat, this.#host))) return "The original still works";
     if (book.keysDigest !== undefined && book.keysDigest !== (await digestKeys(store))) {
       return "The original has changed its keys or tokens since the restore";
     }
     if (book.keysDigest === undefined) {
-      // The restore may be long ago, and an original that still works may be down for its upgrade.
+      // The restore may be long ago, and a source cluster that is still in use may be down for its
+      // upgrade.
       const last = (await readCatalog(store)).catalog?.backups.at(-1);
       const [first] = this.own.editor.catalog.backups;
       if (last && first && last.id > first.id) return "Both have made backups side by side";
@@ -254,7 +269,10 @@ export class Ownership {
     if (conflict !== undefined) throw new ServerError("BACKUP_CONFLICT", conflict);
   }
 
-  /** Why the keys of this cluster must not replace those of a folder; undefined if they may. */
+  /**
+   * Returns the reason why this cluster's keys must not replace those in a folder, or undefined if
+   * they may.
+   */
   async #findKeyConflict(store: ObjectStore): Promise<string | undefined> {
     const { documents } = await readNewest(store);
     const { metadata } = this.#host.cluster;

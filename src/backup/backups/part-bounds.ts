@@ -1,18 +1,20 @@
 import { crc32 } from "node:zlib";
 
 const KIB = 1024;
-/** From this size on, a part ends with its table. */
+/** A part of at least this size ends at the end of a table. */
 const TABLE_BYTES_MIN = 64 * KIB;
 const BYTES_MIN = 256 * KIB;
-/** Mean of what a part has beyond the minimum. */
+/** The mean size of a part beyond `BYTES_MIN`. */
 const BYTES_MEAN = 768 * KIB;
 const BYTES_MAX = 4096 * KIB;
 
 /**
- * Decides for each row of an image in turn whether a new part starts with it.
+ * Returns a function that decides, for each row of an image in order, whether a new part starts
+ * with it.
  *
- * That depends on the row, and hardly on those before it. So a change affects its own part, and
- * the next backup finds the others again. The first row, which every record changes, stays alone.
+ * This is content-defined chunking: the decision depends on the row's key, and hardly on earlier
+ * rows. A change thus affects only its own part, and the next backup reuses the others. The first
+ * row, which every record changes, is a part by itself.
  */
 export function partBounds(): (key: Uint8Array, rowBytes: number) => boolean {
   let [rows, bytes, table] = [0, 0, 0];

@@ -7,13 +7,13 @@ import type { ArchivedPart as Part } from "./point-reader.ts";
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
 
 /**
- * Keeps lists of parts by partition. The archive has the records of all partitions side by side,
- * and a restore needs them partition by partition; what does not fit into memory waits in files.
+ * Regroups lists of parts by partition. The archive interleaves the records of all partitions, but
+ * a restore needs them one partition at a time. Lists that do not fit into memory spill to files.
  */
 export class PartSpool {
   readonly #folder: string;
   readonly #bytesMax: number;
-  /** JSON of each part. */
+  /** The JSON of each part, by partition. */
   readonly #lines = new Map<number, string[]>();
   readonly #spilled = new Set<number>();
   #bytes = 0;
@@ -53,7 +53,7 @@ export class PartSpool {
   }
 
   async #spill(): Promise<void> {
-    // An interrupted restore may have left some.
+    // An interrupted restore may have left files.
     if (this.#spilled.size === 0) await rm(this.#folder, { recursive: true, force: true });
     await mkdir(this.#folder, { recursive: true });
     for (const [partitionId, lines] of this.#lines) {

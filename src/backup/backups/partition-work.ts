@@ -1,4 +1,7 @@
-/** What nodes do with their replicas for backups and the archive, when the keeper asks. */
+/**
+ * The work that a node does on its replicas when the backup controller requests it: marking cuts,
+ * and writing records and images.
+ */
 
 import { sleep } from "#async/sleep";
 import { decodeJson, encodeJson } from "#base/json-bytes";
@@ -23,7 +26,7 @@ interface Place {
 
 export interface RecordsRequest {
   readonly after: number;
-  /** Number of the cut that lies there, if the records have to continue from one. */
+  /** The number of the cut at `after`, if the records have to continue from a cut. */
   readonly cut?: number | undefined;
   readonly upTo: number;
   readonly isFollowed: boolean;
@@ -31,13 +34,15 @@ export interface RecordsRequest {
   readonly inlineBytesMax: number;
 }
 
-/** Without parts, the log of that replica does not have the records. */
+/**
+ * The response to a `RecordsRequest`. `parts` is missing if the replica cannot provide the records.
+ */
 export interface RecordsAnswer {
   readonly term: number;
   readonly parts?: Part[];
-  /** The log has other records behind that index than those of the cut. */
+  /** Set if the records in the log do not continue from the given cut. */
   readonly isForeign?: true;
-  /** The replica has not applied all of them. */
+  /** Set if the replica has not applied all requested records. */
   readonly isBehind?: true;
 }
 
@@ -47,16 +52,25 @@ interface PartitionChoice {
 
 export interface ImageRequest extends PartitionChoice {
   readonly id: number;
-  /** That `OPEN` has told. If it was asked twice, the node may have a later image by now. */
+  /**
+   * The index that `OPEN` returned. If that call was repeated, the node may hold a later image by
+   * now.
+   */
   readonly index: number;
   readonly known: readonly Part[];
 }
 
-/** Passes a cut, and tells the last one: a higher one if another node has made one meanwhile. */
+/**
+ * Marks a cut in a partition's log, and returns its latest cut. That has a higher number if another
+ * node has made a cut meanwhile.
+ */
 export const MARK = new LeaderCall<number, Place & { readonly number: number }>("mark");
 /** Writes records to the store. */
 export const RECORDS = new LeaderCall<RecordsRequest, RecordsAnswer>("records");
-/** The same on any node; it answers null without a replica of the partition. */
+/**
+ * Like `RECORDS`, but served by any node. A node without a replica of the partition responds with
+ * null.
+ */
 export const RECORDS_SERVICE = "backups.records";
 /** Takes an image for the backup with that id. The node keeps it for `IMAGE_SERVICE`. */
 export const OPEN = new LeaderCall<number, Place & { readonly nodeId: number }>("open");
@@ -64,9 +78,9 @@ export const IMAGE_SERVICE = "backups.image";
 
 const RECORDS_PART_BYTES = 4 * 1024 * 1024;
 const IMAGE_INLINE_BYTES = 1024;
-/** An image that the keeper has not spoken of for so long belongs to a backup that was given up. */
+/** An image is dropped when the controller has not confirmed its backup for this long. */
 const IMAGE_LEASE_MS = 60_000;
-/** After a large row, a node that stops does not wait for the whole rest. */
+/** Caps the pause after a large row, so that a stopping node does not wait long. */
 const REST_MS_MAX = 1_000;
 
 interface OpenImage {
@@ -75,12 +89,19 @@ interface OpenImage {
   untilMs: number;
 }
 
+/**
+ * Serves the backup controller's requests for this node's replicas. An image is taken in two steps:
+ * `OPEN` takes a snapshot of the engine and holds it under a lease, and `IMAGE_SERVICE` later
+ * writes it to the store at a throttled pace.
+ */
 export class PartitionWork {
   readonly #host: BackupHost;
   /** By partition. */
   readonly #images = new Map<number, OpenImage>();
   readonly #running = new Set<Promise<unknown>>();
-  /** The last backup for which this node has looked whether it has the folder of the keeper. */
+  /**
+   * The last backup for which this node has checked that it sees the same folder as the controller.
+   */
   #sharing: { readonly id: number; readonly checked: Promise<void> } | undefined;
   readonly #pace = new BackupPace();
   #isClosed = false;
@@ -109,12 +130,18 @@ export class PartitionWork {
     });
   }
 
-  /** Index of the image of a partition that waits here: the records behind it are needed. */
+  /**
+   * Returns the index of the partition's open image, if any. The records after that index are still
+   * needed.
+   */
   neededIndex(partitionId: number): number | undefined {
     return this.#images.get(partitionId)?.image.index;
   }
 
-  /** The keeper says which backup is under way, and up to which id none is any more. */
+  /**
+   * Extends the leases of the running backup's images. Drops the images of backups up to `endedId`,
+   * and those whose lease has expired.
+   */
   hear(runningId: number | undefined, endedId: number): void {
     const nowMs = this.#host.clock.monotonicMs();
     for (const open of this.#images.values()) {
@@ -220,7 +247,7 @@ export class PartitionWork {
     }
   }
 
-  /** The engine stays open until it has ended. */
+  /** Makes `close` wait for `work`, so that the engine stays open until the work has ended. */
   #track<T>(work: Promise<T>): Promise<T> {
     const forget = () => this.#running.delete(ended);
     const ended: Promise<unknown> = work.then(forget, forget);
@@ -229,7 +256,10 @@ export class PartitionWork {
   }
 }
 
-/** Nothing is written where the keeper, whose catalog names the backup, could not remove it. */
+/**
+ * Checks that this node sees the controller's catalog with this backup. The controller could not
+ * remove parts that are written to another folder.
+ */
 async function requireShared({ store, cluster }: BackupHost, id: number): Promise<void> {
   const { catalog } = await readCatalog(store);
   if (catalog !== undefined && catalog.lastId >= id) return;

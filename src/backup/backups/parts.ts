@@ -1,23 +1,26 @@
-/** Streams of bytes as parts in the store. */
+/** Writes and reads streams of bytes as parts in the store. */
 import { subtle } from "node:crypto";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { damaged, getObject, type Part, sha256Of } from "./backup-format.ts";
 
-/** Parts that are on their way to the store, or from it, for one stream. */
+/** The most concurrent uploads or downloads of parts for one stream. */
 const PARTS_AT_ONCE = 4;
 const POOLED_BYTES_MIN = 128 * 1024;
 
 export interface PartWriterOptions {
   readonly store: ObjectStore;
-  /** Start of the keys; the checksum follows. */
+  /** The prefix of each key. The part's checksum follows it. */
   readonly prefix: string;
-  /** Parts up to this size are no objects. */
+  /** Parts up to this size are stored inline instead of as objects. */
   readonly inlineBytesMax: number;
-  /** Objects that are there already, and are named again instead of written. */
+  /**
+   * Objects that already exist. A part with the same checksum refers to them instead of being
+   * written.
+   */
   readonly known?: readonly Part[];
 }
 
-/** Writes one part after the other, while the caller makes the next ones. */
+/** Uploads parts in the background while the caller produces the next ones. */
 export class PartWriter {
   readonly #options: PartWriterOptions;
   readonly #known = new Map<string, Part>();
@@ -30,7 +33,7 @@ export class PartWriter {
     for (const part of options.known ?? []) if ("key" in part) this.#known.set(part.sha256, part);
   }
 
-  /** Of the part that is being made. */
+  /** The size of the current part so far. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -40,7 +43,7 @@ export class PartWriter {
     this.#bytes += piece.length;
   }
 
-  /** Resolves when there is room for another part. */
+  /** Starts to upload the current part. Resolves when another upload may start. */
   async endPart(): Promise<void> {
     if (this.#bytes === 0) return;
     this.#parts.push(started(this.#write(Buffer.concat(this.#pieces))));
@@ -98,7 +101,10 @@ export function readParts(
   return inOrder(parts, PARTS_AT_ONCE, (part) => readPart(store, part));
 }
 
-/** The results for all items in their order, while the work for the next ones is under way. */
+/**
+ * Runs `work` for up to `atOnce` items concurrently, and yields the results in the order of the
+ * items.
+ */
 export async function* inOrder<Item, Result>(
   items: Iterable<Item> | AsyncIterable<Item>,
   atOnce: number,
@@ -112,7 +118,10 @@ export async function* inOrder<Item, Result>(
   for (const result of running) yield await result;
 }
 
-/** Work that is awaited later, unless something else fails first. */
+/**
+ * Suppresses the unhandled rejection of a promise that is awaited later, or never if something else
+ * fails first.
+ */
 function started<T>(work: Promise<T>): Promise<T> {
   work.catch(() => undefined);
   return work;

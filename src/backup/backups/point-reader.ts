@@ -1,4 +1,4 @@
-/** Reads what a restore point consists of. */
+/** Reads the archived records and the documents of a restore point. */
 import { decodeJson } from "#base/json-bytes";
 import type { ClusterSeed } from "#cluster";
 import type { ObjectStore } from "#platform/object-store/object-store";
@@ -23,13 +23,16 @@ import type { RestorePoint } from "./restore-point.ts";
 const SEGMENTS_AT_ONCE = 16;
 const PARTS_AT_ONCE = 4;
 
-/** Where the records of a segment have to join those before them. */
+/** The cut from which the records of a segment have to continue. */
 interface Joint extends CutMark {
   readonly key: string;
   readonly timeMs: number;
 }
 
-/** The first part of a partition in a segment says where it joins. */
+/**
+ * A part of the archive. The first part of each partition in a segment has the cut that it must
+ * continue from.
+ */
 export type ArchivedPart = Part & { readonly joint?: Joint };
 
 /**
@@ -69,16 +72,15 @@ export async function walkArchive(
     throw readableUntil(error, reached.timeMs);
   }
   const listed = documentsSchema.parse(decodeJson(await readPart(store, documents)));
-  // A cluster that was protected later is restored protected.
+  // A cluster that got keys or tokens only later is restored with them.
   const isProtected = hasKeys || (await getObject(store, KEYS_KEY)) !== undefined;
   const keys = isProtected ? await readFile(store, KEYS_KEY, documentsSchema) : [];
   return combineDocuments(listed.map(decodeDocument), keys.map(decodeDocument));
 }
 
 /**
- * Reads the parts that `walkArchive` has named for a partition, in their order.
- *
- * @throws ServerError `BACKUP_DAMAGED` where the records of another history follow
+ * Reads the parts that `walkArchive` has listed for a partition, in order.
+ * @throws ServerError `BACKUP_DAMAGED` if records of another history follow
  */
 export async function* readArchived(
   store: ObjectStore,

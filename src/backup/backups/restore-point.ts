@@ -1,4 +1,7 @@
-/** What a place has, and which backup and moment a restore takes from there. It only reads. */
+/**
+ * Lists the backups at a destination, and chooses the backup and the moment for a restore. It never
+ * writes.
+ */
 
 import type { BackupList, RestoreWindow } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
@@ -26,12 +29,17 @@ interface BackupFolder {
   readonly catalog: Origin & Pick<Catalog, "backups">;
 }
 
-/** With neither, the newest moment. */
+/** Selects what to restore. Without a name and a time, it selects the newest moment. */
 export interface RestoreWish {
-  /** A backup, or `latest`; without a time, the moment of the backup itself. */
+  /**
+   * The name of a backup, or `latest`. A named backup without a time is restored to its own moment.
+   */
   readonly name?: string | undefined;
   readonly atMs?: number | undefined;
-  /** Only the backups of the cluster with this fingerprint, and those that it has inherited. */
+  /**
+   * Restricts the choice to the backups of the cluster with this fingerprint, and those that it has
+   * inherited.
+   */
   readonly heir?: string | undefined;
 }
 
@@ -39,20 +47,25 @@ export interface RestorePoint {
   /** The folder of the cluster. */
   readonly store: ObjectStore;
   readonly manifest: Manifest;
-  /** The cut that the archived log leads to; undefined for that of the backup. */
+  /** The cut up to which the archived log is applied. Undefined to restore the backup's own cut. */
   readonly target: ArchivedCut | undefined;
   readonly timeMs: number;
   /** Fingerprint of the cluster that the owner of the folder was restored from. */
   readonly formerOrigin?: string | undefined;
 }
 
-/** Cuts are about a second apart: a moment so shortly after the last one is that one. */
+/**
+ * Cuts are about a second apart, so a requested moment up to this long after the last cut resolves
+ * to that cut.
+ */
 const NEAR_MS = 1_000;
 const NAMED_MAX = 5;
-/** Chains of the archive that are searched for a moment. */
+/** The most chains of the archive that are searched for a moment. */
 const BASES_MAX = 4;
 
-/** The backups of every cluster at a destination, or of the one whose folder that is. */
+/**
+ * Lists the backups of every cluster at a destination, or of one cluster if `root` is its folder.
+ */
 export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
   return Promise.all((await findFolders(root)).map(describeFolder));
 }
@@ -102,8 +115,9 @@ async function withOwner(folder: BackupFolder) {
 }
 
 /**
- * Searches the folders of one cluster and of those that it has replaced. The latest of them that
- * has the moment counts; a name has to be in only one.
+ * Searches the folders of one cluster and of the clusters that it has replaced. For a moment, the
+ * newest folder that covers it wins. For a name, all matches are returned, since a name has to be
+ * unique.
  */
 async function findAmongHeirs(
   folders: readonly Awaited<ReturnType<typeof withOwner>>[],
@@ -140,7 +154,8 @@ async function findPoint(
   const isEarlier = (entry: CatalogEntry) => atMs === undefined || timeOf(entry) <= atMs;
   // People copy times without their milliseconds.
   const isMeant = (entry: CatalogEntry) => timeOf(entry) - (timeOf(entry) % 1_000) === atMs;
-  // A backup that was made while the archive failed has no place in it; one before it may have.
+  // A backup that was made while archiving failed has no position in the archive, but an earlier
+  // backup may have one.
   const bases = [...Map.groupBy(named.filter(isEarlier), ({ log }) => log?.chain).values()]
     .map((entries) => entries.at(-1) as CatalogEntry)
     .sort((left, right) => right.id - left.id)

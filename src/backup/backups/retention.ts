@@ -1,4 +1,4 @@
-/** Which backups go, and removing their objects. */
+/** Decides which backups expire, and removes their objects. */
 
 import { forEachLimited } from "#async/for-each-limited";
 import type { ObjectStore } from "#platform/object-store/object-store";
@@ -19,23 +19,24 @@ import { listChains } from "./log-chain.ts";
 import { partsOf } from "./make-backup.ts";
 import { keysOf } from "./parts.ts";
 
-/** A catalog has no more, whatever their age. */
+/** The most backups that a catalog keeps, whatever their age. */
 const BACKUPS_MAX = 10_000;
 const DELETES_AT_ONCE = 8;
 
-/** The backups that need not be kept, of those given from the oldest to the newest. */
+/** Returns the backups that need not be kept. `backups` must be sorted oldest first. */
 export function findExpired(
   backups: readonly CatalogEntry[],
   { keptCount, keptMs, archiveIntervalMs }: BackupSettings,
   nowMs: number,
 ): readonly CatalogEntry[] {
   const isOld = ({ summary }: CatalogEntry) => Date.parse(summary.time) <= nowMs - (keptMs ?? 0);
-  // The newest old one stays: the period begins with it. If it has no place in the archive, the
-  // moments after it are reached from the last one that has.
+  // The newest backup beyond the retention period stays, because the period starts from it. If it
+  // has no position in the archive, the last backup that has one stays, so that later moments
+  // remain reachable.
   const isBase = (entry: CatalogEntry) => isOld(entry) && entry.log !== undefined;
   const begins = archiveIntervalMs !== undefined && backups.some(isBase) ? isBase : isOld;
   const byAge = keptMs === undefined ? backups.length : backups.findLastIndex(begins);
-  // Repairs of the archive come on top of the backups that the user has asked for.
+  // Backups that repair the archive do not count toward the number that the user wants to keep.
   const oldestKept = backups.filter(({ isRepair }) => !isRepair).at(-keptCount);
   const count = Math.min(oldestKept === undefined ? 0 : backups.indexOf(oldestKept), byAge);
   return backups.slice(0, Math.max(0, count, backups.length - BACKUPS_MAX));
@@ -55,10 +56,10 @@ export function withoutRunning({ running, ...catalog }: Catalog): Catalog {
 }
 
 /**
- * Removes the objects of a backup that the catalog does not have.
+ * Removes the objects of a backup that is not in the catalog.
  *
  * A backup shares parts only with the one before it. So a part that neither of its neighbours has
- * is in no other backup, and no later one will take it up.
+ * is in no other backup, and no later backup will reuse it.
  */
 export async function removeBackup(
   store: ObjectStore,
@@ -81,9 +82,8 @@ export async function removeBackup(
 }
 
 /**
- * Removes the archived log that no backup leads to.
- *
- * @param isGrowing the newest chain keeps its end
+ * Removes the archived log that no backup needs.
+ * @param isGrowing true if the newest chain is still being written, and so must keep its end
  */
 export async function removeLog(
   store: ObjectStore,
@@ -93,7 +93,7 @@ export async function removeLog(
   const chains = await listChains(store);
   for (const chain of chains) {
     const first = backups.find(({ log }) => log?.chain === chain)?.log?.segment;
-    // The backup that it starts from may be under way.
+    // The first backup of the newest chain may still be running.
     if (first === undefined && isGrowing && chain === chains.at(-1)) continue;
     const keptFrom = first === undefined ? Number.POSITIVE_INFINITY : first - 1;
     for (const folder of await store.listFolders(`${LOG_FOLDER}/${chain}`)) {

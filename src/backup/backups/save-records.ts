@@ -1,4 +1,4 @@
-/** Has a replica write a range of its log to the store. */
+/** Requests that a replica write a range of its log to the store. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { historyOf } from "#cluster";
 import type { Part } from "./backup-format.ts";
@@ -10,20 +10,19 @@ import {
   type RecordsRequest,
 } from "./partition-work.ts";
 
-/** Why records could not be saved. */
+/** Describes why records could not be saved. */
 export interface MissingRecords {
   readonly reason: string;
-  /** A node that does not answer, or is behind, may still have them. */
+  /** True if a node that is unreachable or behind may still have the records. */
   readonly mayAppear?: boolean;
 }
 
 const REPLICA_TIMEOUT_MS = 120_000;
 
 /**
- * Asks the leader. One that has started from a snapshot lacks the records before it, so then the
- * other nodes are asked.
- *
- * @param term tells the history that the records have to belong to
+ * Sends the request to the leader first. A leader that has started from a snapshot lacks the
+ * earlier records, so the other nodes are tried next.
+ * @param term identifies the history that the records have to belong to
  */
 export async function saveRecords(
   host: BackupHost,

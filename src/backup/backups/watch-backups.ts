@@ -3,18 +3,23 @@ import { formatDuration } from "#base/duration";
 import type { BackupStatus } from "#core/api-types/backups";
 import type { Conditions } from "#core/conditions/condition-table";
 
-/** Backups in `/health`. Anyone may read that, so it does not say where they are. */
+/** The state of backups in `/health`. Anyone may read that, so it omits their location. */
 export interface BackupHealth {
   /** The result of the last attempt, or `none` before the first. */
   readonly result: "succeeded" | "failed" | "none";
   /** The time of the newest complete backup. */
   readonly time: string | null;
   readonly age_seconds: number | null;
-  /** How long changes have been waiting for the archive; null if the log is not archived. */
+  /**
+   * Seconds for which changes have been waiting for the archive, or null if the log is not
+   * archived.
+   */
   readonly archive_lag_seconds: number | null;
 }
 
-/** How much longer than its interval the archive may take, as while leaders change. */
+/**
+ * The time by which the archive may exceed its interval, for example during a change of leaders.
+ */
 const ARCHIVE_GRACE_MS = 60_000;
 
 export function backupHealthOf(

@@ -53,7 +53,7 @@ export function readRows(body: Uint8Array): readonly ImportedRow[] {
   }
 }
 
-/** The partition key of a row, or of its name. */
+/** Returns the partition key of an imported row, or of a row's name. */
 export function placeOf(
   row: { readonly instance: string } | { readonly id: InvocationId },
 ): bigint {
@@ -100,7 +100,7 @@ function checkInvocation(row: ImportedInvocation): void {
     need(entries.length === 1, "only an input before the start");
     if (stage.kind === "delayed") {
       need(executionTimeMs !== undefined, "the time of the start");
-      // The command of 0.4.0 sends a time in 1970 for every delayed call.
+      // `stet import` of version 0.4.0 sends a time in 1970 for every delayed call.
       const isAhead = (executionTimeMs as number) > createdAtMs - CLOCK_SKEW_MS_MAX;
       need(
         isAhead,

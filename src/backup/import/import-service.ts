@@ -47,7 +47,10 @@ export class ImportService {
     return pause.import ? { import: pause.import } : { obstacle: "it is in use, and paused" };
   }
 
-  /** Begins an import, or notes how far it is. @throws ServerError `IMPORT_REFUSED` */
+  /**
+   * Begins an import, or records its progress.
+   * @throws ServerError `IMPORT_REFUSED`
+   */
   async advance(next: ImportProgress): Promise<void> {
     const { cluster, clock } = this.#parts;
     const { import: present, obstacle } = await this.status();
@@ -97,7 +100,10 @@ export class ImportService {
     return { digests: all.map((name) => found.get(name) ?? null) };
   }
 
-  /** Waits for all partitions even if one fails, so that a repeat does not overlap with it. */
+  /**
+   * Sends rows to their partitions. Waits for all partitions even if one fails, so that a retry
+   * does not overlap with this call.
+   */
   async #byPartition<Row extends Parameters<typeof placeOf>[0]>(
     all: readonly Row[],
     ask: (rows: readonly Row[], partitionKey: bigint) => Promise<void>,

@@ -1,4 +1,7 @@
-/** The command computes a digest of each row that it reads, and a leader of what it has stored. */
+/**
+ * Digests that verify an import. The command computes one for each row that it reads, and the
+ * leader for each row that it has stored.
+ */
 import { hash } from "node:crypto";
 import { encodeShared } from "#base/wire-codec";
 import type { RowName } from "#core/api-types/import";
@@ -9,7 +12,10 @@ import type { PartitionState } from "#core/state-machine/index";
 
 const QUEUED = { kind: "queued" } as const;
 
-/** Leaves out what changes in a paused cluster when an invocation becomes ready to run. */
+/**
+ * Returns the digest of a row, without the fields that change in a paused cluster when an
+ * invocation becomes ready to run.
+ */
 export function digestOf(row: CopiedRow): string {
   const lasting =
     row.kind === "invocation"

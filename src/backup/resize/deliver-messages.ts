@@ -1,6 +1,7 @@
 /**
- * Empties the outboxes before rows move. A message does not say who sent it, so it has no new
- * partition; and in any outbox, a later message of its sender could overtake it.
+ * Empties the outboxes before rows move. A message does not name its sender, so it cannot be
+ * assigned to a new partition. In any other outbox, a later message of its sender could overtake
+ * it.
  */
 
 import { messageBytesOf } from "#core/records/command-kinds";
@@ -15,20 +16,20 @@ import {
 } from "#runtime/partition-store/index";
 import { partitionIn, partitionOf, type Side } from "./transfer.ts";
 
-/** Bytes of messages between two writes, and what each counts beside its value. */
+/** The bytes of messages between two flushes, and the overhead that is counted for each message. */
 const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_BYTES = 4_096;
 
 export interface Delivery {
-  /** Above all logs. All messages share it, as those of one record do. */
+  /** A position above all old logs. All messages share it, as the messages of one record do. */
   readonly position: RecordPosition;
   readonly timeMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
 /**
- * Applies all waiting messages, and those that they cause, as a paused cluster would: receivers
- * drop what they have applied before. This ends, since no handler runs.
+ * Applies all waiting messages, and those that they cause, as a paused cluster would. Receivers
+ * drop duplicates. The loop terminates, since no handler runs.
  */
 export async function deliverMessages(side: Side, delivery: Delivery): Promise<void> {
   const { engine, partitionCount } = side;

@@ -1,4 +1,4 @@
-/** The services with an expiry, as a new partition starts with them. */
+/** Builds a new partition's catalogue of the services whose objects expire. */
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import { CATALOGUED_SERVICES } from "#runtime/partition-store/catalogue-rows";
 import { PartitionTables } from "#runtime/partition-store/index";
@@ -6,8 +6,9 @@ import { prefixOf } from "#runtime/partition-store/row-layout";
 import type { Transfer } from "./transfer.ts";
 
 /**
- * Keeps since when writes have been noted, so that idleness goes on counting. The first leader
- * adds the rest from the rules, and walks the objects to build queue and index again.
+ * Keeps the time since which writes have been tracked, so that the objects' idle time keeps
+ * counting. The first leader adds the rest from the rules, and scans the objects to rebuild the
+ * queue and the index.
  */
 export async function mergeCatalogue(transfer: Transfer, target: number): Promise<void> {
   const sources = transfer.sourcesOf(target);
@@ -19,7 +20,8 @@ export async function mergeCatalogue(transfer: Transfer, target: number): Promis
     }
   }
   for (const [name, rows] of found) {
-    // The rule had not reached all of them, so idleness counts from when it does.
+    // The rule had not reached all source partitions, so idle time counts from when it reaches the
+    // new one.
     if (rows.length < sources.length) continue;
     const merged: CataloguedService = {
       expiresAfterMs: Math.max(...rows.map((row) => row.expiresAfterMs ?? 0)),

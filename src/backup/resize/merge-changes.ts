@@ -1,8 +1,10 @@
 /**
- * The change feed. Each change moves with its key, gets a number above all old ones, and keeps its
- * id. A destination has one position per partition, so the changes are put in this order: first
- * those that were exported, then the others, each by time. The export then goes on exactly. Kafka
- * goes on before the first change that it lacks, and may get some again.
+ * Moves the change feed to the new partitions. Each change moves with its key, gets a number above
+ * all old ones, and keeps its id.
+ *
+ * A destination has one position per partition, so the changes are put in this order: first those
+ * that were exported, then the others, each by time. The export then resumes exactly where it
+ * stopped. Kafka resumes at the first change that it lacks, and may get some duplicates.
  */
 import type { Logger } from "#base/logger";
 import { decode, encode } from "#base/wire-codec";
@@ -30,7 +32,7 @@ import {
 } from "#runtime/partition-store/keys";
 import { readRows, type Side, type Transfer } from "./transfer.ts";
 
-/** Names of the destinations that the feed has now. Positions of former ones are forgotten. */
+/** Names of the feed's current destinations. Positions of former destinations are dropped. */
 export interface Destinations {
   readonly kafka: string | undefined;
   readonly export: string | undefined;
@@ -40,7 +42,10 @@ export interface Destinations {
 export interface OldFeed {
   /** The head with the latest settings. */
   readonly latest: ChangeLogHead;
-  /** By partition. One that had not got this feed yet is left out, as its changes would go. */
+  /**
+   * The heads by partition. A partition that had not received this feed's settings yet is left out,
+   * as its changes would be discarded.
+   */
   readonly heads: ReadonlyMap<number, ChangeLogHead>;
   /** The highest number of any change. */
   readonly lastNumber: number;
@@ -48,8 +53,7 @@ export interface OldFeed {
 }
 
 /**
- * Undefined if the feed has never been on.
- *
+ * Reads the feed of the old partitions. Returns undefined if the feed was never enabled.
  * @throws ServerError `INVALID_ARGUMENT` if a destination has lost changes
  */
 export async function readFeed(
@@ -83,7 +87,10 @@ export async function readFeed(
   return { latest, heads, lastNumber, destinations };
 }
 
-/** Positions cannot say that changes are missing in the middle of a partition. */
+/**
+ * The resize is refused, because a position cannot express that changes are missing in the middle
+ * of a partition.
+ */
 function hasLost(destination: string): ServerError {
   const field = "worker.snapshots.restore-partitions";
   return new ServerError(
@@ -95,12 +102,15 @@ function hasLost(destination: string): ServerError {
   );
 }
 
-/** Changes wait here for their numbers, sorted by their keys; no number begins like this. */
+/**
+ * Returns the key prefix under which changes are staged and sorted before they get their numbers.
+ * No number starts with this prefix.
+ */
 function waitingPrefix(target: number): Uint8Array {
   return concat(tablePrefix(target, TABLES.change), Uint8Array.of(0xff));
 }
 
-/** Brings the changes of an old partition to their new ones, where they wait. */
+/** Stages the changes of an old partition in their new partitions. */
 export async function moveChanges(transfer: Transfer, source: number, feed: OldFeed) {
   const head = feed.heads.get(source);
   if (head === undefined) return;
@@ -128,7 +138,7 @@ function keyOf(change: Change): bigint {
   return instancePartitionKey(change.instance);
 }
 
-/** Numbers the changes that wait in a new partition, and writes its head. */
+/** Numbers the staged changes of a new partition, and writes the head of its feed. */
 export async function mergeChanges(transfer: Transfer, target: number, feed: OldFeed) {
   const { latest, lastNumber, destinations } = feed;
   const settings = latest.settings && withNewShare(latest.settings, transfer);
@@ -158,7 +168,7 @@ export async function mergeChanges(transfer: Transfer, target: number, feed: Old
   });
 }
 
-/** All partitions together keep as many bytes as before. */
+/** Scales the size limit of each partition, so that all together keep as many bytes as before. */
 function withNewShare(settings: ChangeLogSettings, { from, to }: Transfer): ChangeLogSettings {
   const bytesMax = Math.ceil((settings.bytesMax * from.partitionCount) / to.partitionCount);
   return { ...settings, bytesMax };

@@ -1,13 +1,16 @@
-/** The numbers and rules with which a new partition starts. */
+/** Merges the counters and rules of the old partitions into those of a new partition. */
 
 import { isSameBook } from "#core/records/row-codec";
 import { type PartitionRule, QUEUE_MARK } from "#core/state-machine/index";
 import { type Facts, INITIAL_FACTS } from "#runtime/partition-store/facts";
 
-/** Pauses no queue, and is in no rule book: so the first leader proposes the cluster's book. */
+/**
+ * A dummy rule that pauses no queue and is in no rule list of the cluster. It makes the first
+ * leader propose the cluster's rules.
+ */
 const OUTDATED: PartitionRule = { kind: "pause", path: QUEUE_MARK };
 
-/** Every field is named here, so that a new one needs a decision. */
+/** The return type requires every field, so that a new field needs an explicit decision here. */
 export function mergeFacts(
   sources: readonly Facts[],
   { appliedIndex, sequence }: Pick<Facts, "appliedIndex" | "sequence">,
@@ -21,7 +24,7 @@ export function mergeFacts(
     sequence,
     outboxSequence: 0,
     outboxTruncatedTo: 0,
-    // A place in the old log. The new cluster makes its own backups.
+    // A cut is a position in the old log. The new cluster makes its own backups.
     cut: undefined,
     rules: mergeRules(sources.map(({ rules }) => rules)),
     schedulesCalledUpToMs: called.length === 0 ? undefined : Math.max(...called),
@@ -30,8 +33,8 @@ export function mergeFacts(
 }
 
 /**
- * The books differ if a change had not reached all partitions at the cut. Then the rules of all of
- * them apply until the leader proposes the present book, which starts the waiters that it frees.
+ * The rule lists differ if a change had not reached all partitions at the cut. Their union then
+ * applies until the leader proposes the current list, which starts the waiters that it unblocks.
  */
 function mergeRules(books: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
   const [first = []] = books;

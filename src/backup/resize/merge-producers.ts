@@ -1,7 +1,7 @@
 /**
- * Offsets of subscriptions. The old partitions of a new one have each reached their own offset of a
- * stream: the highest would lose records, the lowest repeat some. So the new partition notes which
- * of its keys are behind.
+ * Merges the offsets of subscriptions. The old partitions that feed a new one have each reached a
+ * different offset of a stream. Taking the highest would lose records, and taking the lowest would
+ * repeat some. So the new partition records which of its key ranges are behind.
  */
 import { decode, encode } from "#base/wire-codec";
 import { producerRowCodec } from "#core/records/producer-codec";
@@ -24,7 +24,7 @@ import {
 } from "#runtime/partition-store/keys";
 import type { Transfer } from "./transfer.ts";
 
-/** What an old partition brings into a new one. */
+/** The key range and the producer rows that one old partition contributes to a new one. */
 interface Share {
   readonly keys: PartitionKeyRange;
   readonly rows: ReadonlyMap<string, ProducerRow>;
@@ -47,7 +47,10 @@ export async function mergeProducers(transfer: Transfer, target: number): Promis
   }
 }
 
-/** The latest epoch counts; undefined if a partition knows that the subscription was deleted. */
+/**
+ * Merges the rows of the latest epoch. Returns undefined if any partition shows that the
+ * subscription was deleted.
+ */
 function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefined {
   const epoch = Math.max(...shares.map(({ rows }) => rows.get(id)?.epoch ?? 0));
   const isDeleted = ({ rows }: Share) => !rows.has(id) && (rows.get(LISTED)?.epoch ?? 0) >= epoch;
@@ -60,7 +63,7 @@ function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefine
     const ranges = parts.flatMap((part) => rangesOf(part.keys, findLike(part.streams, latest)));
     return { ...latest, behind: ranges.filter(({ nextOffset }) => nextOffset <= latest.offset) };
   });
-  // A restored source reads on from the lowest offset that any partition is complete up to.
+  // A restored source resumes from the lowest offset up to which any partition is complete.
   const floors = latestOfEach(parts.flatMap((part) => part.floors)).flatMap((latest) => {
     const offsets = parts.flatMap(
       (part) =>
@@ -83,7 +86,7 @@ function findLike<Mark extends StreamMark>(marks: readonly Mark[], other: Stream
   return marks.find((mark) => mark.stream === other.stream && mark.generation === other.generation);
 }
 
-/** Where the keys of one old partition go on in a stream. */
+/** Returns the next offset in a stream for each key range of one old partition. */
 function rangesOf(keys: PartitionKeyRange, mark: TakenMark | undefined): readonly RangeBehind[] {
   if (mark === undefined) return [{ ...keys, nextOffset: 0 }];
   const earlier = mark.behind.map((range) => ({ ...range, ...clip(range, keys) }));

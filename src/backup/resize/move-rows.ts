@@ -1,4 +1,4 @@
-/** What becomes of each table when the number of partitions changes. */
+/** Defines what happens to each table when the number of partitions changes. */
 
 import { assertPresent } from "#base/assert";
 import { decode, encode } from "#base/wire-codec";
@@ -24,8 +24,9 @@ import { readTimerKey } from "#runtime/partition-store/timer-keys";
 import type { Transfer } from "./transfer.ts";
 
 /**
- * A function gives the partition key of a row, which moves as it is. Other files put the `merged`
- * tables together. `dropped` ones mean nothing to the new cluster.
+ * A function returns the partition key of a row, which then moves unchanged. Other modules build
+ * the `merged` tables. `with-owner` rows move with the row that refers to them. The new cluster
+ * does not need `dropped` tables.
  */
 type TableRule = ((row: KeyValueRow) => bigint) | "merged" | "with-owner" | "dropped";
 
@@ -35,7 +36,7 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   event: byKey,
   invoked: byKey,
   instance: byKey,
-  // A queue belongs to one partition key, so its numbers are of one old partition.
+  // A queue belongs to one partition key, so all its sequence numbers come from one old partition.
   inbox: byKey,
   limitWaiter: ({ value }) => partitionKeyOf(decode(limitWaiterCodec, value).invocationId),
   state: byKey,
@@ -63,14 +64,15 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   change: "merged",
   changeHead: "merged",
   objectService: "merged",
-  // The new leaders build them again.
+  // The new leaders rebuild these tables.
   objectValues: "dropped",
   objectEntry: "dropped",
   objectQueue: "dropped",
   // All messages have been delivered.
   outbox: "dropped",
   deduplication: "dropped",
-  // They recognise a request that a node of the old cluster repeats, which cannot reach this one.
+  // These tables detect retried requests from nodes of the old cluster, which cannot reach the new
+  // cluster.
   request: "dropped",
   ends: "dropped",
   streamSender: "dropped",
@@ -80,7 +82,7 @@ function byKey({ key }: KeyValueRow): bigint {
   return new DataView(key.buffer, key.byteOffset).getBigUint64(TABLE_PREFIX_BYTES);
 }
 
-/** The home of a limit is the partition of the scope with its name. */
+/** The coordinator of a limit is the partition of the scope with the limit's name. */
 function byLimit({ key }: KeyValueRow): bigint {
   const [name = ""] = readTextKey(key.subarray(TABLE_PREFIX_BYTES)).split("/");
   return scopePartitionKey(name);
@@ -100,7 +102,7 @@ function firstKey(): bigint {
 
 /** Moves the rows that have a partition key, and gives their pages of sinks new numbers. */
 export class RowMover {
-  /** The highest number that an inbox, a waiter or a page has, in any partition. */
+  /** The highest sequence number of any inbox entry, waiter or page, in any partition. */
   sequence: number;
   readonly #transfer: Transfer;
 
@@ -124,7 +126,7 @@ export class RowMover {
     }
   }
 
-  /** The value of a row, after the pages that it names have moved. */
+  /** Moves the pages of sinks that a row refers to, and returns the row's updated value. */
   async #withPages(route: Route, table: number, { value }: KeyValueRow): Promise<Uint8Array> {
     if (table === TABLES.promise) {
       const promise = decode(promiseCodec, value);
@@ -159,7 +161,7 @@ export class RowMover {
   }
 }
 
-/** From an old partition to a new one. */
+/** The old and the new partition of a row. */
 interface Route {
   readonly source: number;
   readonly target: number;

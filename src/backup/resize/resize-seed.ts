@@ -21,7 +21,7 @@ import { partitionIn, Transfer } from "./transfer.ts";
 /** A temporary engine. */
 export interface Scratch {
   readonly engine: KeyValueEngine;
-  /** Closes it, and removes its files. */
+  /** Closes the engine, and removes its files. */
   discard(): Promise<void>;
 }
 
@@ -34,12 +34,14 @@ export interface ResizeOptions {
 }
 
 /**
- * Does nothing until the first image is read: a node may find that the cluster exists already.
- * Read the images one after the other; the last one, or a failure, removes the temporary files.
+ * Returns a seed with the new number of partitions. It does nothing until the first image is read,
+ * since the node may find that the cluster already exists. Read the images one after the other. The
+ * last image, or a failure, removes the temporary files.
  */
 export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSeed {
   const { partitionCount } = options;
-  // Rows name indexes and terms of the old logs, as tokens, runs and waiting requests.
+  // The new logs start above all old indexes and terms, which rows still contain in tokens, runs
+  // and waiting requests.
   const index = seed.partitions.reduce((highest, each) => Math.max(highest, each.index), 0) + 1;
   const term = seed.partitions.reduce((highest, each) => Math.max(highest, each.term), 1);
   let resized: Promise<Scratch> | undefined;

@@ -17,7 +17,7 @@ export function partitionOf({ partitionCount }: Side, id: InvocationId): number 
   return equalPartitionOf(partitionKeyOf(id), partitionCount);
 }
 
-/** What it takes to apply records to one of the partitions. */
+/** Returns the options for applying records to one of the partitions. */
 export function partitionIn(side: Side, partitionId: number) {
   const isLocal = (id: InvocationId) => partitionOf(side, id) === partitionId;
   return { engine: side.engine, partitionId, isLocal };
@@ -41,7 +41,7 @@ export class Transfer {
     return equalPartitionOf(partitionKey, this.to.partitionCount);
   }
 
-  /** The old partitions that have keys of a new one. */
+  /** Returns the old partitions whose key ranges overlap that of a new partition. */
   sourcesOf(target: number): readonly number[] {
     const { start, end } = equalKeyRange(target, this.to.partitionCount);
     const first = equalPartitionOf(start, this.from.partitionCount);
@@ -49,7 +49,7 @@ export class Transfer {
     return Array.from({ length: last - first + 1 }, (_, i) => first + i);
   }
 
-  /** One table of an old partition. */
+  /** Reads one table of an old partition. */
   rows(source: number, table: number): AsyncIterable<KeyValueRow> {
     return readRows(this.from.engine, tablePrefix(source, table));
   }
@@ -65,7 +65,7 @@ export class Transfer {
     if (this.#batch.bytes >= BATCH_BYTES) await this.write();
   }
 
-  /** Writes what waits, and what `add` adds. */
+  /** Writes the pending batch, together with any changes that `add` makes to it. */
   async write(add?: (batch: WriteBatch) => void): Promise<void> {
     this.#signal?.throwIfAborted();
     const batch = this.#batch;
@@ -75,7 +75,10 @@ export class Transfer {
   }
 }
 
-/** All rows with a prefix. From a snapshot, whose walks are bounded in bytes as well as in rows. */
+/**
+ * Yields all rows with a prefix. It reads from a snapshot, whose iteration limits its batches in
+ * bytes as well as in rows.
+ */
 export async function* readRows(
   engine: KeyValueEngine,
   prefix: Uint8Array,

@@ -2,7 +2,10 @@ import type { RestoredContents } from "#core/api-types/backups";
 import { createScanner, type PartitionHost } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 
-/** Counts what a cluster holds. Reads the tables itself: SQL limits the rows of a query. */
+/**
+ * Counts the contents of a cluster. It scans the tables directly, because SQL limits the rows of a
+ * query.
+ */
 export async function countContents(
   host: PartitionHost,
   schema: SchemaSnapshot,

@@ -9,27 +9,32 @@ import { shortenText } from "#core/model/index";
 import { suggestKey } from "#platform/config/index";
 import type { SchemaRegistry, SchemaView } from "#runtime/schema/index";
 
-/** Document that is there as long as the cluster is paused. */
+/** This document exists for as long as the cluster is paused. */
 export const PAUSE_DOCUMENT = "operation/pause";
 const PAUSE_SERVICE = "cluster.held";
 const RELEASE_SERVICE = "cluster.release";
 const RELEASE_SOME_SERVICE = "cluster.releaseServices";
 /** A refusal repeats at most this many characters of a name. */
 const NAME_LENGTH_MAX = 100;
-/** A release retries if another one changes the document at the same time. */
+/** The most attempts to change the document while other requests change it concurrently. */
 const TRIES_MAX = 5;
 
-/** Why a cluster is paused: the operator asked for it, its source still runs, or it imports. */
+/**
+ * The reason for a pause: the operator requested it, the source cluster still runs, or an import is
+ * under way.
+ */
 export type PauseReason = "restored" | "original-works" | "import";
 
-/** What the document says. */
+/** The contents of the pause document. */
 export interface PauseRecord {
   readonly version: 1;
   readonly reason: PauseReason;
   readonly sinceMs: number;
-  /** Services that run despite the pause. Earlier builds ignore this, and hold them too. */
+  /**
+   * Services that run despite the pause. Earlier versions ignore this list, and keep them paused.
+   */
   readonly released?: readonly string[];
-  /** The first release removes it. */
+  /** The progress of an import. It is removed when the first service is resumed. */
   readonly import?: ImportProgress | undefined;
 }
 
@@ -43,16 +48,16 @@ export function pauseDocument(
 }
 
 /**
- * Whether the cluster is paused, and which services run all the same, as this node knows it.
+ * This node's view of whether the cluster is paused, and of the services that run anyway.
  *
- * A restore writes the document before the partition table, so every node with a replica knows it.
+ * A restore writes the document before the partition table, so every node with a replica has it.
  */
 export class ClusterPause {
   #record: PauseRecord | undefined;
   #released: ReadonlySet<string> | undefined;
   readonly #stopWatching: () => void;
 
-  /** @param onChange called when a pause begins, with each release, and when it ends */
+  /** @param onChange called when a pause begins, whenever services are resumed, and when it ends */
   constructor(metadata: Pick<Metadata, "watch">, onChange: (pause: ClusterPause) => void) {
     this.#stopWatching = metadata.watch(PAUSE_DOCUMENT, (document) => {
       if (document === undefined && this.#record === undefined) return;
@@ -62,12 +67,14 @@ export class ClusterPause {
     });
   }
 
-  /** Undefined if the cluster is not paused. */
+  /** The services that run despite the pause, or undefined if the cluster is not paused. */
   get released(): ReadonlySet<string> | undefined {
     return this.#released;
   }
 
-  /** For the condition `CLUSTER_PAUSED`: none if the cluster is not paused. */
+  /**
+   * Returns the findings for the condition `CLUSTER_PAUSED`, or none if the cluster is not paused.
+   */
   findings(): readonly ConditionFinding[] {
     if (this.#record === undefined) return [];
     const { reason, released = [], import: progress } = this.#record;
@@ -100,7 +107,7 @@ function recordOf(contents: Uint8Array): PauseRecord {
   }
 }
 
-/** Lets operators see which services a pause holds, and release some or all of them. */
+/** Lets operators see which services are paused, and resume some or all of them. */
 export function registerRelease(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
   registry: Pick<SchemaRegistry, "view" | "latest">,
@@ -119,7 +126,8 @@ export function registerRelease(
     const { wasPaused } = await release(metadata, () => undefined);
     return encodeJson({ wasPaused } satisfies ReleaseReply);
   });
-  // A service of its own: earlier builds would ignore the names, and release everything.
+  // This is a separate service, because earlier versions would ignore the names and resume
+  // everything.
   calls.register(RELEASE_SOME_SERVICE, async (payload) => {
     const schema = await registry.latest();
     const names = checkNames(decodeJson<{ services?: unknown } | null>(payload)?.services, schema);
@@ -139,7 +147,10 @@ function release(metadata: Metadata, change: (present: PauseRecord) => PauseReco
   });
 }
 
-/** No backup has the pause, so a restore would run the calls of an unfinished import. */
+/**
+ * Refuses to copy a cluster with an unfinished import. Backups omit the pause, so a restore would
+ * run the imported calls.
+ */
 export async function requireRestorable(metadata: Metadata): Promise<void> {
   const document = await metadata.get(PAUSE_DOCUMENT);
   requireComplete(document && recordOf(document.contents), "saved");
@@ -152,7 +163,7 @@ function requireComplete(pause: PauseRecord | undefined, action: "resumed" | "sa
   throw new ServerError("IMPORT_UNFINISHED", `Nothing was ${action}: the import ${why}`);
 }
 
-/** Asks the leader of the metadata; undefined if the cluster is not paused. */
+/** Reads the pause from the metadata leader. Returns undefined if the cluster is not paused. */
 export async function readPause(metadata: Metadata): Promise<PauseRecord | undefined> {
   const document = await metadata.getLatest(PAUSE_DOCUMENT);
   return document && recordOf(document.contents);

@@ -7,15 +7,17 @@ import type { RestoreReply } from "#core/api-types/operators";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 
 const REPORT_SERVICE = "cluster.restored";
-/** How long a search may take before the answer says how far it is. */
+/**
+ * The longest that the response waits for the search. After that it reports the search's progress.
+ */
 const PATIENCE_MS = 1_000;
-/** Invocations that are named; a list has them all. */
+/** The most invocation ids in the report. The list of invocations shows all of them. */
 const NAMED_MAX = 10;
 
 /**
- * Answers `cluster.restored` with the source of the restore and the waits that it has lost.
- *
- * @param readNotes sentences about what features have inherited
+ * Serves `cluster.restored`, which reports the source of the restore and the waits that it has
+ * lost.
+ * @param readNotes returns sentences about the state that features have inherited
  */
 export function registerRestoreReport(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,

@@ -1,4 +1,7 @@
-/** Connects the restore into another number of partitions to the disk of a node. */
+/**
+ * Wraps a seed so that it is restored into another number of partitions, using temporary engines on
+ * the node's disk.
+ */
 import { join } from "node:path";
 import { resizeSeed, type Scratch } from "#backup/resize/resize-seed";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";

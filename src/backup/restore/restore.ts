@@ -21,7 +21,7 @@ import { pauseDocument } from "./pause.ts";
 import { scratchFolderOf } from "./scratch-folder.ts";
 import { seedAfterLoss } from "./seed-after-loss.ts";
 
-/** It is in the node's own scratch folder, since other nodes may share the base folder. */
+/** The spool is in the node's own scratch folder, since other nodes may share the base folder. */
 const SPOOL_FOLDER = "spool";
 const UNCOMPARED =
   "Restoring the last backup, although the snapshots may be newer: they cannot be read. To " +
@@ -66,7 +66,8 @@ export class NodeRestore implements SeedSource {
     const { configuration } = this.#options;
     const destination = configuration.snapshots.restoreFrom ?? configuration[section].destination;
     if (destination === undefined) return undefined;
-    // A place that is named may have both, and the keys for it may be in either section.
+    // `restore-from` may hold both backups and snapshots, and its credentials may be in either
+    // section.
     const hasKeys = Object.entries(configuration.snapshots).some(
       ([key, value]) => key.startsWith("aws") && value,
     );
@@ -88,7 +89,7 @@ export class NodeRestore implements SeedSource {
     if (point === undefined) return undefined;
     for (let partitionId = 0; partitionId < point.manifest.partitions.length; partitionId++) {
       const found = await findLatest(snapshots, partitionId).catch((error: unknown) => {
-        // A backup has to be usable while the place of the snapshots is down.
+        // A backup has to be usable while the store of the snapshots is down.
         this.#options.logger.warn(UNCOMPARED, { partition: partitionId, error });
         return undefined;
       });
@@ -146,7 +147,7 @@ export class NodeRestore implements SeedSource {
     return seedAfterLoss(seed, Math.max(clock.nowMs(), seed.newestMs));
   }
 
-  /** The document that lets the cluster start paused, if it has to. */
+  /** Returns the document that starts the cluster paused, or none if it may run right away. */
   async #pause(source: ObjectStore): Promise<ClusterSeed["documents"]> {
     const { configuration, clock, scheduler, logger } = this.#options;
     const isAskedFor = configuration.snapshots.restore.endsWith("paused");

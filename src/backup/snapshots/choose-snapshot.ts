@@ -9,7 +9,7 @@ import { isNewer, positionOf } from "./snapshot-order.ts";
 export interface ChoiceOptions {
   readonly store: ObjectStore;
   readonly partitionId: number;
-  /** Where only the snapshots themselves say which ones there are, others are left out. */
+  /** Filters the snapshots when they have to be found by listing, instead of from `latest.json`. */
   isWanted(metadata: SnapshotMetadata): boolean;
   /** @throws ServerError `SNAPSHOT_MISMATCH` for a snapshot that does not fit the others */
   check(metadata: SnapshotMetadata): void;
@@ -17,11 +17,11 @@ export interface ChoiceOptions {
   readonly logger: Logger;
 }
 
-/** A snapshot whose metadata is good. */
+/** A snapshot whose metadata is valid. */
 export interface ChosenSnapshot {
   readonly entry: RetainedSnapshot;
   readonly metadata: SnapshotMetadata;
-  /** Newer ones that cannot be used, and what is wrong with them. */
+  /** Descriptions of the newer snapshots that cannot be used, each with the reason. */
   readonly passedOver: readonly string[];
 }
 
@@ -31,11 +31,10 @@ interface RefusedSnapshot {
 }
 
 /**
- * Chooses the snapshot of a partition that a new cluster starts from: the newest one that can be
- * read.
+ * Chooses the snapshot of a partition that a new cluster starts from: the newest readable one.
  *
- * A damaged image is noticed only while it is read; its snapshot is then refused, and the next one
- * asked for.
+ * A damaged image is noticed only while it is read. The caller then passes its snapshot to
+ * `refuse`, and calls `next` again.
  */
 export class SnapshotChoice {
   readonly #options: ChoiceOptions;
@@ -46,15 +45,14 @@ export class SnapshotChoice {
   }
 
   /**
-   * Finds the next snapshot to try; `undefined` if the partition has none at all.
-   *
-   * @throws ServerError `SNAPSHOT_DAMAGED` or `SNAPSHOT_MISMATCH` when all are refused, or that of
-   *         the store: one that does not answer says nothing of its snapshots
+   * Finds the next snapshot to try, or `undefined` if the partition has none at all.
+   * @throws ServerError `SNAPSHOT_DAMAGED` or `SNAPSHOT_MISMATCH` when all are refused, or the
+   *   store's error, since an unavailable store does not mean that its snapshots are damaged
    */
   async next(): Promise<ChosenSnapshot | undefined> {
     const { store, partitionId, check } = this.#options;
     for (;;) {
-      // Looked up each time: the cluster that writes here may go on, and replace what it has.
+      // Read the list each time, since the source cluster may still run and replace its snapshots.
       const entry = await this.#newestUntried();
       if (entry === undefined) return this.#giveUp();
       try {
@@ -67,7 +65,7 @@ export class SnapshotChoice {
     }
   }
 
-  /** Notes what is wrong with a snapshot; false if the error is not about the snapshot. */
+  /** Marks a snapshot as unusable. Returns false if the error is not about the snapshot. */
   refuse(entry: RetainedSnapshot, error: unknown): boolean {
     if (!hasCode(error, "SNAPSHOT_DAMAGED") && !hasCode(error, "SNAPSHOT_MISMATCH")) return false;
     this.#refused.set(keyOf(entry), { entry, error });
@@ -87,7 +85,8 @@ export class SnapshotChoice {
       });
     }
     const named = untriedIn(found?.latest);
-    // The list may be what is damaged, and name what there never was.
+    // `latest.json` itself may be wrong and name snapshots that never existed, so fall back to
+    // listing.
     if (named !== undefined || found === undefined || found.damage !== undefined) return named;
     return untriedIn(await listSnapshots(store, partitionId, isWanted));
   }

@@ -10,7 +10,10 @@ import type { SnapshotHome } from "./snapshot-home.ts";
 
 export type Archive = Pick<SnapshotArchive, "location" | "latest" | "write">;
 
-/** The archive in the folder of this cluster, wherever that is; each export stays in one. */
+/**
+ * The snapshot archive in this cluster's folder. It resolves the folder for each export, which then
+ * stays in that folder.
+ */
 export class ClusterArchive implements Archive {
   readonly #home: SnapshotHome;
   readonly #options: Omit<SnapshotArchiveOptions, "store" | "isStillOwn">;
@@ -44,7 +47,9 @@ export class ClusterArchive implements Archive {
     return new SnapshotArchive({ ...this.#options, store, isStillOwn });
   }
 
-  /** Where another cluster has taken over, which earlier versions did, this one goes elsewhere. */
+  /**
+   * Retries in another folder if another cluster has taken over this one, as earlier versions did.
+   */
   async #leavingOthers<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();

@@ -13,7 +13,7 @@ import {
 } from "./snapshot-format.ts";
 import type { SnapshotHome } from "./snapshot-home.ts";
 
-/** Documents of the product begin with this; others say which nodes there are. */
+/** The prefix of the product's documents. The other documents describe the cluster's nodes. */
 const DOCUMENT_PREFIX = "schema/";
 
 export interface DocumentBackupOptions {
@@ -23,17 +23,20 @@ export interface DocumentBackupOptions {
   nowMs(): number;
 }
 
-/** Keeps a copy of what partitions need to be of use: services, deployments and rules. */
+/**
+ * Keeps a copy, in `cluster.json`, of the documents that restored partitions need: services,
+ * deployments and rules.
+ */
 export class DocumentBackup {
   readonly #options: DocumentBackupOptions;
-  /** What was written last, and where, by name and version. */
+  /** The location and the document versions of the last write. */
   #written = "";
 
   constructor(options: DocumentBackupOptions) {
     this.#options = options;
   }
 
-  /** `cluster.json` as it has to be now. */
+  /** Encodes the current contents of `cluster.json`. */
   async encode(): Promise<Uint8Array> {
     const { identity, partitionCount, nowMs } = this.#options;
     return encodeFile<ClusterDocumentsFile>({
@@ -58,7 +61,7 @@ export class DocumentBackup {
     if (state === this.#written && !isChecked) return;
     const before = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
     if (before !== undefined && !this.#isOwn(before.bytes)) {
-      // Taken over by another cluster, which earlier versions did: this one goes elsewhere.
+      // Another cluster has taken over the folder, as earlier versions did. Move to another folder.
       home.forget();
       return;
     }
@@ -67,14 +70,14 @@ export class DocumentBackup {
         replaces: { version: before?.version },
       });
     } catch (error) {
-      // Another node has written it meanwhile: looked at again the next time.
+      // Another node has written the file meanwhile. The next call checks it again.
       if (!hasCode(error, "OBJECT_CHANGED")) throw error;
       return;
     }
     this.#written = state;
   }
 
-  /** Whether a folder has the version of a document that this node knows. */
+  /** True if a folder has the same version of a document as this node. */
   async isIn(store: ObjectStore, name: string): Promise<boolean> {
     const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
     const stored = object && decodeClusterDocuments(object.bytes, CLUSTER_KEY).documents;
@@ -99,7 +102,10 @@ export class DocumentBackup {
   }
 }
 
-/** All documents of one moment: the registry names others, which go with the next change. */
+/**
+ * Reads a consistent set of all documents, by repeating until no version changes. The registry
+ * refers to other documents, which its next change may delete.
+ */
 export async function readDocuments(
   metadata: Pick<Metadata, "list" | "get">,
 ): Promise<readonly MetadataDocument[]> {

@@ -1,6 +1,6 @@
 import type { Counter, Summary } from "#base/metric";
 
-/** What exports and restores report. Durations are in seconds. */
+/** Metrics of snapshot exports and restores. Durations are in seconds. */
 export interface SnapshotMetrics {
   readonly uploads: Counter;
   readonly failedUploads: Counter;

@@ -16,19 +16,18 @@ interface Source {
   readonly store: ObjectStore;
   readonly clusterName: string;
   readonly clusterFingerprint: string;
-  /** When its newest snapshot was taken; empty for none. */
+  /** The time of its newest snapshot, or empty if it has none. */
   readonly newest: string;
 }
 
 /**
  * Finds the snapshots that a new cluster is to start from.
  *
- * Several clusters may keep theirs at one place: the first in the place itself, others below it,
- * such as one that was restored from there. Which one is meant is clear if only one is there, if
- * the place was named for this restore, or if the first one has the newest snapshot.
- *
- * @param isNamed whether the place was named for this restore, and not as the destination only
- * @throws ServerError `SNAPSHOT_MISSING`, `SNAPSHOT_MISMATCH` with the choices
+ * Several clusters may share a destination. The first writes to its root, and others, such as a
+ * cluster that was restored from there, to subfolders. The choice is clear if there is only one
+ * cluster, if `restore-from` names the location, or if the first cluster has the newest snapshot.
+ * @param isNamed true if `restore-from` names the location, false if it is only the destination
+ * @throws ServerError `SNAPSHOT_MISSING`, or `SNAPSHOT_MISMATCH` with the choices
  */
 export async function findSource(
   root: ObjectStore,
@@ -37,7 +36,8 @@ export async function findSource(
   const first = await readSource(root);
   if (first !== undefined && isNamed) return root;
   const fingerprints = await root.listFolders(CLUSTER_FOLDERS).catch((error: unknown) => {
-    // Reading is enough to restore what is here; who may not list does not see the others.
+    // Read permission is enough to restore from the root. Without list permission, other clusters
+    // stay unseen.
     if (first === undefined || !hasCode(error, "OBJECT_STORE_REFUSED")) throw error;
     logger.warn("Could not look for snapshots of other clusters at the same place", { error });
     return [];

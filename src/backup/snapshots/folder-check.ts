@@ -11,36 +11,36 @@ export interface FolderCheckOptions {
   folder(): Promise<ObjectStore>;
   /** Other nodes that may lead partitions, and are up. */
   otherNodes(): readonly number[];
-  /** True on the one node that asks the others. */
+  /** True on the one node that checks the others. */
   isAsking(): boolean;
 }
 
-/** A node whose snapshots are not where those of the others are. */
+/** A node that exports its snapshots to another location than the other nodes, or not at all. */
 export interface StrayNode {
   readonly nodeId: number;
-  /** Where it writes; `undefined` when it exports nothing, for it has no destination. */
+  /** The node's export location, or `undefined` if it has no destination. */
   readonly location: string | undefined;
 }
 
 interface FolderReply {
   readonly location: string;
-  /** Of `cluster.json`; `null` when there is none. */
+  /** The object version of `cluster.json`, or `null` if the file is missing. */
   readonly version: string | null;
 }
 
 const FOLDER_SERVICE = "snapshots.folder";
-/** Answered by builds that do not know the other one. */
+/** The fallback for earlier versions, which do not serve `FOLDER_SERVICE`. */
 const LIST_SERVICE = "snapshots.list";
 const LOOK_MS = 10_000;
 const CALL_TIMEOUT_MS = 10_000;
-/** Looks in a row that have to find the same: the file may just be changing. */
+/** The number of consecutive checks that must find a difference, since the file may be changing. */
 const LOOKS_MIN = 2;
 
 /**
- * Finds nodes that do not write to the same place as the others, so that no node could restore all
- * partitions: a folder that is not shared, another destination, or none.
+ * Finds nodes that do not export to the same location as the others, because of a folder that is
+ * not shared, another destination, or none. No node could then restore all partitions.
  *
- * One node asks the others which `cluster.json` they see.
+ * One node regularly asks the others which version of `cluster.json` they see.
  */
 export class FolderCheck {
   readonly #options: FolderCheckOptions;
@@ -58,7 +58,7 @@ export class FolderCheck {
     return this.#strays;
   }
 
-  /** Answers other nodes, and begins to ask them. */
+  /** Starts serving the checks of other nodes, and schedules this node's checks. */
   start(): void {
     this.#options.calls.register(FOLDER_SERVICE, async () => encodeJson(await this.#read()));
     this.#schedule();
@@ -72,7 +72,7 @@ export class FolderCheck {
   #schedule(): void {
     if (this.#isClosed) return;
     this.#timer = this.#options.scheduler.after(LOOK_MS, () => {
-      // A store that cannot be read is told by the exports.
+      // Errors are ignored here, because the exports report an unreadable store.
       this.#look().then(
         () => this.#schedule(),
         () => this.#schedule(),
@@ -84,7 +84,7 @@ export class FolderCheck {
     const { otherNodes, isAsking } = this.#options;
     const nodes = isAsking() ? otherNodes() : [];
     const own = nodes.length === 0 ? undefined : await this.#read();
-    // Before there is a file, it is unknown.
+    // Nothing can be compared until the file exists.
     const answers = own?.version == null ? [] : await this.#askAll(nodes, own.version);
     for (const nodeId of this.#looks.keys()) {
       if (!answers.some((stray) => stray.nodeId === nodeId)) this.#looks.delete(nodeId);

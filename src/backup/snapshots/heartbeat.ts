@@ -10,7 +10,8 @@ export interface HeartbeatOptions {
   /** The folder of this cluster; `undefined` before anything was exported. */
   folder(): Promise<ObjectStore | undefined>;
   /**
-   * Those of the clusters that this one has replaced: a restore from there has to notice it, too.
+   * Returns the folders of the clusters that this one has replaced. A restore from them must see
+   * the heartbeat too.
    */
   inherited?(): readonly ObjectStore[];
   /** True on the one node that writes. */
@@ -26,17 +27,19 @@ interface SeenBeat {
 }
 
 const BEAT_MS = 20_000;
-/** One beat may be late. */
+/** The time to wait for the next heartbeat, which may be late. */
 const WATCH_MS = 1.5 * BEAT_MS;
 const LOOK_MS = 500;
-/** A cluster that was last seen so long ago is not waited for; clocks may differ by less. */
+/**
+ * A cluster whose last heartbeat is older than this counts as stopped. Clock skew must be smaller.
+ */
 const SEEN_MS_MAX = 15 * 60_000;
-/** How long a stop may take to say so. */
+/** The longest that a shutdown waits for the removal of the heartbeat. */
 const FAREWELL_MS = 2_000;
 
 /**
- * Notes beside the snapshots that their cluster works, so that a cluster restored from them does
- * not do the same work at the same time unnoticed.
+ * Regularly writes `alive.json` beside the snapshots or backups, so that a cluster restored from
+ * them notices that its source still runs, and does not duplicate its work.
  */
 export class Heartbeat {
   readonly #options: HeartbeatOptions;
@@ -53,20 +56,26 @@ export class Heartbeat {
     this.#schedule(0);
   }
 
-  /** Says so now, if this node has not yet: there is something to restore from. */
+  /**
+   * Writes a heartbeat unless this node already has. Called once there is something to restore
+   * from.
+   */
   async announce(): Promise<void> {
     if (!this.#hasBeaten) await this.#beat();
   }
 
-  /** Says so now, also if this node has before: the next beat may be far off. */
+  /** Writes a heartbeat immediately, since the next regular one may be far off. */
   beatNow(): Promise<void> {
     const beat = () => (this.#isClosed ? undefined : this.#beat());
-    // Exports tell what is wrong with the store.
+    // Errors are ignored here, because the exports report problems with the store.
     this.#beating = this.#beating.then(beat).catch(() => undefined);
     return this.#beating;
   }
 
-  /** Ends it; where no other node goes on, it says that the cluster has stopped. */
+  /**
+   * Stops the heartbeat. If no other node takes over, it removes the file to show that the cluster
+   * has stopped.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -99,8 +108,8 @@ export class Heartbeat {
 }
 
 /**
- * Whether the cluster works whose snapshots are here: watches for its next heartbeat, if the last
- * one is not long ago. Clusters of earlier builds have none, and are taken for gone.
+ * True if the cluster that wrote this folder still runs. If its last heartbeat is recent, waits for
+ * the next one. Clusters of earlier versions write no heartbeat, and count as stopped.
  */
 export async function isStillWorking(
   store: ObjectStore,
@@ -114,7 +123,7 @@ export async function isStillWorking(
   while (clock.monotonicMs() < endMs) {
     await sleep(scheduler, LOOK_MS);
     const next = await store.get(ALIVE_KEY, JSON_BYTES_MAX);
-    // Gone: the cluster has just stopped.
+    // The file is gone, so the cluster has just stopped.
     if (next === undefined) return false;
     if (next.version !== first.version) return true;
   }
@@ -128,7 +137,8 @@ export async function seeBeat(store: ObjectStore, clock: Clock): Promise<SeenBea
 }
 
 /**
- * The opposite of `isStillWorking`. It need not watch if an earlier look has seen the same beat.
+ * The opposite of `isStillWorking`. It returns without waiting if the heartbeat is unchanged since
+ * `before`, and that was long enough ago.
  */
 export async function hasStopped(
   store: ObjectStore,
@@ -142,7 +152,7 @@ export async function hasStopped(
 
 function readBeat(store: ObjectStore) {
   return store.get(ALIVE_KEY, JSON_BYTES_MAX).catch((error: unknown) => {
-    // Some buckets refuse what is missing, to those who may read and not list.
+    // Some buckets deny access to a missing object if the caller may read but not list.
     if (hasCode(error, "OBJECT_STORE_REFUSED")) return undefined;
     throw error;
   });

@@ -1,9 +1,9 @@
-/** Images in the store: cut into parts of bounded size, each an object with a checksum. */
+/** Stores images as parts of bounded size, each an object with a checksum. */
 import { createHash } from "node:crypto";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { damaged, type ImagePart, partName, type SnapshotMetadata } from "./snapshot-format.ts";
 
-/** Bytes of a part; one per export is in memory. */
+/** The size of a part. Each export holds the part that it is filling in memory. */
 export const PART_BYTES = 8 * 1024 * 1024;
 
 /** An image as it was written. */
@@ -12,7 +12,8 @@ export type StoredImage = Omit<SnapshotMetadata["image"], "format">;
 /**
  * Writes an image part by part into a folder of the store.
  *
- * Checksums are computed while the chunks come, so that the event loop is never held up by a part.
+ * Checksums are computed as the chunks arrive, so that hashing a whole part never blocks the event
+ * loop.
  */
 export async function writeImage(
   store: ObjectStore,
@@ -52,10 +53,8 @@ export async function writeImage(
 }
 
 /**
- * Reads an image back; the next part is fetched while one is used.
- *
- * A part is handed out when its checksum is right.
- *
+ * Reads an image back, prefetching the next part. A part is yielded only after its checksum has
+ * been verified.
  * @throws ServerError `SNAPSHOT_DAMAGED`, or the store's error
  */
 export async function* readImageParts(

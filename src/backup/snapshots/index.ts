@@ -1,9 +1,9 @@
 /**
- * Snapshots of partitions in an object store: exports them while the cluster runs, and reads them
- * back for a new cluster.
+ * Exports snapshots of partitions to an object store while the cluster runs, and reads them back
+ * for a new cluster.
  *
- * It does not know what an image holds; state machines make and read them. The caller opens one
- * store per node, and closes it before the exporter, so that nothing is waited for in vain.
+ * Images are opaque here: state machines write and read them. The caller opens one store per node,
+ * and closes it before the exporter, so that the shutdown does not wait for pending requests.
  */
 export { ClusterArchive } from "./cluster-archive.ts";
 export { DocumentBackup, readDocuments, versionsOf } from "./document-backup.ts";

@@ -1,4 +1,7 @@
-/** Puts together the parts that export snapshots. A node loads it only with a destination. */
+/**
+ * Sets up the export of snapshots on a node. A node loads this module only if it has a snapshot
+ * destination.
+ */
 
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
@@ -28,14 +31,14 @@ import {
   SnapshotServices,
 } from "./index.ts";
 
-/** Where a restore keeps temporary engines. */
+/** The disk on which a restore keeps temporary engines. */
 export interface ScratchDisk {
   readonly openEngine: typeof openRocksDbEngine;
   /** Does nothing if the folder is missing. */
   remove(folder: string): void;
 }
 
-/** What snapshots, backups and restores take from the node. */
+/** The settings and dependencies that snapshots, backups and restores get from the node. */
 export interface NodeSnapshotsOptions {
   readonly configuration: StetConfiguration;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -94,9 +97,8 @@ export class NodeSnapshots {
   }
 
   /**
-   * Starts to export what this node leads, and to answer operators.
-   *
-   * @param neededAfter the index behind which backups need the log of a partition, if they do
+   * Starts to export the partitions that this node leads, and to serve operators' requests.
+   * @param neededAfter returns the index after which backups need a partition's log, if they do
    */
   async start(
     cluster: Cluster,
@@ -202,7 +204,7 @@ export class NodeSnapshots {
   }
 }
 
-/** Other nodes that hold a replica, and may come to lead it. */
+/** Returns the other nodes that hold a replica, and so may become leaders. */
 function otherHolders({ table, membership }: Cluster): readonly number[] {
   const holders = table.partitions.flatMap(({ replicas }) => replicas.map(({ nodeId }) => nodeId));
   return [...new Set(holders)].filter((nodeId) => nodeId !== membership.self.nodeId);

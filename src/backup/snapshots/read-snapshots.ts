@@ -1,5 +1,6 @@
 /**
- * What is in the store of the snapshots of a partition, also if other clusters have written them.
+ * Reads the snapshots of a partition from the store, including those that other clusters have
+ * written.
  */
 import { hasCode } from "#core/errors/index";
 import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
@@ -24,7 +25,10 @@ export interface StoredLatest<Latest = LatestSnapshot> {
   readonly latest: Latest;
   /** `undefined` if there is no such object. */
   readonly version: string | undefined;
-  /** Set if it is damaged or missing, and `latest` was put together from the snapshots. */
+  /**
+   * The problem with `latest.json`, if it is damaged or missing and `latest` was rebuilt from the
+   * snapshots.
+   */
   readonly damage?: string;
 }
 
@@ -45,9 +49,9 @@ export async function readLatest(
 }
 
 /**
- * As `readLatest`; if that is damaged or missing, the snapshots themselves say what there is.
- *
- * @param isWanted leaves out snapshots, such as those of another cluster, where it is put together
+ * Reads `latest.json` of a partition. If that is damaged or missing, rebuilds its contents by
+ * listing the snapshots.
+ * @param isWanted filters the listed snapshots, for example to omit those of another cluster
  */
 export async function findLatest(
   store: ObjectStore,
@@ -69,9 +73,9 @@ export async function findLatest(
 }
 
 /**
- * As `findLatest`, for nodes that write there. Where nothing may be listed, no `latest.json` means
- * no snapshot: one that it has lost is not found, and not overwritten either. A restore has to
- * know.
+ * Like `findLatest`, but for exporting nodes. Without list permission, it takes a missing
+ * `latest.json` to mean that there is no snapshot. Unlisted snapshots are then neither found nor
+ * overwritten. A restore cannot make that assumption.
  */
 export async function findLatestForExport(
   store: ObjectStore,
@@ -82,15 +86,15 @@ export async function findLatestForExport(
     return await findLatest(store, partitionId, isWanted);
   } catch (error) {
     if (!isListingRefused(error)) throw error;
-    // A damaged one has to be mended, for which the snapshots are looked for.
+    // A damaged `latest.json` has to be repaired, which requires listing.
     if ((await store.get(latestKey(partitionId), JSON_BYTES_MAX)) !== undefined) throw error;
     return undefined;
   }
 }
 
 /**
- * What `latest.json` would say if it named every complete snapshot: parts are written before their
- * metadata, and removed after it.
+ * Builds the contents of `latest.json` from all complete snapshots. A snapshot is complete if it
+ * has metadata, which is written after its parts and removed before them.
  */
 export async function listSnapshots(
   store: ObjectStore,
@@ -122,8 +126,7 @@ export async function listSnapshots(
 }
 
 /**
- * Reads what is known of a snapshot.
- *
+ * Reads and checks the metadata of a snapshot.
  * @throws ServerError `SNAPSHOT_DAMAGED`, `SNAPSHOT_TOO_NEW`
  */
 export async function readMetadata(
@@ -150,7 +153,7 @@ export function readSnapshotImage(
   return readImageParts(store, `${partitionId}/${path}`, metadata.image);
 }
 
-/** Reads `metadata.json` of a snapshot; a damaged one is worth as much as none. */
+/** Reads `metadata.json` of a snapshot. Returns undefined if it is missing or damaged. */
 export async function readIfWhole(
   store: ObjectStore,
   objectKey: string,

@@ -8,7 +8,7 @@ export interface SnapshotFindings {
   readonly strays: readonly StrayNode[];
 }
 
-/** Says what is wrong now, and that the rest is not. */
+/** Reports the current snapshot problems as conditions, and clears the others. */
 export function reportSnapshots(
   conditions: Conditions,
   { troubles, strays }: SnapshotFindings,

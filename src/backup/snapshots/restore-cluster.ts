@@ -21,22 +21,23 @@ import {
 } from "./snapshot-format.ts";
 
 export interface RestoreOptions {
-  /** Only ever read. */
+  /** A restore only reads from this store. */
   readonly store: ObjectStore;
   /**
-   * Whether the store was named for this restore: whatever the cluster there is called, it is
-   * meant.
+   * True if `restore-from` names the store. The cluster there is then restored whatever its name.
    */
   readonly isNamed: boolean;
   readonly clusterName: string;
-  /** What is added to the documents of the cluster whose folder this is. */
+  /**
+   * Returns additional documents for the new cluster, given the folder that it is restored from.
+   */
   addedDocuments(source: ObjectStore): Promise<ClusterSeed["documents"]>;
   /**
-   * Takes snapshots that do not belong together, or to a cluster of this name, and lets partitions
+   * Accepts snapshots of several clusters, or of a cluster with another name, and lets partitions
    * without a snapshot start empty.
    */
   readonly isForced: boolean;
-  /** Passes an image on as long as it is whole; throws `WireFormatError` where it is not. */
+  /** Passes an image through, and throws `WireFormatError` at the first damage. */
   verifyImage(chunks: AsyncIterable<Uint8Array>, index: number): AsyncIterable<Uint8Array>;
   readonly metrics: SnapshotMetrics;
   readonly clock: Pick<Clock, "nowMs" | "monotonicMs">;
@@ -56,13 +57,12 @@ interface FoundPartition {
 }
 
 /**
- * Looks for the newest snapshots of all partitions of a cluster that can be read, from which a new
- * one is to start.
+ * Finds the newest readable snapshot of each partition, and returns them as the seed of a new
+ * cluster.
  *
- * The nodes that read the seed fetch the images. Partitions are of different moments: what one had
- * sent to another after the other's snapshot is delivered again, and what the other had sent on
- * before is not undone.
- *
+ * The nodes that read the seed fetch the images. The partitions return to different moments: a
+ * message that a sender still has is delivered again, and a message that a receiver has already
+ * applied is not undone.
  * @throws ServerError `SNAPSHOT_MISSING`, `SNAPSHOT_MISMATCH`, `SNAPSHOT_DAMAGED`
  */
 export async function readSeed(given: RestoreOptions): Promise<RestoredSeed> {
@@ -96,7 +96,7 @@ export async function readSeed(given: RestoreOptions): Promise<RestoredSeed> {
   return {
     origin: cluster.cluster_fingerprint,
     partitionCount,
-    // Read last: only then is it certain which snapshots are used.
+    // Read this after the images, since only then is it certain which snapshots are used.
     get documents() {
       const report = encodeReport(store.location, partitions);
       return report === undefined ? documents : [...documents, report];
@@ -153,7 +153,10 @@ async function findPartition(
   return undefined;
 }
 
-/** Keys are found by the number of partitions: nothing can make up for a difference. */
+/**
+ * Checks the snapshot's key range. Keys are routed by the number of partitions, so not even a
+ * forced restore can accept a difference.
+ */
 function checkKeys(key: string, metadata: SnapshotMetadata, partitionCount: number): void {
   const { start, end } = equalKeyRange(metadata.partition_id, partitionCount);
   const { key_range: keys } = metadata;
@@ -182,7 +185,7 @@ function readDocument({ name, contents, sha256 }: ClusterDocumentsFile["document
   return { name, contents: new Uint8Array(bytes) };
 }
 
-/** The image of the snapshot that is chosen now, whose rows are right as well. */
+/** Reads the image of the currently chosen snapshot, and verifies its rows. */
 async function* readImage(
   { partitionId, chosen: { entry, metadata } }: FoundPartition,
   { store, verifyImage, metrics, clock }: RestoreOptions,

@@ -1,13 +1,13 @@
-/** What a restored cluster remembers of the snapshots that it has started from. */
+/** The report that a restored cluster keeps about the snapshots that it started from. */
 
 import { z } from "zod";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ChosenSnapshot } from "./choose-snapshot.ts";
 
-/** Document with the report; there is none in a cluster that has started from nothing. */
+/** The document with the report. A cluster that started empty has none. */
 export const REPORT_DOCUMENT = "snapshots/restored";
 
-/** Snapshots that are named as passed over; there may be more. */
+/** The most skipped snapshots that the report lists. */
 const PASSED_OVER_MAX = 100;
 
 const snapshot = z.object({
@@ -20,11 +20,11 @@ const reportSchema = z.object({
   location: z.string(),
   oldest: snapshot,
   newest: snapshot,
-  /** Newer ones that could not be used, and why. */
+  /** Descriptions of the newer snapshots that could not be used, each with the reason. */
   passedOver: z.array(z.string()),
 });
 
-/** Between which moments the partitions of a restored cluster are. */
+/** Describes a restore from snapshots, including the oldest and the newest that were used. */
 export type RestoreReport = z.infer<typeof reportSchema>;
 
 export interface RestoredPartition {

@@ -18,7 +18,7 @@ import {
 } from "./snapshot-format.ts";
 import { isNewer, positionOf } from "./snapshot-order.ts";
 
-/** Whose snapshots an archive takes. */
+/** Identifies the cluster and the node that write to an archive. */
 export interface ArchiveIdentity {
   readonly clusterName: string;
   readonly clusterFingerprint: bigint;
@@ -31,7 +31,7 @@ export interface SnapshotArchiveOptions {
   readonly store: ObjectStore;
   readonly identity: ArchiveIdentity;
   readonly retainedCount: number;
-  /** Whether the store still belongs to this cluster; asked before leftovers are removed. */
+  /** Checks that the store still belongs to this cluster. Called before leftovers are removed. */
   isStillOwn?(): Promise<boolean>;
   readonly clock: Pick<Clock, "nowMs">;
   readonly random: Random;
@@ -44,28 +44,28 @@ export interface ExportedImage {
   readonly index: number;
   readonly term: number;
   chunks(): AsyncIterable<Uint8Array>;
-  /** Throws once another replica may lead: what this one has read is not published then. */
+  /** Throws once another replica may be the leader. The image is then not published. */
   assertCurrent(): void;
 }
 
 /**
- * Document of clusters that earlier builds have restored: the fingerprint of the cluster whose
- * snapshots they have replaced since. Restored clusters of today have a folder of their own, and
- * none of it.
+ * A document that only clusters restored by earlier versions have. It holds the fingerprint of the
+ * cluster whose snapshots they replace. Clusters restored by this version write to a separate
+ * folder instead.
  */
 export const ORIGIN_DOCUMENT = "snapshots/restored-from";
 
 const ID_BYTES = 12;
 const DELETIONS_MAX = 8;
-/** Writers that may come first before the publication of a snapshot is given up. */
+/** The most attempts to publish a snapshot while other writers change `latest.json` first. */
 const PUBLISH_TRIES = 3;
 
 /**
- * Snapshots of the partitions of one cluster in an object store.
+ * Writes and removes the snapshots of one cluster's partitions in an object store.
  *
- * A snapshot counts once `latest.json` names it, which is written last, and only if no other
- * node has written it meanwhile. The next export removes files that it never named, if this cluster
- * wrote them.
+ * A snapshot is valid once `latest.json` names it. That file is written last, and only if no other
+ * node has written it meanwhile. The next export removes files that `latest.json` never named, if
+ * this cluster wrote them.
  */
 export class SnapshotArchive {
   readonly #options: SnapshotArchiveOptions;
@@ -74,15 +74,14 @@ export class SnapshotArchive {
     this.#options = options;
   }
 
-  /** Where the snapshots are, for people. */
+  /** The location of the snapshots, for messages to users. */
   get location(): string {
     return this.#options.store.location;
   }
 
   /**
-   * What may be restored of a partition.
-   *
-   * @throws ServerError `SNAPSHOT_MISMATCH` when another cluster has written it
+   * Returns the snapshots of a partition that can be restored.
+   * @throws ServerError `SNAPSHOT_MISMATCH` if another cluster has written them
    */
   async latest(partitionId: number): Promise<StoredLatest | undefined> {
     const { store } = this.#options;
@@ -95,11 +94,10 @@ export class SnapshotArchive {
   }
 
   /**
-   * Writes a snapshot, makes it the latest and removes those that are not kept any more.
-   *
-   * @returns what is the latest now: another one, if that is as new
-   * @throws ServerError `SNAPSHOT_MISMATCH`, or the error of the image or the store; the latest is
-   *         then what it was, or the new one if only its acknowledgement was lost
+   * Writes a snapshot, makes it the latest, and removes the snapshots that are no longer retained.
+   * @returns the latest snapshot, which is an existing one if that is at least as new
+   * @throws ServerError `SNAPSHOT_MISMATCH`, or the error of the image or the store. The latest
+   *   snapshot is then unchanged, or the new one if only its acknowledgement was lost.
    */
   async write(image: ExportedImage): Promise<LatestSnapshot> {
     const { partitionId, index } = image;
@@ -159,7 +157,7 @@ export class SnapshotArchive {
     };
   }
 
-  /** Makes a snapshot the latest, unless there is one by now that is as new. */
+  /** Makes a snapshot the latest, unless one that is at least as new has appeared meanwhile. */
   async #publish(image: ExportedImage, snapshot: RetainedSnapshot): Promise<LatestSnapshot> {
     const { store, retainedCount } = this.#options;
     const { partitionId } = image;
@@ -184,15 +182,16 @@ export class SnapshotArchive {
         await store.put(objectKey, encodeFile<LatestSnapshot>(contents), { replaces });
         return { version: 1, ...contents };
       } catch (error) {
-        // Also after an own write whose acknowledgement was lost: it is then found above.
+        // The conflict may be this node's own write, whose acknowledgement was lost. The retry
+        // detects that.
         if (!hasCode(error, "OBJECT_CHANGED") || tries >= PUBLISH_TRIES) throw error;
       }
     }
   }
 
   /**
-   * Removes what is older than the latest and not kept: former snapshots, unfinished exports. What
-   * another cluster has written stays.
+   * Removes old snapshots that are not retained, and unfinished exports that are older than the
+   * latest. Objects of another cluster stay.
    */
   async #removeOthers(latest: LatestSnapshot, before: LatestSnapshot | undefined): Promise<void> {
     const kept = new Set(latest.retained_snapshots.map(({ path }) => path));
@@ -205,7 +204,7 @@ export class SnapshotArchive {
         return this.#removeNamed(before, kept);
       });
     } catch (error) {
-      // They are found again by the next export.
+      // The next export finds these snapshots again.
       this.#options.logger.warn("Could not remove old snapshots", {
         partition: latest.partition_id,
         error,
@@ -213,7 +212,10 @@ export class SnapshotArchive {
     }
   }
 
-  /** Where nothing may be listed; what interrupted exports have left stays there. */
+  /**
+   * Without list permission, removes old snapshots by their names in the previous `latest.json`.
+   * Leftovers of interrupted exports stay.
+   */
   async #removeNamed(before: LatestSnapshot | undefined, kept: ReadonlySet<string>): Promise<void> {
     const { store, identity } = this.#options;
     for (const { path } of before?.retained_snapshots ?? []) {
@@ -260,7 +262,7 @@ export class SnapshotArchive {
 
   async #remove(keys: readonly string[]): Promise<void> {
     const { store } = this.#options;
-    // What makes a snapshot readable goes first.
+    // Delete the metadata first, so that a partly deleted snapshot is never taken for complete.
     for (const key of keys.filter(isMetadata)) await store.delete(key);
     const parts = keys.filter((key) => !isMetadata(key));
     for (let position = 0; position < parts.length; position += DELETIONS_MAX) {
@@ -269,7 +271,7 @@ export class SnapshotArchive {
     }
   }
 
-  /** Whether this very cluster has written a snapshot, or begun to, before the latest one. */
+  /** True if this cluster itself wrote the snapshot, or began to, before the latest one. */
   async #isOutdated(
     keys: readonly string[],
     index: number,
@@ -278,7 +280,7 @@ export class SnapshotArchive {
     const { store, identity, isStillOwn } = this.#options;
     const metadataKey = keys.find(isMetadata);
     const metadata = metadataKey && (await readIfWhole(store, metadataKey));
-    // Without metadata it is an export that broke off, of the cluster whose folder this is.
+    // A folder without metadata is an interrupted export of the cluster that owns the store.
     if (!metadata) return index <= latest.min_applied_lsn && ((await isStillOwn?.()) ?? true);
     if (isNewer(positionOf(metadata), positionOf(latest))) return false;
     return BigInt(metadata.cluster_fingerprint) === identity.clusterFingerprint;
@@ -303,7 +305,7 @@ export class SnapshotArchive {
   }
 }
 
-/** Earlier builds have left the term to `metadata.json`. */
+/** Fills in the term, which earlier versions stored only in `metadata.json`. */
 async function withTerm(store: ObjectStore, latest: LatestSnapshot): Promise<LatestSnapshot> {
   if (latest.term !== undefined) return latest;
   const key = `${latest.partition_id}/${latest.path}/metadata.json`;

@@ -11,22 +11,22 @@ import type { SnapshotMetrics } from "./export-metrics.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
 import { positionOf } from "./snapshot-order.ts";
 
-/** A replica of this node, as exports see it. */
+/** The exporter's view of a replica on this node. */
 export interface ExportedPartition {
   readonly partitionId: number;
   readonly isLeader: boolean;
   readonly term: number;
   readonly appliedIndex: number;
   readonly keys: { readonly start: bigint; readonly end: bigint };
-  /** Takes an image of what is applied. */
+  /** Takes an image of the applied state. */
   snapshot(): Promise<SnapshotSource>;
 }
 
-/** When snapshots are taken without being asked for; of two conditions both have to hold. */
+/** The conditions for automatic snapshots. If both are set, both have to hold. */
 export interface ExportTriggers {
-  /** Time since the last one, plus up to a tenth. */
+  /** The time since the last snapshot. Up to a tenth is added as jitter. */
   readonly intervalMs: number | undefined;
-  /** Records since the last one. */
+  /** The number of records since the last snapshot. */
   readonly records: number | undefined;
 }
 
@@ -35,9 +35,9 @@ export interface SnapshotExporterOptions {
   readonly triggers: ExportTriggers;
   readonly concurrencyMax: number;
   partitions(): readonly ExportedPartition[];
-  /** Called once per round on the node that leads partition 0. */
+  /** Called every `DOCUMENT_ROUNDS` rounds on the node that leads partition 0. */
   saveDocuments(): Promise<void>;
-  /** True while nothing is exported without being asked for. */
+  /** True while automatic exports are paused. */
   isPaused?(): boolean;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -46,17 +46,17 @@ export interface SnapshotExporterOptions {
   readonly metrics: SnapshotMetrics;
 }
 
-/** A partition that this node leads and of which no recent snapshot is in the store. */
+/** A partition that this node leads, and whose export has failed or is late. */
 export interface ExportTrouble {
   readonly partitionId: number;
-  /** Why the last try has failed; `undefined` when none has. */
+  /** The reason why the last attempt failed, or `undefined` if it did not. */
   readonly failure: string | undefined;
-  /** Age of the newest snapshot, or how long there has been none. */
+  /** The age of the newest snapshot, or the time for which there has been none. */
   readonly ageMs: number;
 }
 
 interface PartitionState {
-  /** The leadership for which it was read; 0 for a replica that follows. */
+  /** The leadership term that this state belongs to, or 0 on a follower. */
   term: number;
   latest: LatestSnapshot | undefined;
   /** Index up to which snapshots cover the log. */
@@ -64,31 +64,34 @@ interface PartitionState {
   /** Records and time are counted from here. */
   sinceIndex: number;
   sinceMs: number;
-  /** Share of the interval that is added to it. */
+  /** The fraction by which the interval is lengthened. */
   jitter: number;
   isKnown: boolean;
   failures: number;
-  /** Of the last try, if it has failed. */
+  /** The error message of the last attempt, if it failed. */
   failure: string | undefined;
-  /** Monotonic, as clocks may be set. */
+  /** A monotonic time, since the wall clock may be adjusted. */
   retryAtMs: number;
 }
 
 const ROUND_MS = 1_000;
-/** How often followers look up how far the log of their partition is covered. */
+/**
+ * The interval at which followers check how much of their partition's log is covered by snapshots.
+ */
 const FOLLOWER_READ_MS = 60_000;
 const BACKOFF = { firstMs: 5_000, maxMs: 5 * 60_000 };
 const JITTER_MAX = 0.1;
-/** Intervals after which a snapshot that is due is late, whatever it waits for. */
+/** A due snapshot counts as late after this many intervals, whatever the cause. */
 const LATE_INTERVALS = 2;
-/** Rounds between two looks at the documents. */
+/** The number of rounds between two checks for changed documents. */
 const DOCUMENT_ROUNDS = 10;
 
 /**
- * Exports the partitions that this node leads: when they are due, and on request.
+ * Exports snapshots of the partitions that this node leads, when they are due and on request.
  *
- * One export per partition at a time, a few over all. One that fails is tried again, later every
- * time; what is in the store stays what it was.
+ * Each partition has at most one export at a time, and automatic exports start only while fewer
+ * than `concurrencyMax` run. A failed export is retried with backoff, and leaves the existing
+ * snapshots unchanged.
  */
 export class SnapshotExporter {
   readonly #options: SnapshotExporterOptions;
@@ -105,13 +108,13 @@ export class SnapshotExporter {
     this.#options = options;
   }
 
-  /** True if snapshots are taken without being asked for. */
+  /** True if snapshots are taken automatically. */
   get isAutomatic(): boolean {
     const { intervalMs, records } = this.#options.triggers;
     return intervalMs !== undefined || records !== undefined;
   }
 
-  /** Starts to look, every second, for what is due. */
+  /** Starts checking every second for snapshots that are due. */
   start(): void {
     if (!this.isAutomatic || this.#isClosed) return;
     this.#timer = this.#options.scheduler.after(ROUND_MS, () => {
@@ -120,14 +123,16 @@ export class SnapshotExporter {
     });
   }
 
-  /** Starts nothing more; resolves when nothing is under way. */
+  /** Stops starting exports, and resolves when all running work has ended. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
     await Promise.allSettled([...this.#running.values(), ...this.#reading, this.#savingDocuments]);
   }
 
-  /** Index up to which the oldest snapshot that is kept covers the log; 0 for nothing. */
+  /**
+   * Returns the index up to which the oldest retained snapshot covers the log, or 0 if none does.
+   */
   archivedIndex(partitionId: number): number {
     return this.#states.get(partitionId)?.archivedIndex ?? 0;
   }
@@ -190,7 +195,7 @@ export class SnapshotExporter {
       if (!state.isKnown) this.#read(partition, state);
       else if (partition.isLeader && this.#isDue(partition, state, nowMs)) due.push(partition);
     }
-    // In any order, so that none waits for ever behind others.
+    // Pick at random, so that no partition starves.
     while (due.length > 0 && this.#running.size < concurrencyMax) {
       const [next] = due.splice(random.nextBelow(due.length), 1);
       // Failures are logged and counted where they happen.
@@ -208,7 +213,7 @@ export class SnapshotExporter {
     const isWaiting = this.#options.clock.monotonicMs() < state.retryAtMs;
     if (this.#running.has(partitionId) || isWaiting) return false;
     if (appliedIndex <= state.sinceIndex) return false;
-    // Also when the last one seems to be of the future: a clock was wrong, then or now.
+    // A snapshot far in the future also counts as old, since a clock was wrong then or is now.
     const ageMs = Math.abs(nowMs - state.sinceMs);
     const isOld = intervalMs === undefined || ageMs >= intervalMs * (1 + state.jitter);
     const isMany = records === undefined || appliedIndex - state.sinceIndex >= records;
@@ -256,7 +261,7 @@ export class SnapshotExporter {
     metrics.failedUploads.add();
     state.failures++;
     state.retryAtMs = clock.monotonicMs() + pauseMs(state.failures);
-    // A leader that was replaced has nothing to complain of.
+    // A loss of leadership or a shutdown is not reported as a failure.
     const isOver = hasCode(error, "PARTITION_NOT_LEADER") || this.#isClosed;
     if (!isOver) state.failure = errorMessage(error);
     logger[isOver ? "debug" : "warn"]("Could not export a snapshot", {
@@ -282,7 +287,7 @@ export class SnapshotExporter {
     state.jitter = (random.nextBelow(1_000) / 1_000) * JITTER_MAX;
   }
 
-  /** What is known of a partition; nothing, when it has a new leader. */
+  /** Returns the export state of a partition, and resets it when the leadership changes. */
   #stateOf(partition: ExportedPartition): PartitionState {
     const { partitionId, isLeader, term } = partition;
     const stay = isLeader ? term : 0;
@@ -310,13 +315,13 @@ export class SnapshotExporter {
     return state;
   }
 
-  /** Learns what is in the store. */
+  /** Reads the partition's latest snapshot from the store in the background. */
   #read(partition: ExportedPartition, state: PartitionState): void {
     const { archive, clock, concurrencyMax, logger } = this.#options;
     const { partitionId, isLeader } = partition;
     const isFull = this.#reading.size >= concurrencyMax;
     if (isFull || clock.monotonicMs() < state.retryAtMs) return;
-    // Not again before it is answered.
+    // Blocks further reads until this one has finished.
     state.retryAtMs = Number.POSITIVE_INFINITY;
     const reading = archive.latest(partitionId).then(
       (stored) => {
@@ -354,9 +359,9 @@ export class SnapshotExporter {
 }
 
 /**
- * False for a snapshot of a history that was given up, because most replicas were lost: it covers
- * nothing of the log. Recoveries by earlier builds are seen from its index, which the leader has
- * not reached.
+ * False for a snapshot of a history that was abandoned after most replicas were lost. Such a
+ * snapshot covers nothing of the log. After a recovery by an earlier version, it is recognised by
+ * an index that the leader has not reached.
  */
 function isOfHistory(
   latest: LatestSnapshot,
@@ -366,7 +371,7 @@ function isOfHistory(
   return historyOf(since) === historyOf(term) && !(isLeader && index > appliedIndex);
 }
 
-/** Ends an image that is of no use any more. */
+/** Passes chunks through, and throws once `assertCurrent` shows that the export is obsolete. */
 async function* checked(
   chunks: AsyncIterable<Uint8Array>,
   assertCurrent: () => void,

@@ -1,27 +1,29 @@
 /**
- * What is written beside the images of partitions, and where. Names of fields and objects are those
- * of the original where it has them, since scripts of operators read them.
+ * The keys and the JSON of the objects that accompany the images of partitions. Fields and objects
+ * have the same names as in Restate where they exist there, since operators' scripts read them.
  *
  * ```
  * cluster.json                                      documents of the metadata group
- * <partition>/latest.json                           what may be restored, newest first
+ * <partition>/latest.json                           restorable snapshots, newest first
  * <partition>/lsn_<20 digits>-<id>/metadata.json    one snapshot
  * <partition>/lsn_<20 digits>-<id>/image-00000.bin  its image, cut into parts
- * alive.json                                        when the cluster was last seen to work
- * clusters/<fingerprint>/                           all of that, of another cluster
+ * alive.json                                        the cluster's last heartbeat
+ * clusters/<fingerprint>/                           the same layout for each further cluster
  * ```
  */
 import { z } from "zod";
 import { ServerError } from "#core/errors/index";
 
-/** Version of the JSON below; raised when an older build would misread it. */
+/**
+ * The version of the JSON below. Increase it when an older version of Stet would misread the JSON.
+ */
 const FORMAT_VERSION = 1;
-/** How the bytes of an image are arranged; see `partition-image.ts`. */
+/** The name of the binary format of an image; see `partition-image.ts`. */
 export const IMAGE_FORMAT = "stet-partition-1";
 
-/** Bytes of a JSON object here, except of `cluster.json`. */
+/** The maximum size of a JSON object other than `cluster.json`. */
 export const JSON_BYTES_MAX = 16 * 1024 * 1024;
-/** Bytes of `cluster.json`: the registry of services may be large. */
+/** The maximum size of `cluster.json`, whose registry of services may be large. */
 export const CLUSTER_BYTES_MAX = 256 * 1024 * 1024;
 const INDEX_DIGITS = 20;
 
@@ -39,7 +41,9 @@ const origin = {
   created_at: z.iso.datetime(),
 };
 
-/** Term of the leader that took a snapshot; earlier builds have it in `metadata.json` only. */
+/**
+ * The term of the leader that took a snapshot. Earlier versions store it only in `metadata.json`.
+ */
 const term = count.optional();
 
 const position = { snapshot_id: name, min_applied_lsn: count, term, path: name };
@@ -61,7 +65,10 @@ const snapshotSchema = z.object({
   partition_id: count,
   snapshot_id: name,
   min_applied_lsn: count,
-  /** Raft term of the leader that took it: that of the record at that index, or a later one. */
+  /**
+   * The Raft term of the leader that took the snapshot. It is at least the term of the record at
+   * `min_applied_lsn`.
+   */
   term: count,
   key_range: z.object({ start: key, end: key }),
   image: z.object({ format: z.string(), bytes: count, sha256, parts: z.array(part) }),
@@ -81,19 +88,19 @@ export type RetainedSnapshot = z.infer<typeof retained>;
 /** `metadata.json` of a snapshot. */
 export type SnapshotMetadata = z.infer<typeof snapshotSchema>;
 export type ImagePart = z.infer<typeof part>;
-/** `cluster.json`. */
+/** The contents of `cluster.json`. */
 export type ClusterDocumentsFile = z.infer<typeof clusterSchema>;
-/** Fields that everything here begins with. */
+/** The fields that identify the writer of a snapshot file, and the time of writing. */
 export type SnapshotOrigin = Omit<z.infer<z.ZodObject<typeof origin>>, "version">;
 
 export const CLUSTER_KEY = "cluster.json";
 
 export const ALIVE_KEY = "alive.json";
 
-/** Where clusters that were not the first at a destination have their folders. */
+/** The parent folder for clusters that were not the first at a destination. */
 export const CLUSTER_FOLDERS = "clusters";
 
-/** Folder of such a cluster. */
+/** Returns the folder of a cluster that was not the first at its destination. */
 export function clusterFolder(fingerprint: bigint | string): string {
   return `${CLUSTER_FOLDERS}/${fingerprint}`;
 }
@@ -123,8 +130,7 @@ export function encodeFile<T extends object>(contents: Omit<T, "version">): Uint
 }
 
 /**
- * Reads the bytes of an object.
- *
+ * Decodes `latest.json`.
  * @throws ServerError `SNAPSHOT_DAMAGED`
  */
 export function decodeLatest(bytes: Uint8Array, objectKey: string): LatestSnapshot {
@@ -144,7 +150,7 @@ export function encodeHeartbeat(nowMs: number): Uint8Array {
   return encodeFile<z.infer<typeof heartbeatSchema>>({ seen_at: seenAt });
 }
 
-/** When a sign of life was given, in milliseconds since the epoch. */
+/** Returns the time of a heartbeat, in milliseconds since the epoch. */
 export function timeOfHeartbeat(bytes: Uint8Array): number {
   return Date.parse(decodeFile(heartbeatSchema, bytes, ALIVE_KEY).seen_at);
 }
@@ -167,7 +173,7 @@ function decodeFile<T>(schema: z.ZodType<T>, bytes: Uint8Array, objectKey: strin
   throw damaged(objectKey, `"${issue?.path.join(".")}": ${issue?.message}`, parsed.error);
 }
 
-/** The error for an object that cannot be what was written. */
+/** Returns the error for a corrupt or missing object. */
 export function damaged(objectKey: string, reason: string, cause?: unknown): ServerError {
   return new ServerError("SNAPSHOT_DAMAGED", `"${objectKey}" cannot be used: ${reason}`, {
     details: { key: objectKey },

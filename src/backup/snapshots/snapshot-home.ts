@@ -20,42 +20,46 @@ export interface SnapshotHomeOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly random: Random;
   readonly logger: Logger;
-  /** Makes the first `cluster.json`, whose presence says whose folder it is. */
+  /** Encodes the first `cluster.json`, which claims the folder for this cluster. */
   documents(): Promise<Uint8Array>;
 }
 
-/** A folder, and whether it says that it is this cluster's. */
+/** A folder, and whether this cluster has claimed it. */
 interface Home {
   readonly store: ObjectStore;
   readonly isClaimed: boolean;
-  /** Of `cluster.json`, if there is one. */
+  /** The object version of `cluster.json`, if it exists. */
   readonly version: string | undefined;
 }
 
-/** What `cluster.json` says of its folder. */
+/** The owner of a folder according to its `cluster.json`. */
 interface Owner {
-  /** Cluster whose folder it is; `undefined` if it is unknown. */
+  /** The fingerprint of the owning cluster, or `undefined` if it is unknown. */
   readonly fingerprint: bigint | undefined;
   readonly version: string | undefined;
 }
 
-/** How long the answer holds whose folder it is. */
+/** The time for which the ownership of a folder is cached. */
 const TRUSTED_MS = 60_000;
-/** Others that may claim a folder first, before it is left for the next export. */
+/**
+ * The most attempts to claim a folder when other writers come first. After that, the next export
+ * tries again.
+ */
 const CLAIM_TRIES = 3;
 
 /**
- * Where this cluster, and no other, writes its snapshots.
+ * Finds and claims the folder to which only this cluster writes its snapshots.
  *
- * That is the destination itself if the cluster was the first there; else a folder below it that is
- * named after the fingerprint. `cluster.json` says whose folder it is. It is written before
- * anything else, and only if there is none, so that of two clusters one goes elsewhere.
+ * That is the destination itself if the cluster was the first there, and otherwise a subfolder
+ * named after its fingerprint. `cluster.json` names the owner of a folder. It is written before
+ * anything else, and only if it does not exist, so that one of two racing clusters moves to a
+ * subfolder.
  */
 export class SnapshotHome {
   readonly #options: SnapshotHomeOptions;
   #known: { readonly store: ObjectStore; readonly untilMs: number } | undefined;
   #isProbed = false;
-  /** Where this cluster was last seen to write. */
+  /** The location of the folder that this cluster was last known to own. */
   #location: string | undefined;
   #claiming: Promise<ObjectStore> | undefined;
 
@@ -63,12 +67,15 @@ export class SnapshotHome {
     this.#options = options;
   }
 
-  /** Where snapshots are, for people; the destination until more is known. */
+  /**
+   * The location of the snapshots, for messages to users. It is the destination until the folder is
+   * known.
+   */
   get location(): string {
     return (this.#known?.store ?? this.#options.root).location;
   }
 
-  /** The folder as it is; nothing is written, and it may belong to no cluster yet. */
+  /** Returns the folder without writing to it. It may not be claimed by any cluster yet. */
   async find(): Promise<ObjectStore> {
     return this.#trusted() ?? (await this.#look()).store;
   }
@@ -82,9 +89,8 @@ export class SnapshotHome {
   }
 
   /**
-   * The folder to write to: this cluster's by now.
-   *
-   * @throws ServerError `OBJECT_STORE_REFUSED` when the store cannot keep two writers apart
+   * Returns the folder to write to, and claims it if needed.
+   * @throws ServerError `OBJECT_STORE_REFUSED` if the store does not support conditional writes
    */
   async claim(): Promise<ObjectStore> {
     const trusted = this.#trusted();
@@ -95,12 +101,12 @@ export class SnapshotHome {
     return this.#claiming;
   }
 
-  /** Looks again the next time: another cluster was met. */
+  /** Clears the cached folder. Called after finding another cluster's files in it. */
   forget(): void {
     this.#known = undefined;
   }
 
-  /** True if a folder is this cluster's now, whatever was known. */
+  /** Checks in the store, bypassing the cache, whether this cluster still owns a folder. */
   async isStill(store: ObjectStore): Promise<boolean> {
     return (await ownerOf(store)).fingerprint === this.#options.clusterFingerprint;
   }
@@ -135,7 +141,8 @@ export class SnapshotHome {
         await store.put(CLUSTER_KEY, bytes, { replaces: { version } });
         return this.#trust(store);
       } catch (error) {
-        // Another one was first, or it was this cluster, with an answer that was lost.
+        // Another writer came first, or this cluster's own write succeeded and its response was
+        // lost.
         if (!hasCode(error, "OBJECT_CHANGED") || tries >= CLAIM_TRIES) throw error;
       }
     }
@@ -155,7 +162,9 @@ export class SnapshotHome {
       : { store: folder, isClaimed: false, version: own.version };
   }
 
-  /** Snapshots of another cluster whose `cluster.json` is gone, or damaged. */
+  /**
+   * True if the root has snapshots of another cluster, whose `cluster.json` is missing or damaged.
+   */
   async #hasOtherSnapshots(root: ObjectStore): Promise<boolean> {
     const { partitionCount, clusterFingerprint } = this.#options;
     for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
@@ -175,8 +184,8 @@ export class SnapshotHome {
 }
 
 /**
- * A damaged `cluster.json` says as much as none, and the next cluster that claims the folder
- * replaces it.
+ * Reads the owner of a folder. A damaged `cluster.json` counts as missing, and the next cluster
+ * that claims the folder replaces it.
  */
 async function ownerOf(store: ObjectStore): Promise<Owner> {
   const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);

@@ -1,6 +1,6 @@
 import type { RetainedSnapshot } from "./snapshot-format.ts";
 
-/** What a snapshot of a partition is of. */
+/** The term and the log index at which a snapshot was taken. */
 export interface SnapshotPosition {
   /** Term of the leader that took it. */
   readonly term: number;
@@ -8,10 +8,10 @@ export interface SnapshotPosition {
 }
 
 /**
- * True if one snapshot is newer than another one of the same partition.
+ * True if one snapshot is newer than another of the same partition.
  *
- * The later term decides: after most replicas were lost, the others go on from a lower index, and
- * what had been exported beyond is of a history that was given up. Within a term, indexes grow.
+ * The later term wins. After most replicas were lost, the survivors continue from a lower index,
+ * and snapshots beyond it belong to an abandoned history. Within a term, the higher index wins.
  */
 export function isNewer(one: SnapshotPosition, other: SnapshotPosition): boolean {
   return one.term > other.term || (one.term === other.term && one.index > other.index);

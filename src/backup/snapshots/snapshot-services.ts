@@ -20,7 +20,10 @@ export interface SnapshotServicesOptions {
   nodesOf(partitionId: number): readonly number[];
   appliedIndex(partitionId: number): number;
   saveDocuments(): Promise<void>;
-  /** Cuts the log of a partition behind what is durable here, up to an index. */
+  /**
+   * Trims the log of a partition up to an index, but not beyond the state that is durable on this
+   * node.
+   */
   trimLog(partitionId: number, index: number): Promise<void>;
 }
 
@@ -28,17 +31,19 @@ type ExportRequest = ReturnType<typeof exportRequestOf>;
 
 const CREATE_SERVICE = "snapshots.create";
 const LIST_SERVICE = "snapshots.list";
-/** Asked of the node that leads a partition. */
+/** Called on the node that leads a partition. */
 const EXPORT_SERVICE = "snapshots.export";
-/** Partitions that one request has exported, or read, at a time. */
+/** The most partitions that one request exports or reads concurrently. */
 const CONCURRENCY_MAX = 4;
-/** Times that all nodes of a partition are asked, before it counts as without a leader. */
+/**
+ * The number of rounds in which all nodes of a partition are tried, before it counts as leaderless.
+ */
 const ROUNDS_MAX = 20;
 const ROUND_PAUSE_MS = 250;
-/** Looks at a leader that has not applied as much as was asked for. */
+/** The most polls while waiting for the leader to apply the requested index. */
 const APPLIED_LOOKS_MAX = 40;
 
-/** The calls `snapshots.create` and `snapshots.list`, on any node, with JSON in both directions. */
+/** Serves `snapshots.create` and `snapshots.list` on any node. Requests and responses are JSON. */
 export class SnapshotServices {
   readonly #options: SnapshotServicesOptions;
 
@@ -89,7 +94,7 @@ export class SnapshotServices {
     });
   }
 
-  /** Has a partition exported where it is led. */
+  /** Sends the export request to the partition's replicas in turn, until the leader serves it. */
   async #ask(request: ExportRequest): Promise<SnapshotRow> {
     const { calls, nodeId, nodesOf } = this.#options;
     const { partitionId } = request;
@@ -161,7 +166,7 @@ export class SnapshotServices {
   }
 }
 
-/** Errors by which a node says that another one has to be asked. */
+/** Error codes after which the request is sent to another node. */
 const SOMEWHERE_ELSE: ReadonlySet<string> = new Set([
   "PARTITION_NOT_LEADER",
   "NODE_UNREACHABLE",
