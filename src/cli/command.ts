@@ -1,4 +1,7 @@
-/** Commands that ask a running cluster: what all of them take, and how they begin and end. */
+/**
+ * Shared code of the commands that call a running cluster: common options, setup, error output and
+ * exit codes.
+ */
 import { Command, Option } from "commander";
 import { findAdmin, findPlaces, type PlaceFlags } from "./admin/admin-address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
@@ -11,32 +14,35 @@ import { printFailure, type Speaker, speakerOf } from "./operator/speaker.ts";
 import { type Cell, renderBorderedTable, renderTable } from "./operator/table.ts";
 import type { Terminal } from "./operator/terminal.ts";
 
-/** What commands need from outside. */
+/** The dependencies of commands on the process and the machine. Tests replace them. */
 export interface OperatorEnvironment {
   readonly terminal: Terminal;
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** Loads what talks to the node port; not before a command needs it. */
+  /** Loads the client for the node port. It is loaded only when a command needs it. */
   openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorCalls>;
   /** Runs a node in this process until it stops; resolves with its exit code. */
   runNode(request: NodeRequest): Promise<0 | 1>;
   /** Whether credentials may come from the metadata service of the machine; never in tests. */
   readonly mayAskInstance?: boolean;
-  /** Told once how the command ended. */
+  /** Called with the exit code when the command has finished. */
   onExit(exitCode: ExitCode): void;
   pause(durationMs: number): Promise<void>;
   monotonicMs(): number;
-  /** Lets a command say something at the first Ctrl-C; the second one ends the process. */
+  /**
+   * Catches the first Ctrl-C, so that a command can print a message. A second Ctrl-C ends the
+   * process.
+   */
   awaitInterrupt(): Interruption;
 }
 
-/** Ctrl-C, while a command waits for it. */
+/** A handler for Ctrl-C that a command has installed. */
 export interface Interruption {
   readonly happened: Promise<"interrupted">;
-  /** From now on it ends the process again. */
+  /** Removes the handler, so that Ctrl-C ends the process again. */
   forget(): void;
 }
 
-/** The whole command line, which has what its commands need. */
+/** The root command. It holds the environment that all subcommands use. */
 export class Program extends Command {
   readonly environment: OperatorEnvironment;
 
@@ -46,7 +52,7 @@ export class Program extends Command {
   }
 }
 
-/** Options that every command has; those that may be missing are of some only. */
+/** Parsed options that commands share. Only some commands accept the optional fields. */
 export interface CommonOptions extends PlaceFlags {
   readonly connectTimeout: string;
   readonly requestTimeout: string;
@@ -55,7 +61,7 @@ export interface CommonOptions extends PlaceFlags {
   readonly tableStyle?: string;
   readonly verbose?: number;
   readonly quiet?: number;
-  /** Text is no wish for JSON, but input of some commands. */
+  /** True requests JSON output. Some commands use `--json <text>` for their input instead. */
   readonly json?: true | string;
   readonly yes?: true;
   readonly dryRun?: true;
@@ -63,30 +69,34 @@ export interface CommonOptions extends PlaceFlags {
   readonly interval?: string;
 }
 
+/**
+ * The context of one execution of a command: its parsed arguments, its clients for the cluster, and
+ * helpers for output and prompts. `runs` creates it and passes it to the command's action.
+ */
 export interface Run<O = object> extends Speaker {
   readonly options: O & CommonOptions;
-  /** What was given beside options, in order. */
+  /** Positional arguments, in order. */
   readonly parameters: readonly string[];
   readonly client: AdminClient;
-  /** What operators ask of nodes and partitions: over the admin API, or over the node port. */
+  /** Sends operator requests about nodes and partitions, over the admin API or the node port. */
   readonly cluster: ClusterClient;
   readonly environment: OperatorEnvironment;
   readonly terminal: Terminal;
   readonly times: Times;
   table(headers: readonly string[], rows: readonly (readonly Cell[])[]): string;
-  /** Shows people what a question is about. */
+  /** Prints text for people, such as the context of a prompt. Prints nothing with `--json`. */
   show(text: string): void;
   /**
-   * Shows what a command is going to do, and asks; false for a dry run, which prints that and ends.
-   *
-   * @throws OperatorError as `confirm`
+   * Prints the command's plan and prompts for confirmation. In a dry run it only prints the plan
+   * and returns false.
+   * @throws OperatorError if the user does not confirm; see `confirm`
    */
   agreeTo(plan: object, text: () => string, question: string): Promise<boolean>;
-  /** Says something that is no result. */
+  /** Prints a message that is not part of the result, unless `--quiet` is set. */
   note(text: string): void;
 }
 
-/** A command that holds others. */
+/** Creates a command that only groups subcommands. */
 export function commandGroup(
   name: string,
   description: string,
@@ -114,7 +124,7 @@ function connectedCommand(name: string, description: string): Command {
 
 const count = (_text: string, before = 0): number => before + 1;
 
-/** A command for what runs in a cluster, without its action. */
+/** Creates a command that uses the admin API, with the common options. `runs` adds its action. */
 export function adminCommand(
   name: string,
   description: string,
@@ -136,7 +146,9 @@ export function adminCommand(
     .addOption(json);
 }
 
-/** A command for nodes and their data, which may also ask the node port. */
+/**
+ * Creates an operator command, which manages nodes and their data and can also use the node port.
+ */
 export function operatorCommand(name: string, description: string): Command {
   return connectedCommand(name, description)
     .option(
@@ -146,14 +158,14 @@ export function operatorCommand(name: string, description: string): Command {
     .option("--json", "print JSON, for scripts");
 }
 
-/** The same as `adminCommand` for one that shows what changes by itself. */
+/** Creates an admin command with `--watch`, for output that changes over time. */
 export function watchedCommand(name: string, description: string): Command {
   return adminCommand(name, description)
     .option("-w, --watch", "show it again and again")
     .option("-n, --interval <seconds>", "time between two looks", "1");
 }
 
-/** The same for one that changes something. */
+/** Creates an admin command that changes something, with `--yes` and `--dry-run`. */
 export function changingCommand(name: string, description: string): Command {
   return withConfirmation(adminCommand(name, description)).option(
     "--dry-run",
@@ -162,21 +174,24 @@ export function changingCommand(name: string, description: string): Command {
 }
 
 /**
- * Shows in the help of a command that it asks. Every command takes `--yes`, so that scripts need
- * not know which of them do.
+ * Lists `--yes` in the help of a command that prompts. Every command accepts `--yes`, so that
+ * scripts need not know which commands prompt.
  */
 export function withConfirmation(command: Command): Command {
   command.options.find(({ long }) => long === "--yes")?.hideHelp(false);
   return command;
 }
 
-/** Lets a command whose requests take long wait for `timeout` unless something else is given. */
+/** Changes the default of `--request-timeout`, for a command with slow requests. */
 export function withRequestTimeout(command: Command, timeout: string): Command {
   command.options.find(({ long }) => long === "--request-timeout")?.default(timeout);
   return command.setOptionValueWithSource("requestTimeout", timeout, "default");
 }
 
-/** Gives a command its action, which is done unless it says how it ended; failures are printed. */
+/**
+ * Sets the action of a command. The exit code is 0 unless the action returns another, and errors
+ * are printed. With `--watch`, the action repeats until it fails.
+ */
 export function runs<O = object>(
   command: Command,
   run: (run: Run<O>) => Promise<ExitCode | undefined>,
@@ -204,7 +219,7 @@ export function runs<O = object>(
   });
 }
 
-/** These end with 0, 1 or 2. */
+/** Whether this is an operator command. Operator commands exit only with 0, 1 or 2. */
 function isForOperators({ options }: Command): boolean {
   return options.some(({ long }) => long === "--address");
 }
@@ -282,7 +297,7 @@ function secondsOf(text = "1"): number {
   throw usageError(`"${text}" is no time between two looks: expected seconds, such as 2`);
 }
 
-/** The command line that a command belongs to. */
+/** Returns the root command above a subcommand. */
 export function rootOf(command: Command): Command {
   return command.parent === null ? command : rootOf(command.parent);
 }

@@ -1,4 +1,4 @@
-/** Completion of command lines: shells ask `stet completions words` each time. */
+/** Shell completion. The shell runs `stet completions words` for each completion. */
 import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -6,11 +6,13 @@ import { Argument, Command } from "commander";
 import { commandGroup, type Run, rootOf, runs } from "./command.ts";
 import { usageError } from "./operator/operator-error.ts";
 
-/** How a shell is told to ask, and where it looks for that. */
+/**
+ * The completion script of a shell, and the file to install it in, relative to the home directory.
+ */
 interface Shell {
   readonly script: string;
   readonly file: string;
-  /** Set for a file that has other things in it. */
+  /** Set if the file has other content too, so that the script must be appended. */
   readonly isShared?: true;
 }
 
@@ -105,7 +107,10 @@ async function installFor({ script, file, isShared }: Shell): Promise<string> {
   return path;
 }
 
-/** What the last word may become: commands, or the options of the command that stands there. */
+/**
+ * Returns the completions of the last word: subcommands or options of the command that the earlier
+ * words name.
+ */
 export function complete(program: Command, words: readonly string[]): string[] {
   const last = words.at(-1) ?? "";
   let command = program;

@@ -6,31 +6,31 @@ import {
   withReleaseFlags,
 } from "./admin/releases/release-flags.ts";
 
-/** What to connect, as it was typed and checked. */
+/** The validated arguments of `stet connect`. */
 export interface ConnectRequest {
   readonly endpoint: string;
-  /** For handlers that do not speak HTTP/2. */
+  /** Set for handlers that do not support HTTP/2. */
   readonly usesHttp1: boolean;
-  /** Ingress of nodes, as URLs. */
+  /** Ingress URLs of the nodes. */
   readonly nodes: readonly string[];
   readonly name: string;
   readonly secret: string | undefined;
-  /** Where the deployment is registered. */
+  /** URL of the admin API that registers the deployment. */
   readonly admin: string;
-  /** For an admin API that asks for one. */
+  /** Token for the admin API, if that requires authentication. */
   readonly token: string | undefined;
   readonly isForced: boolean;
-  /** The gradual release that a new name starts, as the admin API takes it. */
+  /** The gradual release that a new deployment name starts, in the format of the admin API. */
   readonly release: object | undefined;
   readonly isBreakingAllowed: boolean;
 }
 
 const TOKEN_PREFIX = "stet_";
-/** Without a scheme, a port has to be there. */
+/** Matches a node address. An address without a scheme must have a port. */
 const ADDRESS =
   /^(?:https?:\/\/([^\s/:?#@]+|\[[0-9a-f:]+\])(:\d+)?\/?|([^\s/:?#@]+|\[[0-9a-f:]+\]):\d+)$/i;
 
-/** `stet connect`: handlers serve a cluster that cannot reach them. */
+/** Creates `stet connect`, which lets handlers serve a cluster that cannot connect to them. */
 export function createConnectCommand(run: (request: ConnectRequest) => Promise<void>): Command {
   const command = new Command("connect")
     .description("run handlers that the nodes of a cluster cannot reach")
@@ -112,7 +112,7 @@ function parseEndpoint(text: string): string {
   throw new InvalidArgumentError("Write it as http://localhost:9080, or 9080.");
 }
 
-/** A port alone is one of this machine. */
+/** Expands an address to a URL. A bare port means localhost, and the default scheme is http. */
 function withHost(text: string): string {
   const address = /^\d+$/.test(text) ? `localhost:${text}` : text;
   return /^[\w+-]+:\/\//.test(address) ? address : `http://${address}`;
@@ -123,7 +123,7 @@ function parseName(text: string): string {
   throw new InvalidArgumentError(`Not a name: ${DIAL_IN_NAME_RULE}.`);
 }
 
-/** Addresses may be given one by one, or with commas. */
+/** Parses `--to`, which may be repeated or list addresses with commas. */
 function collectNodes(text: string, before: readonly string[] = []): readonly string[] {
   const nodes = text.split(",").map((item) => {
     const address = item.trim();

@@ -1,19 +1,24 @@
 import { Command, InvalidArgumentError } from "commander";
 
-/** What to develop, as it was typed and checked. */
+/** The validated arguments of `stet dev`. */
 export interface DevRequest {
   readonly configFile: string | undefined;
-  /** Where services listen; empty if nothing was said. */
+  /** Ports that the services listen on. Empty if none was given. */
   readonly ports: readonly number[];
-  /** Starts the service; empty if nothing was said. */
+  /** The command that starts the service. Empty if none was given. */
   readonly command: readonly string[];
-  /** Starts the command again when sources change. */
+  /** Whether to restart the command when source files change. */
   readonly restarts: boolean;
-  /** A node beside others, whose data is deleted when it ends; undefined: the one of the folder. */
+  /**
+   * Set to run a temporary node, which can run beside other nodes. If undefined, the project
+   * folder's node runs, with its persistent data.
+   */
   readonly lone: LoneNode | undefined;
 }
 
-/** How scripts ask for a node of their own. */
+/**
+ * Options of a temporary node for scripts. Its data is deleted on exit unless `isRetained` is set.
+ */
 export interface LoneNode {
   readonly usesRandomPorts: boolean;
   readonly usesUnixSockets: boolean;
@@ -31,7 +36,7 @@ interface GivenOptions {
 
 const PORT_MAX = 65_535;
 
-/** `stet dev`: a node for the service in this folder. */
+/** Creates `stet dev`, which runs a node for the service in the current folder. */
 export function createDevCommand(run: (request: DevRequest) => Promise<void>): Command {
   return new Command("dev")
     .alias("up")
@@ -62,7 +67,7 @@ function toLoneNode(given: GivenOptions): LoneNode | undefined {
   return { usesRandomPorts, usesUnixSockets, isRetained: given.retain === true };
 }
 
-/** Ports may be given one by one, or with commas. */
+/** Parses `--port`, which may be repeated or list ports with commas. */
 function collectPorts(text: string, before: readonly number[] = []): readonly number[] {
   const ports = text.split(",").map((word) => (/^\d{1,5}$/.test(word.trim()) ? Number(word) : 0));
   if (ports.every((port) => port > 0 && port <= PORT_MAX)) return [...before, ...ports];

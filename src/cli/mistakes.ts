@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 
-/** Commands for nodes also take the address of the node port. */
+/** Maps an unknown flag to the flag to suggest. Only operator commands accept `--address`. */
 const OTHER_FLAGS: Readonly<Record<string, string>> = { "--address": "--admin" };
 const LIST = "Did you mean stet invocations list?";
 const START = "Did you mean stet dev, or stet server?";
 const NEW = "Did you mean stet new?";
 const CALL = "Did you mean stet call?";
 const CONSOLE = "The console is at http://localhost:9070";
-/** What people type who know other programs, and what does it here. */
+/** Commands that people know from other tools, each with a hint at Stet's equivalent. */
 const GUESSES: ReadonlyMap<string, string> = new Map([
   ["ls", LIST],
   ["list", LIST],
@@ -25,7 +25,7 @@ const SUGGESTIONS_MAX = 3;
 const SUGGESTION = /\n\(Did you mean .*\)/;
 const UNKNOWN = /unknown (option|command) '([^']+)'/;
 
-/** Adds to an error what makes sense in place of its words, if that is an option or a command. */
+/** Adds a suggestion to the error message for an unknown option or command. */
 export function explainMistake(command: Command, text: string): string {
   const [, kind, word = ""] = UNKNOWN.exec(text) ?? [];
   const guess = kind === "command" && command.parent === null ? GUESSES.get(word) : undefined;
@@ -41,7 +41,10 @@ function flagsFor({ options }: Command, word: string): readonly string[] {
     .map(({ flags }) => flags.replace(/^-\w, /, ""));
 }
 
-/** For `stet register` and the like, where the group of the command is missing. */
+/**
+ * Finds the full commands for a subcommand that was typed without its group, such as `stet
+ * register`.
+ */
 function commandsFor(program: Command, word: string): readonly string[] {
   if (program.parent !== null) return [];
   return program.commands

@@ -6,7 +6,7 @@ export interface NewRequest {
   readonly install: boolean;
 }
 
-/** `stet new`: a folder with a first service. */
+/** Creates `stet new`, which generates a project folder with a first service. */
 export function createNewCommand(run: (request: NewRequest) => Promise<void>): Command {
   const language = new Option("-l, --language <name>", "in which the service is written")
     .choices(["typescript", "python"])

@@ -15,20 +15,25 @@ import { type ExitCode, OperatorError } from "./operator/operator-error.ts";
 import { SERVER_FLAGS } from "./server-flags.ts";
 import { createTestServerCommand, type TestServerRequest } from "./test-server-command.ts";
 
-/** What the command line asks the server to do; configuration values are still unparsed. */
+/** The arguments of `stet server`. Configuration values are not parsed yet. */
 export interface ServerRequest {
   readonly configFile: string | undefined;
   readonly dumpConfiguration: boolean;
   readonly production: boolean;
-  /** Nodes without which this one goes on as only keeper of the metadata: a last resort. */
+  /**
+   * IDs of lost nodes. As a last resort, this node continues without them as the only replica of
+   * the metadata.
+   */
   readonly lostNodes: readonly number[];
-  /** Which node of a machine with several this process runs, as its parent says it. */
+  /**
+   * Identifies which of a machine's several nodes this process runs. The parent process passes it.
+   */
   readonly machinePart: WorkerPlace | undefined;
-  /** Configuration keys that were given as flags, as they were typed. */
+  /** Configuration keys that were set by flags, with their unparsed values. */
   readonly flags: Readonly<Record<string, string | boolean | readonly string[]>>;
 }
 
-/** What the commands need from outside; `main.ts` provides it. */
+/** The dependencies of the commands, which `main.ts` provides. */
 export interface ProgramOptions {
   readonly version: string;
   runServer(request: ServerRequest): Promise<void>;
@@ -41,8 +46,8 @@ export interface ProgramOptions {
 
 /**
  * Builds the `stet` command. Nothing heavy loads before a command runs.
- *
- * @param firstWord of the command line: a node starts without the commands that ask a cluster
+ * @param firstWord the first argument. If it names a command such as `server`, the commands that
+ *   call a cluster are not built.
  */
 export function createProgram(options: ProgramOptions, firstWord?: string): Command {
   const program = new Program("stet", options.operators)
@@ -50,7 +55,8 @@ export function createProgram(options: ProgramOptions, firstWord?: string): Comm
     .version(`stet ${options.version}`, "-V, --version", "print the version")
     .helpOption("-h, --help", "print help")
     .helpCommand(false)
-    // What follows a command is the command's, even if it looks like an option of this one.
+    // An option after a subcommand belongs to that subcommand, even if the root command has an
+    // option of the same name.
     .enablePositionalOptions();
   program.addCommand(createServerCommand(options));
   program.addCommand(createDevCommand(options.develop));
@@ -67,9 +73,8 @@ export function createProgram(options: ProgramOptions, firstWord?: string): Comm
 }
 
 /**
- * Runs the command that the words ask for. Commands may be abbreviated.
- *
- * @returns the exit code if no command ran: 0 after help, 2 when the words make no sense
+ * Runs the command that the arguments name. Commands may be abbreviated.
+ * @returns the exit code if no command ran: 0 after help, 2 for invalid arguments
  */
 export async function runProgram(
   program: Command,
@@ -88,7 +93,8 @@ export async function runProgram(
 function expand(program: Command, words: readonly string[]): string[] {
   try {
     const expanded = expandAbbreviations(program, shieldNegated(words));
-    // Flags in front of a command are behind it by now.
+    // Expansion has moved flags that preceded a command behind it, so a leading flag means that the
+    // command is missing.
     const [first = ""] = expanded;
     const owner = ownerOf(first, program);
     if (owner !== undefined) program.error(`error: name the command first: ${owner} ${first} …`);
@@ -99,7 +105,7 @@ function expand(program: Command, words: readonly string[]): string[] {
   }
 }
 
-/** The command that takes a flag, which this one does not know. */
+/** Returns the name of a subcommand that accepts a flag, if `command` itself does not. */
 function ownerOf(word: string, command: Command): string | undefined {
   const [flag] = word.split("=");
   const takesFlag = ({ options }: Command) =>
@@ -109,7 +115,10 @@ function ownerOf(word: string, command: Command): string | undefined {
   return owner && `${command.name()} ${owner.name()}`;
 }
 
-/** Sets what holds for all commands. The process ends by itself, so that all output is printed. */
+/**
+ * Configures help and error output for a command and its subcommands. Commander must not exit the
+ * process, which could cut off pending output.
+ */
 function prepare(command: Command): void {
   command
     .helpOption("-h, --help", "print help")
@@ -149,7 +158,9 @@ function createServerCommand(options: ProgramOptions): Command {
   });
 }
 
-/** Names flags that were given in both of their spellings, with different values. */
+/**
+ * Returns a warning for each flag that was given in both of its spellings, with different values.
+ */
 function findDoubleFlags(given: Readonly<Record<string, unknown>>): string[] {
   return SERVER_FLAGS.flatMap(({ syntax, alias = syntax, key }) => {
     const [value, other] = [syntax, alias].map((each) => given[attributeOf(each)]);
@@ -162,7 +173,7 @@ function toRequest(given: Readonly<Record<string, unknown>>): ServerRequest {
   const flags: Record<string, string | boolean | readonly string[]> = {};
   for (const { syntax, alias, key } of SERVER_FLAGS) {
     const value = given[attributeOf(syntax)] ?? (alias && given[attributeOf(alias)]);
-    // Commander hands over what was typed: text, `true`, or a list of texts.
+    // Commander passes the value as typed: a string, `true`, or an array of strings.
     if (value !== undefined) flags[key] = splitCommas(value as string | boolean | string[]);
   }
   const configFile = given["configFile"];
@@ -182,7 +193,7 @@ function splitCommas(value: string | boolean | string[]): string | boolean | str
   return value.flatMap((item) => item.split(",")).filter((item) => item !== "");
 }
 
-/** Adds ids such as `N2` or `2`, which may be separated by commas. */
+/** Parses comma-separated node IDs such as `N2` or `2`, and appends them to `before`. */
 function addNodeIds(text: string, before: readonly number[] = []): readonly number[] {
   const ids = text.split(",").map((word) => /^N?([1-9]\d*)$/.exec(word.trim())?.[1]);
   if (ids.includes(undefined)) throw new InvalidArgumentError("Expected node ids, such as N2,N3.");

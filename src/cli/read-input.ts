@@ -9,7 +9,7 @@ export interface InputLimit {
   readonly advice: string;
 }
 
-/** More than any request or message to a node may have. */
+/** Larger than any request or message that a node accepts. */
 const FILE_BYTES_MAX = 128 * 1024 * 1024;
 const ANY_FILE: InputLimit = {
   mibMax: FILE_BYTES_MAX / MIB,
@@ -39,7 +39,7 @@ export async function readInput(path: string, { mibMax, advice } = ANY_FILE): Pr
   throw new OperatorError("PAYLOAD_TOO_LARGE", text, { advice });
 }
 
-/** For the beginning of a sentence. */
+/** Names the input for the start of a sentence in an error message. */
 export function nameOfInput(path: string): string {
   return path === "-" ? "The standard input" : `"${path}"`;
 }

@@ -1,14 +1,17 @@
 /** A flag of `stet server`, which sets the configuration key of the same name. */
 export interface ServerFlag {
-  /** Spelling and parameter, in the notation of commander. */
+  /** The flag and its parameter, in Commander's notation. */
   readonly syntax: string;
   readonly key: string;
   readonly description: string;
-  /** An older spelling, accepted and not advertised. */
+  /** An older spelling, which is accepted but hidden from the help. */
   readonly alias: string | undefined;
 }
 
-/** Only what differs from start to start has a flag; the rest is for file and environment. */
+/**
+ * Only settings that differ between starts have a flag. The configuration file and environment
+ * variables set the rest.
+ */
 const FLAGS: readonly (readonly [syntax: string, description: string, alias?: string])[] = [
   [
     "--roles <role...>",

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError } from "commander";
 
-/** What kind of server tests get, as it was typed and checked. */
+/** The validated arguments of `stet test-server`. */
 export interface TestServerRequest {
   readonly deployments: readonly string[];
   readonly settings: Readonly<Record<string, string>>;
@@ -9,7 +9,7 @@ export interface TestServerRequest {
   readonly disableRetries: boolean;
 }
 
-/** `stet test-server`: for tests in languages other than TypeScript. */
+/** Creates `stet test-server`, which runs a server for tests in languages other than TypeScript. */
 export function createTestServerCommand(
   run: (request: TestServerRequest) => Promise<void>,
 ): Command {

@@ -61,7 +61,7 @@ function initCommand(): Command {
       run.report({ ...plan, dry_run: true }, `Would create "${name}"`);
       return 0;
     }
-    // Scripts read nothing but the token.
+    // The prompt is shown without a plan, so that the token is the only output that scripts read.
     await run.confirm(question);
     const authority = tokenOnly ? undefined : await createAuthority(run);
     const { ca, is_new: isNew = false, has_tokens: hasTokens = false } = authority ?? {};

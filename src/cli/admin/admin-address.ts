@@ -1,4 +1,7 @@
-/** Which server commands speak to: flags, then the environment, then the files of the original. */
+/**
+ * Finds the server that commands connect to: from flags, then environment variables, then the
+ * configuration files of Restate's CLI.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -9,21 +12,21 @@ import { usageError } from "../operator/operator-error.ts";
 import { splitList } from "../operator/operator-values.ts";
 import { findLogin } from "./kept-logins.ts";
 
-/** What the command line says of it. */
+/** The flags that select a server and its token. */
 export interface AddressFlags {
   readonly admin?: string;
   readonly authToken?: string;
   readonly environment?: string;
 }
 
-/** Where a server is, and what it wants to see. */
+/** The URLs of a server, and the token to authenticate with. */
 export interface AdminAddress {
   readonly admin: string;
   readonly ingress: string;
   readonly token: string | undefined;
-  /** Name in the configuration file. */
+  /** Name of the environment, which is a section of the configuration file. */
   readonly environment: string;
-  /** Where that file is, and what people have signed in with. */
+  /** The configuration folder, which holds that file by default, and the saved logins. */
   readonly folder: string;
 }
 
@@ -36,10 +39,9 @@ const ADMIN_PORT = 9_070;
 const INGRESS_PORT = 8_080;
 
 /**
- * Finds the server as the original's command does, so that its configuration goes on working.
- *
- * @param warn hears of files that cannot be read, and may have named another server
- * @throws OperatorError when an environment is named that has no address
+ * Finds the server as Restate's CLI does, so that existing configurations keep working.
+ * @param warn receives a warning for each unreadable file, which may have named another server
+ * @throws OperatorError if the selected environment has no address
  */
 export function findAdmin(
   flags: AddressFlags,
@@ -81,30 +83,31 @@ export function findAdmin(
     given["RESTATE_AUTH_TOKEN"] ??
     settings.bearer_token ??
     findLogin(folder, admin)?.token;
-  // Files that were saved on Windows leave the end of a line behind it.
+  // A file saved on Windows leaves a carriage return after the token.
   return { admin, ingress: ingress ?? "", token: token?.trim(), environment, folder };
 }
 
-/** The admin API, among places of which the others are node ports by their address. */
+/** Stands for the admin API in a list of targets. The other targets are addresses of node ports. */
 export const ADMIN = Symbol("the admin API");
+/** A destination for operator requests: the address of a node port, or the admin API. */
 export type Place = string | typeof ADMIN;
 
-/** What the command line says of places. */
+/** The flags that select the targets of an operator command. */
 export interface PlaceFlags extends AddressFlags {
-  /** Of node ports, separated by commas. */
+  /** Addresses of node ports, separated by commas. */
   readonly address?: string;
-  /** Set by commands that have to work where there is no cluster, or no majority of it. */
+  /** Set by commands that must work before a cluster exists, or when it has lost its majority. */
   readonly nodePort?: "only" | "first";
 }
 
-/** The node port of a node on this machine that has no other settings. */
+/** The node port of a local node with default settings. */
 const NODE_HERE = "http://127.0.0.1:5122";
-/** Its admin API. */
+/** Matches the admin API of a local node with default settings. */
 const ADMIN_HERE = /^http:\/\/(localhost|127\.0\.0\.1|\[::1\]):9070\/?$/;
 
 /**
- * Where commands for operators ask, in order. Nothing is tried beside what was named: that could be
- * another cluster.
+ * Returns the targets that an operator command tries, in order. If the user named a target, there
+ * is no fallback, since that could reach another cluster.
  */
 export function findPlaces(flags: PlaceFlags, variables: Variables): readonly Place[] {
   if ((flags.admin ?? flags.environment) !== undefined) return [ADMIN];
@@ -119,7 +122,7 @@ export function findPlaces(flags: PlaceFlags, variables: Variables): readonly Pl
   return flags.nodePort === "first" ? [NODE_HERE, ADMIN] : [ADMIN, NODE_HERE];
 }
 
-/** Adds what a file `.env` in the working directory has. Empty variables are not set. */
+/** Adds the variables of a `.env` file in the working directory. Empty variables count as unset. */
 function withFileBeside(variables: Variables, warn: Warn): Variables {
   // Python projects often have a folder of this name.
   const isFolder = existsSync(".env/");
@@ -164,7 +167,8 @@ function readOptional(path: string, { warn, isNamed }: Reading): string | undefi
   try {
     return decodeText(bytes);
   } catch {
-    // What is meant for this command has plain letters, whatever stands around it.
+    // The settings that this command reads are ASCII, so invalid bytes elsewhere in the file do no
+    // harm.
     return new TextDecoder().decode(bytes);
   }
 }

@@ -14,26 +14,26 @@ import {
 import type { Variables } from "./admin-address.ts";
 import { ownCertificate } from "./own-certificate.ts";
 
-/** How the admin API is reached. */
+/** Connection settings for the admin API. */
 export interface AdminClientOptions {
   /** `http://…`, `https://…`, or `unix:` and a path. */
   readonly url: string;
   readonly token: string | undefined;
   readonly connectTimeoutMs: number;
   readonly timeoutMs: number;
-  /** Waits longer for SQL, as long as the node is at work. */
+  /** Extends the timeout of a SQL query for as long as the node responds to probes. */
   readonly isPatient?: boolean;
-  /** Told what a query waits for; an empty text once it is over. */
+  /** Receives a status text while a query waits, and an empty string when the query ends. */
   readonly onWaiting?: (text: string) => void;
-  /** Talks to servers whose certificate proves nothing. */
+  /** Skips the verification of the server's certificate. */
   readonly trustsAnyone: boolean;
-  /** Variables of the environment: they may name certificates. */
+  /** Environment variables, which may name certificate files. */
   readonly variables: Variables;
-  /** Told about each request and its answer. */
+  /** Receives a log line for each response. */
   readonly onAnswer?: (line: string) => void;
 }
 
-/** A request of the admin API; the caller puts names into its path with `urlPath`. */
+/** A request to the admin API. Callers escape names in its path with `urlPath`. */
 export interface AdminRequest {
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
@@ -41,30 +41,41 @@ export interface AdminRequest {
   readonly body?: unknown;
   readonly accept?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A successful answer without this header comes from another server, and is refused. */
+  /**
+   * A successful response without this header comes from another kind of server, and is rejected.
+   */
   readonly expectedHeader?: string;
-  /** In place of the time that every request may take. */
+  /** Overrides the client's request timeout. */
   readonly timeoutMs?: number;
-  /** Where a payload is in the answer, which stays `JsonText`: a path as of `parseJsonAround`. */
+  /**
+   * Path to a payload in the response that stays unparsed, as `JsonText`. See `parseJsonAround`.
+   */
   readonly keeps?: readonly string[];
-  /** Told each piece of the answer as it comes; the time that it may take begins anew then. */
+  /** Called with each chunk of the response. If this is set, each chunk restarts the timeout. */
   readonly onPiece?: (piece: Buffer) => void;
-  /** Takes the pieces of a successful answer, which is then not kept and may have any size. */
+  /**
+   * Consumes the chunks of a successful response, which is then not buffered and may have any size.
+   */
   readonly sink?: ((piece: Buffer) => void | Promise<void>) | undefined;
-  /** Asked from time to time; if it resolves, the node is at work, and has more time to answer. */
+  /**
+   * A probe that runs periodically. When it resolves, the node is alive and the timeout restarts.
+   */
   readonly isAtWork?: () => Promise<void>;
-  /** Ends the request, which then fails. */
+  /** Aborts the request. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const JSON_TYPE = "application/json";
-/** Above what any page of results has. */
+/** Larger than any page of results. */
 const ANSWER_BYTES_MAX = 512 * 1_024 * 1_024;
-/** Questions whether the node is at work: in the time that an answer may take, and in all. */
+/** Number of liveness probes per timeout period. `ASKS_MAX` limits their total for a request. */
 const ASKS_PER_TIMEOUT = 6;
 const ASKS_MAX = 900;
 
-/** Calls the admin API of a node. */
+/**
+ * HTTP client for the admin API of a node. It adds the token, enforces timeouts, and turns error
+ * responses into an `OperatorError` with an exit code.
+ */
 export class AdminClient {
   readonly #options: AdminClientOptions;
 
@@ -76,25 +87,26 @@ export class AdminClient {
     return this.#options.url;
   }
 
-  /** For messages: without the user and password that a proxy may need. */
+  /** The URL for messages, without the user and password that a proxy may need. */
   get shownUrl(): string {
     return this.url.replace(/^(\w+:\/\/)?[^/]*@/, "$1");
   }
 
-  /** A token may have limits, so an empty answer does not show that there is nothing. */
+  /**
+   * Whether requests carry a token. A token may be restricted, so an empty result does not prove
+   * that nothing exists.
+   */
   get hasToken(): boolean {
     return this.#options.token !== undefined;
   }
 
-  /** How long a request may take. */
   get timeoutMs(): number {
     return this.#options.timeoutMs;
   }
 
   /**
-   * Sends a request and reads the answer as JSON; undefined if it has no body.
-   *
-   * @throws OperatorError when it is refused, or nothing answers
+   * Sends a request and parses the response as JSON. Returns undefined if the body is empty.
+   * @throws OperatorError if the node refuses the request or does not respond
    */
   async call<T>(path: string, request: AdminRequest = {}): Promise<T> {
     return this.#parse<T>(path, await this.fetch(path, request), request.keeps);
@@ -110,7 +122,7 @@ export class AdminClient {
     }
   }
 
-  /** The same for what may not be there: undefined after 404. */
+  /** Fetches a resource that may not exist. Returns undefined for status 404. */
   async find<T>(path: string): Promise<T | undefined> {
     try {
       return await this.call<T>(path);
@@ -121,10 +133,10 @@ export class AdminClient {
   }
 
   /**
-   * Rows of a SQL query; columns without a value are left out.
-   *
-   * @param payload column that the caller cannot do without; the query has its `…_length`, too
-   * @throws OperatorError `ROLE_INSUFFICIENT` if the token may not see it
+   * Returns the rows of a SQL query. Null columns are left out.
+   * @param payload a payload column that the caller requires; the query must also select its
+   *   `…_length`
+   * @throws OperatorError `ROLE_INSUFFICIENT` if the token may not read that column
    */
   async rows<T>(query: string, payload?: string): Promise<readonly T[]> {
     const bytes = await this.query(query);
@@ -138,8 +150,8 @@ export class AdminClient {
   }
 
   /**
-   * Runs a SQL query and returns the answer. The node limits how long a query may take, but builds
-   * its index first, if it has none.
+   * Runs a SQL query and returns the response body. The node limits the duration of a query, but
+   * may have to build its index first, which takes longer.
    */
   async query(query: string, accept = JSON_TYPE, sink?: AdminRequest["sink"]): Promise<Buffer> {
     const { isPatient = false, onWaiting } = this.#options;
@@ -153,7 +165,7 @@ export class AdminClient {
     }
   }
 
-  /** Says what a query waits for. */
+  /** Probes the node, and reports whether the query is waiting for the index or is running. */
   async #askAbout(): Promise<void> {
     const query = { limit: 1, wait: "0s" };
     try {
@@ -163,12 +175,15 @@ export class AdminClient {
       const percent = Math.floor((indexing?.part ?? 0) * 100);
       this.#options.onWaiting?.(indexing ? `indexing: ${percent} %` : "busy with the query");
     } catch (error) {
-      // A refusal is an answer, too.
+      // An error response also proves that the node is alive.
       if (SILENCE.has((error as OperatorError).code)) throw error;
     }
   }
 
-  /** Sends a request and returns the body of the answer. @throws OperatorError as `call` */
+  /**
+   * Sends a request and returns the response body.
+   * @throws OperatorError if the node refuses the request or does not respond
+   */
   async fetch(path: string, given: AdminRequest = {}): Promise<Buffer> {
     const { method = "GET", query = {}, body, accept = JSON_TYPE } = given;
     const { token, onAnswer } = this.#options;
@@ -203,7 +218,7 @@ export class AdminClient {
     return bytes;
   }
 
-  /** Loads the client that the address needs. */
+  /** Opens a request, and loads only the HTTP or HTTPS module that the address needs. */
   async #open(path: string, options: RequestOptions): Promise<ClientRequest> {
     const { url, trustsAnyone, variables } = this.#options;
     const socketPath = /^unix:(?:\/\/)?(\/.*)$/.exec(url)?.[1];
@@ -268,7 +283,7 @@ export class AdminClient {
   }
 }
 
-/** Asks from time to time whether a node is at work; the returned function ends that. */
+/** Probes periodically whether a node is alive. The returned function stops the probes. */
 function keepAsking(
   isAtWork: (() => Promise<void>) | undefined,
   everyMs: number,
@@ -306,10 +321,13 @@ async function readAll(answer: IncomingMessage, onChunk: (chunk: Buffer) => void
   return Buffer.concat(chunks);
 }
 
-/** What says that a node is not there, or not at work. */
+/** Error codes that mean that a node is unreachable or unresponsive. */
 const SILENCE: ReadonlySet<string> = new Set(["NODE_UNREACHABLE", "CALL_TIMED_OUT"]);
 
-/** It has taken the connection: starting another one would not help. */
+/**
+ * Builds the error for a timeout. The node accepted the connection, so the error does not advise
+ * starting a node.
+ */
 function tooSlow(url: string, timeoutMs: number): OperatorError {
   const words = `The node at ${url} is busy: it has not answered within ${timeoutMs / 1_000} s`;
   return new OperatorError("CALL_TIMED_OUT", words, { exitCode: EXIT_NETWORK });
@@ -325,12 +343,17 @@ function unreachable(url: string, error: Error): OperatorError {
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** Whether there is a value that is not shown. */
+/**
+ * Whether the server hid the column's value: the value is missing although its length is positive.
+ */
 function isWithheld(row: Row, column: string): boolean {
   return row[column] === undefined && Number(row[`${column}_length`]) > 0;
 }
 
-/** A refusal says what is wrong in JSON; what stands between may answer anything. */
+/**
+ * Builds the error for an error response. A node describes the problem in JSON, but a proxy may
+ * send any body.
+ */
 function refusalOf({ statusCode: status = 0, headers }: IncomingMessage, text: string) {
   const known = String(headers["stet-error"] ?? "");
   const code = findErrorDefinition(known) === undefined ? "REFUSED" : (known as ErrorCode);
@@ -350,10 +373,10 @@ function exitCodeOf(status: number, code: ErrorCode): ExitCode {
 function messageOf(text: string): string {
   try {
     const { message = text } = JSON.parse(text) as { readonly message?: string };
-    // Some begin with their code twice, as tools of the original expect them.
+    // Some messages begin with their code twice, because Restate's tools expect that.
     return message.replace(/^(\[\w+\] )\1/, "$1");
   } catch {
-    // A proxy answers with a whole web page.
+    // A proxy may respond with a whole HTML page.
     if (!/^\s*<(!doctype )?html/i.test(text)) return text.trim();
     const title = /<title>([^<]+)/i.exec(text)?.[1]?.trim();
     return title ? `The answer is a web page: ${title}` : "";

@@ -28,7 +28,10 @@ import { viewsCommands } from "./views.ts";
 import { vqueuesCommands } from "./vqueues.ts";
 import { openapiCommand, whoamiCommand } from "./whoami.ts";
 
-/** All commands for those whose handlers run here, as the original has them, and more. */
+/**
+ * Creates all commands for people who run services on Stet: those of Restate's CLI, and Stet's
+ * additions.
+ */
 export function createAdminCommands(): Command[] {
   return [
     servicesCommands(),

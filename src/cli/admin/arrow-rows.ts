@@ -1,8 +1,8 @@
-/** Rows of an Arrow stream as text. */
+/** Converts the rows of an Arrow stream to text. */
 import { DataType, Precision, type TimeUnit, tableFromIPC, type Vector } from "apache-arrow";
 import { shortestFloat } from "#base/shortest-float";
 
-/** Columns and rows; what has no value is undefined. */
+/** Column names and rows. Null values are undefined. */
 export interface ArrowRows {
   readonly names: readonly string[];
   readonly rows: readonly (readonly (string | undefined)[])[];
@@ -37,12 +37,18 @@ function printValue(value: unknown, type: DataType): string | undefined {
   return String(value);
 }
 
-/** Units are seconds, and each next one a thousandth. */
+/**
+ * Converts an Arrow time to milliseconds. Unit 0 is seconds, and each higher unit is 1,000 times
+ * finer.
+ */
 function millisecondsOf(value: unknown, { unit }: { readonly unit: TimeUnit }): number {
   return Number(value) / 1_000 ** (unit - 1);
 }
 
-/** @param words of a whole number, the lowest first; `scale` of its digits are a fraction */
+/**
+ * @param words the 32-bit words of an integer, least significant first; its last `scale` decimal
+ *   digits are the fraction
+ */
 function printDecimal(words: Uint32Array, scale: number): string {
   const bits = [...words].reduceRight((sum, word) => (sum << 32n) | BigInt(word), 0n);
   const whole = BigInt.asIntN(32 * words.length, bits);

@@ -1,4 +1,4 @@
-/** `stet access authority`: renews the cluster's own authority without downtime. */
+/** `stet access authority`: renews the cluster's own certificate authority without downtime. */
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import { listPending, type RenewalStatus } from "#security/ca/renewal-status";
@@ -13,7 +13,7 @@ import {
 import { OperatorError } from "../operator/operator-error.ts";
 
 const AUTHORITY = "/stet/access/authority";
-/** The node asks all others twice, and waits for slow ones. */
+/** The node contacts all other nodes twice, and waits for slow nodes. */
 const TIMEOUT = "60s";
 
 const STEPS = {

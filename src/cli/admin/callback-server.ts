@@ -5,11 +5,14 @@ import { OperatorError } from "../operator/operator-error.ts";
 
 type Query = Readonly<Record<string, string>>;
 
-/** Waits on this machine for a browser that an identity provider sends back. */
+/** A local HTTP server that waits for an identity provider to redirect the browser back. */
 export interface Callback {
-  /** What stands for the address of the admin API. */
+  /** The base URL that replaces the admin API's address in the redirect. */
   readonly address: string;
-  /** Resolves with what `finish` makes of the browser's query, and tells the user how it went. */
+  /**
+   * Waits for the browser, passes its query parameters to `finish`, and shows the outcome in the
+   * browser.
+   */
   answer<T>(finish: (query: Query) => Promise<T>): Promise<T>;
   close(): void;
 }
@@ -23,7 +26,7 @@ export async function awaitCallback(port: number): Promise<Callback> {
     readonly query: Query;
     readonly response: ServerResponse;
   }>();
-  // It may end before anyone waits.
+  // The timeout may fire before `answer` awaits the promise. Avoid an unhandled rejection.
   promise.catch(() => undefined);
   const server = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? "", "http://localhost");

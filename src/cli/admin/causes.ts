@@ -1,4 +1,4 @@
-/** What is wrong or stuck, as on the first page of the console. */
+/** `stet causes`: lists why invocations fail or are stuck, like the first page of the console. */
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
@@ -10,7 +10,7 @@ import { notFound } from "../operator/operator-error.ts";
 import { askIndex } from "./invocations/list-page.ts";
 import { inScope } from "./scope-option.ts";
 
-/** A cause, or a schedule that fails. */
+/** A row of the list: a cause, or a failing schedule. */
 interface Line {
   readonly fingerprint: string;
   readonly state: string;
@@ -78,7 +78,7 @@ function unmarkCommand(): Command {
     "as `stet causes list` shows it, or its beginning",
   );
   return runs(command, async (run) => {
-    // A mark outlasts its cause.
+    // A mark can outlive its cause, so search the marks instead of the current causes.
     const { known_causes } = await run.client.call<KnownCauseList>("/stet/known-causes");
     const { fingerprint } = pick(known_causes, run, "known cause");
     if (run.options.dryRun === true) {

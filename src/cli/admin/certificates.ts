@@ -1,4 +1,7 @@
-/** Certificates of the cluster's own authority: `stet access invite`, `stet access certificate`. */
+/**
+ * `stet access invite` and `stet access certificate`: certificates from the cluster's own
+ * authority.
+ */
 import { existsSync, writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import type {
@@ -21,12 +24,12 @@ export const KEEP_KEY = "Keep a copy of the ca.key beside it in a safe place: no
 const AUTHORITY = "/stet/access/authority";
 const REVOKED = "/stet/access/revoked-certificates";
 
-/** Creates the authority on the node that is asked, unless there is one. */
+/** Creates the certificate authority on the node that receives the request, unless one exists. */
 export function createAuthority({ client }: Run): Promise<CreatedAuthority> {
   return client.call<CreatedAuthority>(AUTHORITY, { method: "POST", body: {} });
 }
 
-/** For a cluster whose `ca.key` is lost. */
+/** Replaces the certificate authority of a cluster whose `ca.key` is lost. */
 export async function replaceAuthority(run: Run): Promise<0> {
   const plan =
     "This node gets a new authority. The other nodes cannot connect to it until you have " +
@@ -67,7 +70,7 @@ export function certificateCommand(): Command {
     "create a certificate for a tool, such as Prometheus, or commands that use the node port",
   )
     .argument("<name>", "who has it; the files are <name>.crt and <name>.key")
-    // Port 8080 asks for no certificates.
+    // The ingress does not request client certificates, so the role `caller` is not offered.
     .addOption(roleOption(ROLE_NAMES.filter((role) => role !== "caller")));
   return runs<{ readonly role?: readonly Role[] }>(command, async (run) => {
     const [name = ""] = run.parameters;
@@ -91,7 +94,8 @@ export function certificateCommand(): Command {
       method: "POST",
       body: { name, roles, request: await createRequest(key, name) },
     });
-    // A node of an earlier release ignores the roles. Without its key, that certificate is useless.
+    // A node of an earlier version ignores the roles. The key is discarded, which makes the
+    // certificate useless.
     if (roles !== undefined && created.roles === undefined) {
       const text = "The node runs a version whose certificates have no roles. No file was written";
       throw new OperatorError("UPGRADE_UNFINISHED", text);
@@ -103,7 +107,10 @@ export function certificateCommand(): Command {
   });
 }
 
-/** Ends the connections of a node or tool, and accepts no new ones. */
+/**
+ * Revokes the certificates of a node or tool. The cluster closes its connections and accepts no new
+ * ones.
+ */
 export async function revokeCertificates(run: Run, name: string): Promise<0> {
   const question = `Revoke all certificates of "${name}"? Its connections end at once.`;
   if (!(await run.agreeTo({ name }, () => `Would revoke "${name}"`, question))) return 0;

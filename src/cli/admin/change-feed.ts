@@ -1,4 +1,4 @@
-/** `stet change-feed`: turn it on and off, see its status, follow it, export it. */
+/** `stet change-feed`: enables, disables, shows, follows and exports the change feed. */
 import { type Command, Option } from "commander";
 import type {
   DestinationStatus,
@@ -22,7 +22,7 @@ import { damagedCursor, readCursor, saveCursor } from "./cursor-file.ts";
 
 const PATH = "/stet/change-feed";
 const RETRY_MS = 1_000;
-/** Exit codes of a node that cannot be reached, or cannot answer now. */
+/** Exit codes of failures worth a retry: the node is unreachable or temporarily unavailable. */
 const TEMPORARY: ReadonlySet<number> = new Set([5, 8]);
 
 export function changeFeedCommands(): Command {
@@ -79,7 +79,10 @@ function enableCommand(): Command {
   });
 }
 
-/** A service may be registered later, so its name is no reason to refuse. */
+/**
+ * Warns about unknown service names. They are not refused, since the services may be registered
+ * later.
+ */
 async function warnOfUnknown(run: Run, names: readonly string[]): Promise<void> {
   const { services } = await run.client.call<ServiceList>("/services");
   for (const name of names.filter((each) => !services.some((known) => known.name === each))) {
@@ -172,7 +175,8 @@ function followCommand(): Command {
     for (let state: "new" | "reading" | "retrying" = "new"; ; ) {
       let page: Buffer;
       try {
-        // The first answer comes at once, so that "now" is fixed before anything can fail.
+        // The first request does not long-poll, so that "now" resolves to a cursor before anything
+        // can fail.
         const asked = { ...query, cursor, ...(state === "new" && { wait: undefined }) };
         page = await run.client.fetch(`${PATH}/changes`, { query: asked });
       } catch (error) {

@@ -23,11 +23,10 @@ const ADVICE =
   "changes, and --from now skips them";
 
 /**
- * Returns the cursor of the file, or undefined if the command is to begin at `from`.
+ * Returns the cursor in the file, or undefined if the command should start at `from`.
  *
- * An empty file may be new, as from `mktemp`, or may have lost its cursor. Beginning at `now` would
- * then skip changes, so only another `from` may replace it.
- *
+ * An empty file may be new (for example from `mktemp`), or may have lost its cursor. Starting at
+ * `now` could then skip changes, so an empty file is accepted only with another `from`.
  * @throws OperatorError if the file exists and holds no cursor
  */
 export async function readCursor(
@@ -35,7 +34,7 @@ export async function readCursor(
   from: string,
   warn: (text: string) => void,
 ): Promise<string | undefined> {
-  // With the absolute path, a file named `-` is not the standard input.
+  // Resolve the path, so that a file named `-` is not mistaken for the standard input.
   const file = resolve(path);
   if (isMissing(file)) return undefined;
   const text = textOf(path, await readInput(file, LIMIT));
@@ -46,12 +45,12 @@ export async function readCursor(
   return undefined;
 }
 
-/** The error for a file whose content is no cursor. */
+/** Builds the error for a file that holds no valid cursor. */
 export function damagedCursor(path: string): OperatorError {
   return refusal(path, "holds no whole cursor");
 }
 
-/** Replaces the cursor durably, after the changes before it have left the process. */
+/** Replaces the cursor durably, after flushing the changes before it to the standard output. */
 export async function saveCursor(path: string, cursor: string): Promise<void> {
   const failure = await new Promise((resolve) => process.stdout.write("", resolve));
   if (failure) throw failure;
@@ -72,7 +71,7 @@ function syncFolder(path: string): void {
     folder = openSync(path, "r");
     fsyncSync(folder);
   } catch (error) {
-    // Some users may not list the folder, and some file systems cannot sync one.
+    // The user may lack permission to open the folder, and some file systems cannot sync folders.
     if (!/^(EACCES|EINVAL|ENOTSUP|EPERM)$/.test(codeOf(error))) throw error;
   } finally {
     if (folder !== undefined) closeSync(folder);

@@ -1,4 +1,7 @@
-/** What the `apply` commands share: a file declares a named set of schedules or of rules. */
+/**
+ * Shared code of the `apply` commands, which apply a file that declares a named set of schedules or
+ * rules.
+ */
 
 import { basename, extname } from "node:path";
 import type { Command } from "commander";
@@ -11,13 +14,13 @@ import { renderTable } from "../operator/table.ts";
 import { readInput } from "../read-input.ts";
 import { tomlToJson } from "./toml-to-json.ts";
 
-/** What a file declares. */
+/** Describes the kind of entries that a file declares. */
 export interface SetKind {
-  /** With an s, it is the name of the list in the file. */
+  /** The plural of this noun is the name of the list in the file. */
   readonly noun: "schedule" | "rule";
-  /** The field that tells entries apart. */
+  /** The field that identifies an entry. */
   readonly key: string;
-  /** Where a payload is in the file, which stays as it was written. */
+  /** Path to the payloads in the file, which are passed on unparsed. */
   readonly keeps?: readonly string[];
 }
 
@@ -27,15 +30,15 @@ export interface ApplyOptions {
   readonly replace?: true;
 }
 
-/** What a file says, without the name of its set. */
+/** The content of a file, without the name of its set. */
 export type Declaration = Readonly<Record<string, unknown>>;
 
-/** Lines that people read; the rest is counted. */
+/** Maximum number of changes in the table. Further changes are only counted. */
 const SHOWN_MAX = 100;
-/** Stands for what is no text. */
+/** The replacement character, which the decoder puts in place of invalid bytes. */
 const DAMAGED = "\uFFFD";
 
-/** The command without its action. */
+/** Creates an `apply` command without an action. */
 export function applyingCommand({ noun }: SetKind): Command {
   const purpose =
     `create and change ${noun}s as a file declares them; ` +
@@ -50,7 +53,7 @@ export function applyingCommand({ noun }: SetKind): Command {
     );
 }
 
-/** Reads the file, asks, lets `send` apply it, and reports the changes. */
+/** Reads the file, prompts for confirmation, calls `send` to apply it, and reports the changes. */
 export async function applyFile(
   run: Run<ApplyOptions>,
   kind: SetKind,
@@ -78,7 +81,10 @@ export async function applyFile(
   run.report({ changes }, () => describe(changes, kind, isDryRun));
 }
 
-/** A file has no numbers to tell entries by, and knows nothing of a request. */
+/**
+ * Rewords an error of the admin API for the file's author: names entries instead of numbering them,
+ * and drops references to the request body.
+ */
 function inWordsOfFile(
   error: OperatorError,
   { noun, key }: SetKind,
@@ -96,7 +102,7 @@ function inWordsOfFile(
   return words === message ? error : new OperatorError(code, words, { exitCode });
 }
 
-/** What differs, and how many do not. */
+/** Prints a table of the changed entries, and the number of unchanged entries. */
 function describe(changes: readonly SetChange[], { noun }: SetKind, isDryRun: boolean): string {
   const different = changes.filter(({ change }) => change !== "unchanged");
   const same = changes.length - different.length;
@@ -126,7 +132,10 @@ async function readDeclaration(file: string, { noun, keeps }: SetKind): Promise<
   }
 }
 
-/** Damage does no harm in comments. */
+/**
+ * Decodes the file and returns any encoding error without throwing, since invalid bytes are
+ * harmless in comments.
+ */
 function decode(bytes: Uint8Array): { readonly text: string; readonly damage?: unknown } {
   try {
     return { text: decodeText(bytes).trim() };

@@ -12,16 +12,15 @@ const FALLBACK = "vi";
 
 export interface EditedText<T> {
   readonly text: string;
-  /** Of the file, so that the editor knows the language. */
+  /** File extension, from which the editor detects the language. */
   readonly extension: string;
-  /** What becomes of it. When this fails, the file stays. */
+  /** Processes the edited text. If this fails, the file is kept so that the edits are not lost. */
   use(edited: string): Promise<T>;
 }
 
 /**
- * Lets the user change a text in the editor of their choice.
- *
- * @throws OperatorError if the editor fails, which is how to leave everything as it is
+ * Opens a text in the user's editor.
+ * @throws OperatorError if the editor exits with an error, which is how the user cancels
  */
 export async function editText<T>(
   { text, extension, use }: EditedText<T>,
@@ -34,7 +33,7 @@ export async function editText<T>(
   let isKept = false;
   try {
     await writeFile(file, text, { mode: 0o600 });
-    // Editors are named with their flags, such as `code --wait`.
+    // Use a shell, since the editor variable may include flags, such as `code --wait`.
     const child = spawn("sh", ["-c", `${command} "$1"`, "sh", file], { stdio: "inherit" });
     const [code] = (await once(child, "exit")) as [number | null];
     if (code !== 0) {

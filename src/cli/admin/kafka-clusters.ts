@@ -195,7 +195,7 @@ async function update(run: Run, cluster: KafkaClusterReply, properties: Properti
   return reportCluster(run, updated, `Changed in ${name}: ${changed.join(", ")}`);
 }
 
-/** Names no values, which may be secrets. */
+/** Reports only the property names, since values may be secrets. */
 function reportDryRun(run: Run, name: string, keys: readonly string[]): 0 {
   run.report({ name, changed: keys, dry_run: true }, `Would write to ${name}: ${keys.join(", ")}`);
   return 0;

@@ -1,13 +1,13 @@
-/** Tokens of people who have signed in with a command, in a file that only they can read. */
+/** Stores the tokens from `stet login` in a file that only the user can read. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 
-/** Someone who has signed in at a cluster. */
+/** A user's session at a cluster. */
 export interface KeptLogin {
   readonly name: string;
   readonly token: string;
-  /** In the format of JSON. */
+  /** An ISO 8601 timestamp. */
   readonly expires_at: string;
 }
 
@@ -15,15 +15,14 @@ type Logins = Readonly<Record<string, KeptLogin>>;
 
 const FILE = "stet-logins.json";
 
-/** The login for this address of an admin API, unless it has ended. */
+/** Returns the saved login for an admin API's address, unless it has expired. */
 export function findLogin(folder: string, admin: string): KeptLogin | undefined {
   const login = read(folder)[nameOf(admin)];
   return Date.parse(login?.expires_at ?? "") > Date.now() ? login : undefined;
 }
 
 /**
- * Keeps a login, or forgets it; returns the file.
- *
+ * Saves a login, or deletes it if `login` is undefined. Returns the path of the file.
  * @throws Error if the file cannot be written
  */
 export function keepLogin(folder: string, admin: string, login: KeptLogin | undefined): string {
@@ -31,7 +30,7 @@ export function keepLogin(folder: string, admin: string, login: KeptLogin | unde
   const { [nameOf(admin)]: _before, ...others } = read(folder);
   const logins = login === undefined ? others : { ...others, [nameOf(admin)]: login };
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  // A new file, since another one might keep the permissions that it has.
+  // Write a new file and rename it, since an existing file would keep its permissions.
   const unfinished = `${file}.${process.pid}`;
   writeFileSync(unfinished, `${JSON.stringify(logins, undefined, 2)}\n`, { mode: 0o600 });
   renameSync(unfinished, file);
@@ -43,7 +42,7 @@ function read(folder: string): Logins {
     const text = readFileSync(join(folder, FILE), "utf8");
     return JSON.parse(text) as Logins;
   } catch {
-    // Missing, or damaged: then one signs in again.
+    // The file is missing or damaged, so the user has to sign in again.
     return {};
   }
 }

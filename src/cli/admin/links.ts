@@ -11,7 +11,7 @@ type LinkOptions = Readonly<Partial<Record<"scope" | "expires" | "title" | "butt
   readonly fromBody?: true;
 };
 
-/** What a link is for, as the admin API takes it. */
+/** The target of a link, in the format of the admin API. */
 interface Target {
   readonly workflow?: string | undefined;
   readonly key?: string | undefined;
@@ -59,7 +59,7 @@ function completingCommand(name: string, description: string): Command {
     .option("--button <text>", "label of its button");
 }
 
-/** Slashes between the first and the last belong to the key. */
+/** Parses an awakeable ID or `Workflow/key/promise`. The key may contain slashes. */
 function awaitedOf({ parameters: [what = ""] }: Run): Target {
   if (!what.includes("/")) return { awakeable: what };
   const [, workflow, key, promise] = /^([^/]+)\/(.*)\/([^/]+)$/s.exec(what) ?? [];
@@ -79,13 +79,13 @@ async function create(run: Run<LinkOptions>, own: Target): Promise<undefined> {
   run.note(`Put the address of the ingress in front. It is valid until ${link.expires_at}`);
 }
 
-/** Adds to a refusal in which scopes the workflow is. */
+/** Adds the scopes in which the workflow exists to a "not found" error. */
 async function withScopes({ client }: Run, { workflow, key }: Target, error: OperatorError) {
   if (error.code !== "INVOCATION_NOT_FOUND" || workflow === undefined) return error;
   const condition =
     `target_service_name = ${literal(workflow)} ` +
     `AND target_service_key = ${literal(key ?? "")}`;
-  // A token that signs links need not be allowed to query.
+  // A token that may sign links may lack permission to query.
   const scopes = await findScopes(client, "sys_invocation_status", condition).catch(() => []);
   return notFound(error.message, adviceOnScopes(scopes), error.code);
 }

@@ -14,7 +14,7 @@ import { findAdmin } from "./admin-address.ts";
 import { awaitCallback } from "./callback-server.ts";
 import { findLogin, keepLogin } from "./kept-logins.ts";
 
-/** By how much a provider that says so is asked less often. */
+/** Added to the polling interval when the provider responds with `slow_down`. */
 const SLOWER_MS = 5_000;
 
 interface LoginOptions {
@@ -61,7 +61,7 @@ export function logoutCommand(): Command {
   const command = adminCommand("logout", "end the session that `stet login` has begun");
   return runs(command, async ({ client, options, environment, report }) => {
     const { folder } = findAdmin(options, environment.variables);
-    // RESTATE_AUTH_TOKEN may be another one.
+    // End the saved session, even if RESTATE_AUTH_TOKEN holds a different token.
     const login = findLogin(folder, client.url);
     const headers = login && { authorization: `Bearer ${login.token}` };
     await client.call("/stet/access/session", { method: "DELETE", ...(headers && { headers }) });
@@ -87,7 +87,9 @@ async function chooseProvider({ client, options }: Run<LoginOptions>): Promise<P
   return first;
 }
 
-/** Undefined if the provider gives the cluster no code, for whatever reason. */
+/**
+ * Starts the device flow. Returns undefined if the provider issues no device code, for any reason.
+ */
 async function beginOnDevice(
   { client, note }: Run,
   provider: string,
@@ -103,7 +105,10 @@ async function beginOnDevice(
   }
 }
 
-/** Undefined if the provider has given a code, but does not let the cluster use it. */
+/**
+ * Polls until the user has confirmed the code. Returns undefined if the provider issued a code but
+ * does not let the cluster redeem it.
+ */
 async function finishOnDevice(
   { client, note, environment }: Run,
   { name: provider, title }: Provider,
@@ -125,7 +130,7 @@ async function finishOnDevice(
       return undefined;
     });
     if (answer === undefined || "token" in answer) return answer;
-    // The provider says so until it is asked less often.
+    // The provider repeats `slow_down` until the polling is slow enough.
     if (answer.reason === "slow_down") pauseMs += SLOWER_MS;
   }
   throw new OperatorError("SIGN_IN_FAILED", "Nobody has entered the code in time");
@@ -153,7 +158,7 @@ async function signInHere(
   }
 }
 
-/** 0 for any. */
+/** Parses a port. 0 selects any free port. */
 function portOf(text = "0"): number {
   const port = Number(text);
   if (Number.isInteger(port) && port >= 0 && port < 65_536) return port;

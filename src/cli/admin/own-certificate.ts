@@ -2,10 +2,9 @@ import type { SecureContextOptions } from "node:tls";
 import type { Variables } from "./admin-address.ts";
 
 /**
- * The certificate of whoever calls the command, and the authorities that they trust beside the
- * usual ones.
- *
- * @throws Error that names the file and what is wrong with it
+ * Returns TLS options with the user's client certificate, and any authorities to trust beside the
+ * default ones.
+ * @throws Error that names the file and its problem
  */
 export async function ownCertificate(variables: Variables): Promise<SecureContextOptions> {
   const [{ readToolCredentials }, { tlsOptionsOf }, { getCACertificates }] = await Promise.all([

@@ -1,4 +1,4 @@
-/** Properties of Kafka clients, as people keep them in files. */
+/** Reads and writes files with properties of Kafka clients. */
 import { parse } from "smol-toml";
 import { decodeText, TextEncodingError } from "#base/decode-text";
 import { usageError } from "../operator/operator-error.ts";
@@ -7,12 +7,12 @@ import { readInput } from "../read-input.ts";
 export type Properties = Record<string, string>;
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f: "\f" };
-/** The escapes that mean what they do in Java in any file. `C:\files` is a path, though. */
+/** Escapes that always have their Java meaning. `\f` is excluded, since `C:\files` is a path. */
 const USUAL_ESCAPE = /[nrt\\=:#! "']/;
-/** The comment with which Java begins the files that it stores. */
+/** Matches the date comment that Java writes at the start of a properties file. */
 const JAVA_DATE = /^#\w{3} \w{3} \d\d \d\d:\d\d:\d\d \S+ \d{4}$/m;
 
-/** Hears of what may be read differently than it was meant. */
+/** Receives warnings about text that may be parsed differently than its author intended. */
 type Note = (text: string) => void;
 
 /** Reads `key=value` lines, or TOML with a table `[properties]`. @throws OperatorError */
@@ -24,17 +24,17 @@ export async function readProperties(path: string, note: Note): Promise<Properti
     return isToml ? parseToml(text, source) : parseProperties(text, source, note);
   } catch (error) {
     if (!(error instanceof TextEncodingError)) throw error;
-    // The text before the damage may be a password.
+    // Remove the quoted text before the invalid bytes, since it may be a password.
     throw usageError(`${source}: ${error.message.replace(/ after ".*" would be/s, " would be")}`);
   }
 }
 
 /**
- * Lines of `key=value` or `key: value`. As in Java, a backslash continues a line, and escapes
- * what Java escapes. Other backslashes stay, and quotes and spaces around a value are dropped,
- * unless Java has stored the file: then values are exactly what Java reads.
- * Errors never quote a line, since it may hold a password.
+ * Parses lines of `key=value` or `key: value`. As in Java, a trailing backslash continues a line,
+ * and Java's escapes apply. Other backslashes are kept, and quotes and spaces around a value are
+ * dropped. If Java wrote the file, values are parsed exactly as Java would parse them.
  *
+ * Errors never quote a line, since it may hold a password.
  * @throws OperatorError
  */
 export function parseProperties(text: string, source: string, note?: Note): Properties {
@@ -77,7 +77,7 @@ function resolveEscapes(written: string, isOfJava: boolean) {
   return { value, hasStray };
 }
 
-/** The text that `parseProperties` reads. */
+/** Formats properties as text that `parseProperties` can read. */
 export function printProperties(properties: Properties): string {
   const lines = Object.entries(properties).map(([name, value]) => {
     const escaped = value.replace(/[\\\n\r\t]/g, (sign) => JSON.stringify(sign).slice(1, -1));
@@ -90,7 +90,10 @@ export function printProperties(properties: Properties): string {
   return lines.sort().join("");
 }
 
-/** Words of the command line. @throws OperatorError */
+/**
+ * Parses `key=value` arguments of the command line.
+ * @throws OperatorError
+ */
 export function parsePairs(words: readonly string[]): Properties {
   const pairs = words.map((word, index) => {
     const at = word.indexOf("=");
@@ -111,7 +114,9 @@ function parseToml(text: string, source: string): Properties {
   return Object.fromEntries(flatten(table, []));
 }
 
-/** TOML reads `sasl.username = …` without quotes as a table in a table. */
+/**
+ * Joins nested keys with dots, since TOML parses an unquoted `sasl.username = …` as nested tables.
+ */
 function flatten(value: unknown, path: readonly string[]): [string, string][] {
   if (typeof value !== "object" || Array.isArray(value)) return [[path.join("."), String(value)]];
   return Object.entries(value ?? {}).flatMap(([name, inner]) => flatten(inner, [...path, name]));

@@ -1,4 +1,4 @@
-/** Deployments and services as the admin API describes them. */
+/** Reads deployments and services from the admin API. */
 import { urlPath } from "#base/url-path";
 import type {
   DeploymentList,

@@ -9,20 +9,23 @@ import { OperatorError } from "../operator/operator-error.ts";
 import { readNeeds, STARTED_CALLS_ONLY } from "./deployments/deployment-states.ts";
 import { readDeployments } from "./registry.ts";
 
-/** What to replay against which code. */
+/** The calls to replay, and the deployment to replay them against. */
 interface Wanted {
   readonly deployment: string;
   readonly usesHttp1: boolean;
-  /** All of the deployment if left out. */
+  /** Defaults to all services of the deployment. */
   readonly services?: readonly string[] | undefined;
   readonly ids?: readonly string[] | undefined;
   readonly count: number;
 }
 
-/** The node ends its check before. */
+/** Request timeout for a replay. The node's own time limit for the check is shorter. */
 const REPLAY_MS_MAX = 120_000;
 
-/** Has a node repeat recorded calls, which reaches the new code as it would for real ones. */
+/**
+ * Lets a node replay recorded calls. The node reaches the new code in the same way as for real
+ * calls.
+ */
 export async function replayOnNode(
   { client, note }: Pick<Run, "client" | "note">,
   body: Readonly<Record<string, unknown>>,
@@ -34,7 +37,9 @@ export async function replayOnNode(
   return report;
 }
 
-/** Repeats recorded calls with new code; the command reads them over the admin API. */
+/**
+ * Replays recorded calls against new code from this process, which reads them over the admin API.
+ */
 export async function replayFromHere(
   { client, note }: Pick<Run, "client" | "note">,
   { deployment, usesHttp1, services, ids, count }: Wanted,
@@ -61,7 +66,10 @@ export async function replayFromHere(
   }
 }
 
-/** The deployment at an address. Its query does not count, and most roles do not see it. */
+/**
+ * Returns the ID of the deployment registered at an address. The URL's query string is ignored,
+ * since most roles cannot see it.
+ */
 export async function findRegistered(
   client: Run["client"],
   address: string,
@@ -70,7 +78,10 @@ export async function findRegistered(
   return (await readDeployments(client)).findLast(({ uri }) => plain(uri) === plain(address))?.id;
 }
 
-/** Sums a report up. A check that had to skip all calls has shown nothing, and does not pass. */
+/**
+ * Prints the summary of a report and returns whether the check passed. A check that skipped all
+ * calls proves nothing and fails.
+ */
 export function hasPassed({ note }: Pick<Run, "note">, report: ReplayReport): boolean {
   const { calls, failures, skipped, unstarted = 0, already_failing: old = 0 } = report;
   note(`${calls - failures - old} of ${calls} calls take the same steps`);

@@ -42,7 +42,7 @@ export function replayCommand(): Command {
     const { deployment, service: services, invocation: ids, "useHttp1.1": http1 } = run.options;
     const usesHttp1 = http1 === true;
     const lambda = { arn: deployment, assume_role_arn: run.options.assumeRoleArn };
-    // The nodes have the credentials for Lambda.
+    // Replay Lambda functions on a node, since the nodes have the credentials.
     const report = deployment.startsWith("arn:")
       ? await replayOnNode(run, { ...lambda, services, invocations: ids, sample: count })
       : await replayFromHere(run, { deployment, services, ids, usesHttp1, count });

@@ -1,9 +1,9 @@
 const [QUOTE, BACKSLASH, OPENS, CLOSES] = Buffer.from('"\\{}');
 
-/** Cuts the rows out of `{"rows":[{…},{…}]}` while it arrives, and keeps only the present one. */
+/** Extracts the rows from a streamed `{"rows":[{…},{…}]}`, and buffers only the current row. */
 export class RowSplitter {
   readonly #onRow: (json: Buffer) => void;
-  /** Of the row that has begun in an earlier piece. */
+  /** Parts of the current row that arrived in earlier chunks. */
   #parts: Buffer[] = [];
   #depth = 0;
   #isInText = false;
@@ -14,7 +14,7 @@ export class RowSplitter {
     this.#onRow = onRow;
   }
 
-  /** Whether the end of the answer has come. */
+  /** Whether the end of the response has arrived. */
   get isWhole(): boolean {
     return this.#isWhole;
   }

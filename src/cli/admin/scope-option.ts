@@ -1,4 +1,6 @@
-/** `--scope` and `--no-scope`: the same key names another object in each scope. */
+/**
+ * The options `--scope` and `--no-scope`. The same key identifies a different object in each scope.
+ */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { printWord } from "#core/filter-words/index";
 import { findValueProblem } from "#core/model/scope-name";
@@ -8,17 +10,20 @@ import type { Cell } from "../operator/table.ts";
 import type { AdminClient } from "./admin-client.ts";
 import { literal } from "./sql-text.ts";
 
-/** A scope; false for what has none, and undefined if the user has not said. */
+/** The name of a scope, false for `--no-scope`, or undefined if neither option was given. */
 export type ScopeChoice = string | false | undefined;
 
 export interface ScopeOptions {
   readonly scope?: string | false;
 }
 
-/** So many scopes are named in a message. */
+/** Maximum number of scopes that a message lists. */
 const NAMED_MAX = 5;
 
-/** @param mayRepeat the last `--scope` wins, as it did when the command was released */
+/**
+ * @param mayRepeat lets the last `--scope` win, for compatibility with earlier versions of the
+ *   command
+ */
 export function withScope(command: Command, { mayRepeat = false } = {}): Command {
   const once = (scope: string | undefined, before: ScopeChoice): ScopeChoice => {
     const choice = scope ?? false;
@@ -30,7 +35,7 @@ export function withScope(command: Command, { mayRepeat = false } = {}): Command
     .addOption(new Option("--no-scope", "only outside all scopes").argParser(once));
 }
 
-/** @throws OperatorError if no scope can have this name */
+/** @throws OperatorError if this is not a valid scope name */
 export function checkScope(scope: string): string {
   const problem = findValueProblem(scope);
   if (problem !== undefined) throw usageError(`"${scope}" is no scope: ${problem}`);
@@ -43,29 +48,29 @@ export function scopeChoiceOf({ options }: Pick<Run<ScopeOptions>, "options">): 
     : checkScope(options.scope);
 }
 
-/** The choice as a condition of SQL; undefined stands for any scope. */
+/** Returns the choice as a SQL condition, or undefined if any scope matches. */
 export function scopeCondition(choice: ScopeChoice): string | undefined {
   if (choice === undefined) return undefined;
   return choice === false ? "scope IS NULL" : `scope = ${literal(choice)}`;
 }
 
-/** The same to append to other conditions. */
+/** Returns the choice as ` AND …`, to append to other SQL conditions. */
 export function andScope(choice: ScopeChoice): string {
   return choice === undefined ? "" : ` AND ${scopeCondition(choice)}`;
 }
 
-/** The same as filter words; none or one. */
+/** Returns the choice as a filter word, or an empty list if any scope matches. */
 export function scopeWords(choice: ScopeChoice): readonly string[] {
   if (choice === undefined) return [];
   return [choice === false ? "-scope:*" : printWord("scope", [choice])];
 }
 
-/** `Basket/7 in the scope acme` */
+/** Appends the scope to a name: `Basket/7 in the scope acme`. */
 export function inScope(name: string, scope: ScopeChoice | null): string {
   return scope ? `${name} in the scope ${scope}` : name;
 }
 
-/** The first scopes that have rows which fit a condition. */
+/** Returns the first few scopes that have rows matching a condition. */
 export async function findScopes(
   client: AdminClient,
   table: "state" | "sys_invocation_status",
@@ -78,20 +83,26 @@ export async function findScopes(
   return rows.map(({ scope }) => scope);
 }
 
-/** `the scope acme`, `the scopes acme, globex` */
+/** Lists scopes for a message: `the scope acme`, or `the scopes acme, globex`. */
 export function nameScopes(scopes: readonly string[]): string {
   const names = scopes.slice(0, NAMED_MAX).join(", ");
   if (scopes.length === 1) return `the scope ${names}`;
   return `the scopes ${names}${scopes.length > NAMED_MAX ? " and others" : ""}`;
 }
 
-/** Says where something is that was not found; undefined if it is in no scope. */
+/**
+ * Returns a hint that names the scopes in which a missing item exists, or undefined if there are
+ * none.
+ */
 export function adviceOnScopes(scopes: readonly string[]): string | undefined {
   if (scopes.length === 0) return undefined;
   return `It exists in ${nameScopes(scopes)}: add --scope ${scopes[0]}`;
 }
 
-/** A table that has a column of scopes if any row has one: the last, or before the reasons. */
+/**
+ * Renders a table, with a SCOPE column if any row has a scope. The column comes last, or before a
+ * final WHY column.
+ */
 export function tableWithScopes<T extends { readonly scope?: string | null | undefined }>(
   { table }: Pick<Run, "table">,
   headers: readonly string[],

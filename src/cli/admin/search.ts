@@ -66,7 +66,7 @@ export function searchCommand(): Command {
     const found = [...named, ...placed, ...(await withPayloads(run, called))];
     const cellsOf = ({ kind, id, what, state }: Found) => {
       const row = listed.get(id);
-      // JSON keeps the status of SQL there.
+      // The table shows the state, while the JSON output keeps the SQL status in `what`.
       const shown = state === undefined ? what : what.replace(/[\w-]+$/, state);
       if (row === undefined) return [kind, id, shown, ...(listed.size === 0 ? [] : ["", ""])];
       const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");
@@ -78,7 +78,7 @@ export function searchCommand(): Command {
   });
 }
 
-/** The newest invocations that have the text in input, result, key or error, by their ids. */
+/** Returns the newest invocations whose input, result, key or error contains the text, by ID. */
 async function searchPayloads(run: Run, text: string, limit: number) {
   const found = new Map<string, ListedInvocation>();
   const show = printWord("contains", [text]);

@@ -50,7 +50,10 @@ function describeCommand(): Command {
   });
 }
 
-/** Numbers stay as the server wrote them: ids of partitions have more digits than a double. */
+/**
+ * Prints rows without parsing their numbers, since partition IDs can exceed the precision of a
+ * double.
+ */
 function printJson({ options, terminal }: Run<{ jsonl?: true }>, text: string): number {
   const answer = new Map(splitObject(readJsonText(text).text));
   const rows = splitList(answer.get("rows") ?? "[]").map((row) => layOutJson(row));
@@ -59,7 +62,10 @@ function printJson({ options, terminal }: Run<{ jsonl?: true }>, text: string): 
   return rows.length;
 }
 
-/** People see every column, also one without any value: those come with Arrow only. */
+/**
+ * Prints a table from an Arrow response. Unlike JSON, Arrow includes columns that are entirely
+ * null.
+ */
 async function printRows({ table, terminal }: Run, bytes: Buffer): Promise<number> {
   const { readArrow } = await import("./arrow-rows.ts");
   const { names, rows } = readArrow(bytes);

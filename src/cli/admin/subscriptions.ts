@@ -72,7 +72,7 @@ function withOptions(command: Command): Command {
     );
 }
 
-/** The command line wins over the file. */
+/** Merges the options of the file and the command line, which takes precedence. */
 async function optionsOf(run: Run<OptionFlags>, pairs: readonly string[]): Promise<Properties> {
   const { fromFile, edit } = run.options;
   const filed =
@@ -125,7 +125,8 @@ function createCommand(): Command {
     const sink = rest[0]?.includes("=") === false ? rest.shift() : undefined;
     const options = await optionsOf(run, rest);
     if (run.options.dryRun === true) {
-      // Source and options may hold secrets, and only the server tells them apart.
+      // Print neither the source nor option values: they may hold secrets, which only the server
+      // can identify.
       const names = Object.keys(options);
       run.report(
         { sink, options: names, dry_run: true },

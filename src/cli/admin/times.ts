@@ -1,10 +1,10 @@
-/** Times as people read them. */
+/** Formats times for display. */
 import { formatAge } from "../operator/operator-values.ts";
 
-/** What `--time-format` knows. */
+/** The values of `--time-format`. */
 export const TIME_FORMATS = ["human", "iso8601", "rfc2822"] as const;
 
-/** Prints times of one run in the way that was asked for. */
+/** Formats times as `--time-format` specifies, relative to the start of the command. */
 export class Times {
   readonly #format: string;
   readonly #nowMs: number;
@@ -14,19 +14,25 @@ export class Times {
     this.#nowMs = nowMs;
   }
 
-  /** A point in time: `3m ago` or `in 9h 58m`, or the time itself. */
+  /**
+   * Formats a point in time: as `3m ago` or `in 9h 58m` in the human format, otherwise as a
+   * timestamp.
+   */
   at(text: string | undefined): string | undefined {
     if (text === undefined) return undefined;
     const atMs = Date.parse(text);
     if (this.#format === "iso8601") return new Date(atMs).toISOString();
-    // RFC 2822 wants the offset as a number.
+    // RFC 2822 requires a numeric offset.
     if (this.#format === "rfc2822") return new Date(atMs).toUTCString().replace("GMT", "+0000");
     const difference = atMs - this.#nowMs;
     const age = formatAge(Math.abs(difference)) as string;
     return difference > 0 ? `in ${age}` : `${age} ago`;
   }
 
-  /** How long something lasts already; the time since which it does in other formats. */
+  /**
+   * Formats the time elapsed since a timestamp. Formats other than `human` print the timestamp
+   * itself.
+   */
   since(text: string | undefined): string | undefined {
     if (text === undefined || this.#format !== "human") return this.at(text);
     return formatAge(Math.max(0, this.#nowMs - Date.parse(text)));

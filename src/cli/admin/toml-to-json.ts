@@ -1,9 +1,9 @@
 import { parse, type TomlTable, type TomlValue } from "smol-toml";
 
 /**
- * A TOML document as JSON, with integers as long as TOML has them. Its other numbers are doubles.
- *
- * @throws Error if it is no TOML, or has a number that JSON lacks
+ * Converts a TOML document to JSON. Integers keep their full precision, and other numbers are
+ * doubles.
+ * @throws Error if the TOML is invalid, or has a number that JSON cannot represent
  */
 export function tomlToJson(toml: string): string {
   return print(parse(toml, { integersAsBigInt: "asNeeded" }));

@@ -1,4 +1,4 @@
-/** Views of the console that are saved under a name, for everyone. */
+/** `stet views`: console views that are saved under a name and shared by all users. */
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
@@ -12,7 +12,7 @@ import { listByWords } from "./invocations/list-by-words.ts";
 import { printQuery } from "./sql-command.ts";
 
 const PATH = "/stet/views";
-/** A filter word, with its quotes. */
+/** Matches a filter word, including any quoted parts. */
 const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
 
 export function viewsCommands(): Command {
@@ -94,7 +94,7 @@ function showCommand(): Command {
     if (sql !== undefined) return printQuery(run, sql);
     if (words === undefined) return void run.report({ ...view, url }, url);
     const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
-    // As in the console, a filter without a state also finds what has ended.
+    // As in the console, a filter without a state also matches completed invocations.
     const options = { ...run.options, all: true } as const;
     return listByWords({ ...run, options, parameters: words.match(WORD) ?? [] }, limit);
   });
@@ -113,7 +113,9 @@ function deleteCommand(): Command {
   });
 }
 
-/** The filter of a list, or the text of a query; neither for other pages. */
+/**
+ * Extracts the invocation filter or the SQL query from a link. Links to other pages have neither.
+ */
 function contentOf(link: string): { readonly words?: string; readonly sql?: string } {
   const { pathname, searchParams } = new URL(link, "http://console/");
   if (pathname === "/invocations") return { words: searchParams.get("show") ?? "" };
@@ -136,7 +138,7 @@ function pathOf(name: string): string {
   return PATH + urlPath`/${name}`;
 }
 
-/** Opens whatever the view shows by then. */
+/** Returns the permanent URL of a view, which stays valid when the view is replaced. */
 function addressOf({ client }: Run, name: string): string {
   return client.url.replace(/\/$/, "") + urlPath`/ui/views/${name}`;
 }

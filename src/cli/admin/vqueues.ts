@@ -5,7 +5,7 @@ import { notFound } from "../operator/operator-error.ts";
 import { parseCount } from "../operator/operator-values.ts";
 import { literal } from "./sql-text.ts";
 
-/** A value for each of the columns below that has one. */
+/** A row with the columns listed below. Null columns are missing. */
 type Row = Readonly<Record<string, string | number | boolean>>;
 
 interface ListOptions {
@@ -13,7 +13,7 @@ interface ListOptions {
   readonly newestFirst?: true;
 }
 
-/** Columns of tables, by what SQL calls them. */
+/** Maps SQL column names to table headers. */
 const QUEUE = {
   id: "ID",
   service_name: "SERVICE",
@@ -37,7 +37,7 @@ const ENTRY = {
   deployment: "DEPLOYMENT",
 };
 
-/** Stages and statuses of SQL that are called otherwise everywhere else. */
+/** Maps stages and statuses of SQL to the state names that Stet uses everywhere else. */
 const STATES: Readonly<Record<string, string>> = {
   new: "queued",
   started: "queued",
@@ -45,7 +45,7 @@ const STATES: Readonly<Record<string, string>> = {
   suspended: "waiting",
 };
 
-/** The status in the word that other commands have for it. */
+/** Replaces an entry's status with the state name that other commands use. */
 function withState(entry: Row): Row {
   const { stage = "", status = "" } = entry;
   const word = `${stage === "inbox" || stage === "finished" ? status : stage}`;

@@ -1,7 +1,10 @@
 import type { Run } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 
-/** Asks the cluster something that it answers only after its store has answered. */
+/**
+ * Calls an operation of the cluster's backup service. The response waits for the object store, so a
+ * timeout gets advice about the store.
+ */
 export async function askBackups<T>(
   { cluster }: Pick<Run, "cluster">,
   action: "create" | "delete" | "list" | "status" | "takeOver",

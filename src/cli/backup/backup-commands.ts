@@ -89,7 +89,7 @@ function takeOverCommand(): Command {
   });
 }
 
-/** The inherited folders of a cluster, and then its own. */
+/** Returns a cluster's inherited backup folders, followed by its own folder. */
 function foldersOf({ inherited = [], ...own }: BackupList): BackupList[] {
   return [...inherited, own];
 }

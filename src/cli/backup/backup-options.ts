@@ -1,4 +1,4 @@
-/** What the commands that read backups take. */
+/** Options shared by the commands that read backups. */
 import type { Command } from "commander";
 import { operatorCommand } from "../command.ts";
 
@@ -11,7 +11,7 @@ export interface ChoiceOptions extends SourceOptions {
   readonly at?: string;
 }
 
-/** A command that needs no cluster if it is told where the backups are. */
+/** Creates a command that reads backups. It needs no cluster if its options give their location. */
 export function readingCommand(name: string, description: string): Command {
   return operatorCommand(name, description)
     .option("--from <place>", "where the backups are: an s3://, gs:// or az:// URL, or a folder")
@@ -21,7 +21,10 @@ export function readingCommand(name: string, description: string): Command {
     );
 }
 
-/** The same for one that chooses a backup and a moment. */
+/**
+ * Creates a command that reads backups, and selects a backup by name or a point in time with
+ * `--at`.
+ */
 export function choosingCommand(name: string, description: string): Command {
   return readingCommand(name, description)
     .argument("[name]", "of a backup; without it and --at, the newest moment that can be restored")

@@ -1,4 +1,7 @@
-/** Reads backups in their object store, without a cluster. Heavy: commands load it on demand. */
+/**
+ * Reads backups from their object store, without a cluster. This module is slow to load, so
+ * commands import it on demand.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { pathToFileURL } from "node:url";
@@ -27,12 +30,17 @@ import type { NodeSettings } from "./restored-settings.ts";
 
 export { listBackups, verifyRestorePoint } from "#backup/backups/index";
 
-/** Keys that name the certificate of the command, too. Reading a store needs none of them. */
+/**
+ * TLS keys, which are ignored: the same variables also name the command's own certificate, and
+ * reading a store needs none of them.
+ */
 const OF_TLS = /^(tls\.|join-token$|admin\.certificate-roles)/;
 
 const ISO_TIMES = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
 
-/** The configuration of the file and the environment, as a node with these settings has it. */
+/**
+ * Loads the configuration from the file and the environment, as a node with these settings would.
+ */
 export async function readConfiguration(
   { options, environment }: Run<SourceOptions>,
   settings: Partial<NodeSettings> = { omits: (key) => OF_TLS.test(key) },
@@ -53,7 +61,10 @@ export async function readConfiguration(
   }
 }
 
-/** Where the backups are, by flags or configuration; undefined if the cluster has to say. */
+/**
+ * Returns the location of the backups from flags or the configuration, or undefined if the cluster
+ * must be queried for it.
+ */
 export async function findPlace(run: Run<SourceOptions>): Promise<string | undefined> {
   const { from, admin, address, environment } = run.options;
   if (from !== undefined) return urlOf(from);
@@ -75,7 +86,10 @@ function urlOf(place: string): string {
   );
 }
 
-/** Opens a place for reading, with the credentials of the configuration or the environment. */
+/**
+ * Opens a backup location read-only, with the credentials from the configuration or the
+ * environment.
+ */
 export async function withStore<T>(
   run: Run<SourceOptions>,
   place: string,
@@ -100,7 +114,10 @@ export async function withStore<T>(
   }
 }
 
-/** Gives an error the times of the operator's clock, and advice that is not meant for a node. */
+/**
+ * Rewords a server error for the command line, with times in the operator's zone and advice that
+ * does not assume a node.
+ */
 function inWordsOfCommand(error: unknown): unknown {
   if (!(error instanceof ServerError)) return error;
   const { zone } = readPresent();
@@ -110,7 +127,7 @@ function inWordsOfCommand(error: unknown): unknown {
   return new OperatorError(error.code, message, { cause: error, ...(isOfStore && { advice }) });
 }
 
-/** Finds the backup and the moment that the command line asks for. */
+/** Finds the backup and the point in time that the arguments select, and passes them to `use`. */
 export async function withRestorePoint<T>(
   run: Run<ChoiceOptions>,
   use: (origin: RestoredBackup, point: RestorePoint) => Promise<T>,
@@ -130,9 +147,8 @@ export async function withRestorePoint<T>(
 }
 
 /**
- * Opens the keys of a backup with the master key of the configuration.
- *
- * @returns the id of the master key that it needs, if the configuration has none to try
+ * Checks that the configured master key opens the keys of a backup.
+ * @returns the ID of the required master key, if no master key is configured
  * @throws ServerError `BACKUP_KEY_MISMATCH`
  */
 export async function tryMasterKey(
@@ -155,7 +171,7 @@ export async function tryMasterKey(
   }
 }
 
-/** Asks the cluster, since nothing else says where the backups are. */
+/** Queries the cluster when no option gives the location of the backups. */
 export async function askCluster<T>(run: Run, service: "status" | "list"): Promise<T> {
   try {
     return await askBackups<T>(run, service);

@@ -15,9 +15,9 @@ interface CreateOptions {
 }
 
 const PAUSE_MS = 250;
-/** How long the cluster may say nothing about the backup, as while its leaders change. */
+/** Maximum time that status requests may keep failing, for example while leaders change. */
 const SILENCE_MS_MAX = 60_000;
-/** Of the command, and not of the moment: asking again does not help. */
+/** Error codes of permanent failures, which a retry cannot fix. */
 const LASTING: ReadonlySet<string> = new Set(["BACKUP_NOT_COMPLETED", "ROLE_INSUFFICIENT"]);
 
 const REMARKS = `
@@ -73,7 +73,7 @@ async function awaitBackup(run: Run, name: string): Promise<BackupSummary> {
   }
 }
 
-/** The complete backup, or how far it is. */
+/** Returns the backup if it is complete, or a progress text while it runs. */
 async function lookFor({ cluster }: Run, name: string): Promise<BackupSummary | string> {
   const { running, last, failure } = await cluster.call<BackupStatus>("backups.status");
   if (running?.name === name) {
@@ -87,7 +87,7 @@ async function lookFor({ cluster }: Run, name: string): Promise<BackupSummary | 
       `Backup "${name}" has failed: ${failure.reason}`,
     );
   }
-  // Another one may have followed it already.
+  // A newer backup may have finished since, so search the list.
   const { backups } = await cluster.call<BackupList>("backups.list");
   const found = backups.find((backup) => backup.name === name);
   if (found !== undefined) return found;

@@ -1,4 +1,4 @@
-/** Backups, for people. */
+/** Formats backups for display. */
 
 import { formatSize } from "#base/format-size";
 import type {
@@ -11,7 +11,7 @@ import { formatAge } from "../operator/operator-values.ts";
 import { renderTable } from "../operator/table.ts";
 import { formatMoment, type Present } from "./moments.ts";
 
-/** The backups of one cluster, and the moments to which a restore can go. */
+/** Describes the backups of one cluster, and the points in time that can be restored. */
 export function describeList(list: BackupList, { zone }: Present): string {
   const { clusterName, location, backups, windows } = list;
   const title = `Cluster "${clusterName}", at ${location}`;
@@ -39,7 +39,7 @@ export function describeList(list: BackupList, { zone }: Present): string {
   return [title, table, moments].join("\n\n");
 }
 
-/** A few lines for the status of a cluster. */
+/** Returns the lines about backups in a cluster's status. */
 export function describeStatus(status: BackupStatus, { nowMs }: Present): string {
   const { location, count, last, running, failure, intervalMs, archive } = status;
   const { gap, isTaken, keysFailure, inherited } = status;
@@ -71,7 +71,7 @@ function describeArchive(
   return until === undefined ? "nothing written yet" : "up to date";
 }
 
-/** What a cluster has started from, or is going to. */
+/** Describes the backup that a cluster was, or will be, restored from. */
 export function describeOrigin(
   { name, location, time }: RestoredBackup,
   { zone }: Present,

@@ -1,11 +1,11 @@
-/** Moments as operators type and read them: on the clock of their time zone. */
+/** Parses and formats points in time in the operator's time zone. */
 import { parseDurationMs } from "#base/duration";
 import { usageError } from "../operator/operator-error.ts";
 
-/** When and where a command runs. */
+/** The current time and the local time zone. */
 export interface Present {
   readonly nowMs: number;
-  /** Such as `Europe/Berlin`. */
+  /** An IANA time zone, such as `Europe/Berlin`. */
   readonly zone: string;
 }
 
@@ -15,17 +15,16 @@ const CLOCK = /(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<part>\
 const ZONE = /(?<zone>Z|UTC|GMT|[+-]\d\d(?::?\d\d)?|[a-z]+\/[\w/+-]+)/.source;
 const MOMENT = new RegExp(`^(?:${DAY})?${CLOCK}(?: ?(?<half>[ap]m)\\b)?(?: ?${ZONE})?$`, "i");
 
-/** The present, in the zone of this process. */
+/** Returns the current time and the time zone of this process. */
 export function readPresent(): Present {
   const zone: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
   return { nowMs: Date.now(), zone: zone === undefined || zone === "Etc/Unknown" ? "UTC" : zone };
 }
 
 /**
- * Reads a moment in the past: `today 14:05`, `yesterday 23:59:30 UTC`, `10 minutes ago`,
- * `2026-01-31 14:05`, or ISO 8601.
- *
- * @throws OperatorError `USAGE` if it is none, is in the future, or is not one single moment
+ * Parses a time in the past: `today 14:05`, `yesterday 23:59:30 UTC`, `10 minutes ago`, `2026-01-31
+ * 14:05`, or ISO 8601.
+ * @throws OperatorError `USAGE` if the time is invalid, ambiguous or in the future
  */
 export function parseMoment(typed: string, present: Present): number {
   const text = typed.trim().replace(/\s+/g, " ");
@@ -41,7 +40,10 @@ export function parseMoment(typed: string, present: Present): number {
   throw usageError(`"${typed}" is in the future: it means ${at}, and now it is ${now}`);
 }
 
-/** Prints a moment with its offset, as `parseMoment` reads it: `2026-01-31 14:05:00 +01:00`. */
+/**
+ * Formats a time with its UTC offset, in a form that `parseMoment` accepts: `2026-01-31 14:05:00
+ * +01:00`.
+ */
 export function formatMoment(at: number | string, zone: string): string {
   const atMs = new Date(at).getTime();
   const offset = offsetAt(atMs, zone);
@@ -68,7 +70,7 @@ function readClock(text: string, present: Present): number | undefined {
   const date = dateOf(day.toLowerCase(), { ...present, zone });
   const milliseconds = part.padEnd(3, "0").slice(0, 3);
   const clock = `${date}T${String(hour).padStart(2, "0")}:${minute}:${second}.${milliseconds}Z`;
-  // Dates take February 30 for a day in March.
+  // Reject impossible dates: `Date` turns February 30 into a day in March.
   if (new Date(clock).toJSON() !== clock) return undefined;
   const [first, other] = momentsShowing(Date.parse(clock), zone);
   if (first === undefined) throw usageError(`There was no "${text}" in ${zone}: clocks skipped it`);
@@ -90,7 +92,10 @@ function dateOf(day: string, { nowMs, zone }: Present): string {
   return new Date(clockMs).toISOString().slice(0, 10);
 }
 
-/** When the clocks of a zone showed this: once, except around the hour in which they change. */
+/**
+ * Returns the instants at which a zone's clocks showed a time. There is exactly one, except around
+ * a daylight saving change.
+ */
 function momentsShowing(clockMs: number, zone: string): number[] {
   const offsets = new Set([-DAY_MS, DAY_MS].map((awayMs) => offsetAt(clockMs + awayMs, zone)));
   return [...offsets].flatMap((offset) => {
@@ -107,7 +112,7 @@ function isZone(zone: string): boolean {
   }
 }
 
-/** Such as `+01:00`. */
+/** Returns a zone's UTC offset at a time, such as `+01:00`. */
 function offsetAt(atMs: number, timeZone: string): string {
   const text = new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" }).format(atMs);
   return /GMT([+-]\d\d:\d\d)/.exec(text)?.[1] ?? "+00:00";

@@ -1,11 +1,13 @@
 import type { Run } from "../command.ts";
 
-/** Time between two lines of progress in the log of a script. */
+/** Minimum interval between progress lines when the output is not a terminal. */
 const LINE_MS = 10_000;
-/** The same on a terminal, where each replaces the one before. */
+/** Minimum interval between updates of a terminal's status line. */
 const STATUS_MS = 100;
 
-/** Returns what shows how far long work is; an empty text takes that away. */
+/**
+ * Returns a function that shows progress at a limited rate. An empty text clears the status line.
+ */
 export function showProgress({ terminal, environment }: Run): (text: string) => void {
   let shownAtMs = environment.monotonicMs();
   return (text) => {

@@ -61,7 +61,7 @@ export function restoreCommand(): Command {
       "./backup-source.ts"
     );
     const origin = await withRestorePoint(run, async (chosen, point) => {
-      // The node would notice only after it has read all data.
+      // Check the master key first. The node would notice a wrong key only after reading all data.
       await tryMasterKey(run, point);
       return chosen;
     });
@@ -84,7 +84,7 @@ export function restoreCommand(): Command {
 
 interface Plan extends RestoredBackup {
   readonly folder: string;
-  /** Keys of the configuration that the node leaves out. */
+  /** Configuration keys that the restored node ignores. */
   readonly omitted: readonly string[];
 }
 
@@ -99,9 +99,11 @@ function wishesOf({ baseDir, replace, listen, partitions, replication }: Restore
   };
 }
 
-/** A node with data would start with that, and restore nothing. */
+/**
+ * Refuses a folder that has data, since the node would start from that data and restore nothing.
+ */
 function refuseData(folder: string, { folderName }: StetConfiguration["node"]): void {
-  // A new disk has the first, and "stet access init" makes the second.
+  // A new disk has `lost+found`, and "stet access init" creates the `.access` folder.
   const harmless = ["lost+found", `${folderName}.access`];
   const names = existsSync(folder) ? readdirSync(folder) : [];
   const found = names.find((name) => !harmless.includes(name));
@@ -141,7 +143,8 @@ async function restore(
   const { folder } = plan;
   const { replace } = run.options;
   let isReady = false;
-  // Half a drill is of no use, and would make the next attempt fail.
+  // Delete the data of a drill that never became ready: it is useless, and would make the next
+  // attempt fail.
   const made = existsSync(folder) ? join(folder, node.folderName) : folder;
   process.once("exit", () => {
     if (!isReady && !replace) rmSync(made, { recursive: true, force: true, maxRetries: 5 });
@@ -177,7 +180,7 @@ async function restore(
 
 function describeNext({ replace }: RestoreOptions, node: ReadyNode): string {
   const { addresses } = node;
-  // Also without --paused, if the original still works.
+  // The cluster can be paused even without --paused, if the source cluster is still running.
   const paused = node.isPaused();
   const admin = addresses.admin.replace(/\/$/, "");
   const query = "SELECT status, count(*) FROM sys_invocation GROUP BY status";

@@ -1,4 +1,4 @@
-/** A node in the process of a command, which starts from a backup. */
+/** Runs a node that starts from a backup inside the command's process. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatSize } from "#base/format-size";
@@ -9,20 +9,20 @@ import type { SourceOptions } from "./backup-options.ts";
 import { showProgress } from "./progress.ts";
 import type { NodeSettings } from "./restored-settings.ts";
 
-/** A node that answers. */
+/** A restored node that is ready for requests. */
 export interface ReadyNode {
-  /** As URLs. */
+  /** The URLs of the node's ports. */
   readonly addresses: { readonly ingress: string; readonly admin: string; readonly node: string };
   isPaused(): boolean;
   countContents(): Promise<RestoredContents>;
 }
 
-/** How a command has a node run, as `stet server` would. */
+/** Options for running a node in the command's process, in the same way as `stet server`. */
 export interface NodeRequest extends NodeSettings {
   readonly configFile: string | undefined;
-  /** Values by key that hold unless the configuration has others. */
+  /** Default values by key, which the configuration overrides. */
   readonly defaults: Readonly<Record<string, unknown>>;
-  /** Resolves when the node is to stop; signals stop it as well. */
+  /** Resolves when the node should stop. Signals also stop it. */
   readonly stopped?: Promise<void>;
   writeLog(line: string): void;
   onReady(node: ReadyNode): void;
@@ -30,7 +30,10 @@ export interface NodeRequest extends NodeSettings {
 
 const PROGRESS_MS = 1_000;
 
-/** Runs the node until it stops, and shows how far its restore is; resolves with its exit code. */
+/**
+ * Runs the node until it stops, and shows the progress of its restore. Resolves with the node's
+ * exit code.
+ */
 export async function runRestoredNode(
   run: Run<SourceOptions>,
   folder: string,
@@ -54,7 +57,8 @@ export async function runRestoredNode(
       configFile: options.configFile,
       writeLog: (line) => {
         show("");
-        // Of a start that fails, operators need the reason, which the stack would bury.
+        // Until the node is ready, print only the first line: a stack trace would bury the reason
+        // for a failed start.
         terminal.note(isReady ? line.trimEnd() : line.replace(/\n.*/s, ""));
       },
       onReady: (node) => {
@@ -74,6 +78,6 @@ function bytesIn(folder: string): number {
       .map(({ parentPath, name }) => statSync(join(parentPath, name), { throwIfNoEntry: false }))
       .reduce((sum, file) => sum + (file?.isFile() ? file.size : 0), 0);
   } catch {
-    return 0; // Not there yet, or a folder has just gone.
+    return 0; // The folder does not exist yet, or a subfolder was just removed.
   }
 }

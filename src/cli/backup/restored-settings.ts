@@ -1,22 +1,27 @@
 /**
- * The settings of a node that a command restores. Its configuration may be a copy of production's,
- * so the node leaves out whatever would bring it near that cluster.
+ * Settings for a node that a command restores. The configuration may be a copy from production, so
+ * the node ignores all keys that could connect it to that cluster.
  */
 import type { RestoredBackup } from "#core/api-types/backups";
 
 /**
- * `replace`: takes the place of a lost cluster. `drill`: runs beside one that works. `count`: a
- * drill that only its command looks at.
+ * The reason for a restore:
+ * - `replace`: the node replaces a lost cluster.
+ * - `drill`: the node runs beside a working cluster.
+ * - `count`: a drill that only the command itself uses, to count the backup's contents.
  */
 export type Purpose = "replace" | "drill" | "count";
 
-/** Values by key that override the configuration, and the keys of it that do not count. */
+/** Overrides for a node's configuration, and a predicate for the configuration keys to ignore. */
 export interface NodeSettings {
   readonly flags: Readonly<Record<string, string | boolean>>;
   omits(key: string): boolean;
 }
 
-/** The node creates its cluster, and never looks for another one. */
+/**
+ * Keys for joining or restoring a cluster. The restored node creates its own cluster, and never
+ * joins another.
+ */
 const OF_ANOTHER_START = [
   /^(metadata-client\.|join-token$|auto-provision$)/,
   /^worker\.snapshots\.restore/,
@@ -27,7 +32,7 @@ const OF_PRODUCTION = [
   /^(admin\.|ingress\.|streams\.)?(bind-|advertised-|listen-mode$|use-random-ports$)/,
   // Certificates name other hosts, and their files may be missing here.
   /^(tls\.|require-protection$|(admin|ingress)\.require-tls$|admin\.certificate-roles)/,
-  // A later restore from there must not find the copies of a drill.
+  // A drill must not write backups or snapshots that a later restore could pick up.
   /^backup\.(?!aws-)/,
   /^worker\.snapshots\.(destination|snapshot-interval)/,
   /^tracing-/,
@@ -44,17 +49,17 @@ const OMITTED: Readonly<Record<Purpose, readonly RegExp[]>> = {
 const APART = { "bind-ip": "127.0.0.1", "advertised-host": "127.0.0.1", "listen-mode": "tcp" };
 const FREE_PORTS = { "bind-port": "0", "admin.bind-port": "0", "ingress.bind-port": "0" };
 
-/** Whether a node with this purpose leaves a key of its configuration out. */
+/** Returns a predicate for the configuration keys that a node with this purpose ignores. */
 export function omitsFor(purpose: Purpose): NodeSettings["omits"] {
   return (key) => OMITTED[purpose].some((pattern) => pattern.test(key));
 }
 
-/** What to start, and from what. */
+/** Describes the node to start and the backup to restore it from. */
 export interface Restoration {
   readonly purpose: Purpose;
   readonly origin: RestoredBackup;
   readonly isPaused: boolean;
-  /** Further values by key; those that are undefined are not set. */
+  /** Additional configuration values by key. Undefined values are skipped. */
   readonly wishes: Readonly<Record<string, string | undefined>>;
 }
 
@@ -67,7 +72,7 @@ export function settingsOf({ purpose, origin, isPaused, wishes }: Restoration): 
       "auto-provision": true,
       "log-disable-ansi-codes": true,
       "worker.snapshots.restore": isPaused ? "paused" : "new-cluster",
-      // Exactly what the command has chosen, also if a newer backup appears meanwhile.
+      // Pin the backup that the command selected, in case a newer backup appears meanwhile.
       "worker.snapshots.restore-from": origin.location,
       "worker.snapshots.restore-backup": origin.name,
       "worker.snapshots.restore-at": origin.time,

@@ -59,14 +59,14 @@ async function startAndCount(
   origin: RestoredBackup,
 ): Promise<RestoredContents> {
   const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
-  // What fails after Ctrl-C says nothing about the backup.
+  // A failure after Ctrl-C does not mean that the backup is bad.
   let isInterrupted = false;
   void run.environment.awaitInterrupt().happened.then(() => {
     isInterrupted = true;
     stop();
   });
   const folder = mkdtempSync(join(tmpdir(), "stet-verify-"));
-  // Also at a second Ctrl-C, which ends the process at once.
+  // Clean up on exit, which also covers a second Ctrl-C that ends the process immediately.
   process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   const wishes = { "base-dir": folder };
   let counting: Promise<RestoredContents> | undefined;

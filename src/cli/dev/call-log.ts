@@ -1,4 +1,4 @@
-/** Tells people what becomes of calls, one line each. */
+/** Prints a line in `stet dev` for each notable change of an invocation. */
 import { formatElapsed } from "#base/elapsed";
 import { plural } from "#base/plural";
 import { adviceForAttempt } from "#core/errors/index";
@@ -14,7 +14,7 @@ export interface CallLogOptions {
   readonly partitions: Pick<PartitionHost, "changes" | "progress">;
   readonly print: (line: string) => void;
   readonly nowMs: () => number;
-  /** Whether the service is away only because this command starts it again. */
+  /** Whether the service is down only because `stet dev` is restarting it. */
   readonly isRestarting: () => boolean;
 }
 
@@ -23,22 +23,22 @@ interface Told {
   readonly failures: number;
 }
 
-/** More lines at once are too many to read; the others are counted. */
+/** Maximum number of lines per batch of changes. Further calls are only counted. */
 const LINES_MAX = 30;
-/** Calls that are remembered, the latest. */
+/** Number of recent calls whose last printed state is remembered. */
 const TOLD_MAX = 10_000;
-/** The service cannot be reached. */
+/** The error code for a service that is unreachable. */
 const AWAY = "RT0010";
-/** The handler takes other steps than before. */
+/** The error code for a handler whose steps differ from its journal. */
 const OTHER_STEPS = "RT0016";
-/** Of a message of a handler. */
+/** Maximum length of a handler's error message. */
 const CHARACTERS_MAX = 400;
 
-/** Reads what changes until it is closed. */
+/** Subscribes to changes of invocations and prints them, until it is closed. */
 export class CallLog {
   readonly #options: CallLogOptions;
   readonly #told = new Map<InvocationId, Told>();
-  /** Handlers with the codes of their failures: what to do is said once. */
+  /** Pairs of handler and error code whose advice was printed, so that it is printed only once. */
   readonly #advised = new Set<string>();
   readonly #reader: ReturnType<InvocationChanges["subscribe"]>;
 
@@ -101,7 +101,7 @@ export class CallLog {
     id: InvocationId,
     { target: { service, handler }, failureCode }: InvocationProgress,
   ): void {
-    // A service that is away is told of by itself.
+    // An unreachable service gets a separate warning, and needs no advice here.
     const advice = failureCode === AWAY ? undefined : adviceForAttempt(failureCode);
     const subject = `${service}/${handler} ${failureCode}`;
     if (advice === undefined || this.#advised.has(subject)) return;
@@ -120,7 +120,10 @@ interface Times {
   readonly failures: number;
 }
 
-/** Undefined if it is nothing to speak of: most calls begin and end at once. */
+/**
+ * Describes an invocation's state in one line. Returns undefined for states not worth printing,
+ * since most calls end right after they start.
+ */
 export function describeProgress(
   { state, failure, attemptCount }: InvocationProgress,
   { tookMs, inMs, failures }: Times,

@@ -1,4 +1,4 @@
-/** Tells which unfinished calls changed code would break, before they are retried with it. */
+/** Reports which unfinished calls the changed code would break, before they are retried on it. */
 
 import { countedAs, type ReplayProblem, type ReplayReport } from "#core/api-types/replay-check";
 import { findRegistered } from "#libraries/endpoint/registration";
@@ -11,12 +11,15 @@ interface Check {
   readonly signal: AbortSignal;
 }
 
-/** Enough to meet each handler's calls, and quick enough for every change. */
+/**
+ * Number of calls to replay: enough to cover each handler, and fast enough to run after every
+ * change.
+ */
 const SAMPLE = 200;
-/** Retries wait for the check. */
+/** Timeout for the check, which delays the retries of failing calls. */
 const PATIENCE_MS = 10_000;
 
-/** Lines for people; none if all calls can continue, or if that is not known. */
+/** Returns warning lines. There are none if all calls can continue, or if the check fails. */
 export async function checkWaitingCalls(check: Check): Promise<readonly string[]> {
   const { admin, uri, usesHttp1, signal } = check;
   try {
@@ -30,7 +33,7 @@ export async function checkWaitingCalls(check: Check): Promise<readonly string[]
     });
     return response.ok ? describe((await response.json()) as ReplayReport) : [];
   } catch {
-    // The service has gone again, or the node stops. Calls that fail are still shown.
+    // The service is down again, or the node is stopping. The call log still shows calls that fail.
     return [];
   }
 }
@@ -50,7 +53,9 @@ function describe({ calls, failures, handlers }: ReplayReport): readonly string[
   ];
 }
 
-/** In one line; for a renamed step, the text of the SDK is a paragraph. */
+/**
+ * Describes a problem in one line. The SDK's own message for a renamed step is a whole paragraph.
+ */
 function how({ step, recorded, attempted, problem }: ReplayProblem): string {
   const isRenamed =
     recorded?.kind === "run" && attempted?.kind === "run" && recorded.name !== attempted.name;

@@ -1,4 +1,4 @@
-/** `stet new`: a folder with a first service. */
+/** `stet new`: generates a project folder with a first service. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join, relative, resolve } from "node:path";
@@ -8,16 +8,16 @@ import { TEMPLATES } from "./templates.ts";
 export interface NewProject {
   readonly folder: string;
   readonly language: Language;
-  /** Gets the packages that it needs as well. */
+  /** Whether to install the project's dependencies. */
   readonly installs: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly write: (text: string) => void;
 }
 
-/** What a folder may contain that is new: that of git, and notes of the system. */
+/** Entries that a folder may have and still count as empty: Git's folder, and metadata of macOS. */
 const NO_CONTENT = new Set([".git", ".DS_Store"]);
 
-/** Resolves with the exit code. */
+/** Creates the project, and returns the exit code. */
 export function createProject(options: NewProject): 0 | 1 {
   const { folder, language, installs, environment, write } = options;
   const path = resolve(folder);
@@ -46,7 +46,10 @@ export function createProject(options: NewProject): 0 | 1 {
   return installs && missing.length > 0 ? 1 : 0;
 }
 
-/** Installs with what runs this command, as `pnpm stet new` does, or else with what is there. */
+/**
+ * Selects the package manager: the one that runs this command, as in `pnpm stet new`, or else the
+ * first that is installed.
+ */
 function withPackageManager(template: Template, environment: NewProject["environment"]): Template {
   const { npm_config_user_agent: agent = "", PATH = "" } = environment;
   const isThere = (name: string): boolean =>
@@ -60,7 +63,10 @@ function withPackageManager(template: Template, environment: NewProject["environ
   return { ...template, install };
 }
 
-/** What to type in the new folder: package managers put `stet` on the path of children only. */
+/**
+ * Returns the command that runs Stet in the new folder. Package managers add `stet` to the PATH of
+ * their child processes only.
+ */
 function callStet(folder: string, environment: NewProject["environment"]): string {
   const { npm_config_user_agent: agent = "" } = environment;
   if (agent.startsWith("npm/")) return "npx stet";
@@ -68,7 +74,7 @@ function callStet(folder: string, environment: NewProject["environment"]): strin
   return agent !== "" && existsSync(join(folder, above)) ? above : "stet";
 }
 
-/** Returns what could not be done. */
+/** Runs the install commands, and returns those that failed or did not run. */
 function install({ install }: Template, folder: string, { environment, write }: NewProject) {
   for (const [index, words] of install.entries()) {
     const [program = "", ...parameters] = words;

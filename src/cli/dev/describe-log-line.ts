@@ -1,18 +1,18 @@
-/** What the node logs, in the words of people who develop. */
+/** Rewrites the node's JSON log lines as short messages for developers. */
 
 interface LogLine {
   readonly target: string;
   readonly fields: { readonly message: string; readonly [name: string]: unknown };
 }
 
-/** Fields of a refused call that say the same again. */
+/** The log message for a refused call. Most of its fields are redundant, and are left out. */
 const REFUSED = "Request refused";
-/** Code of a request whose connection is closed; what it has called goes on. */
+/** The error code for a request whose client disconnected. The invocation continues. */
 const CLIENT_LEFT = "REQUEST_ABORTED";
-/** A port is taken; most often by a node that was forgotten. */
+/** Matches the error for a port in use, most often by a forgotten node. */
 const TAKEN = /^(Cannot listen .*: another process listens there)\./;
 
-/** @param text a line as JSON; what is none stays as it is */
+/** @param text a log line in JSON; any other text is returned unchanged */
 export function describeLogLine(text: string): string {
   let line: LogLine;
   try {

@@ -1,4 +1,4 @@
-/** `stet dev`: a node, the service of a folder, and what people want to see of both. */
+/** `stet dev`: runs a node and the service in a folder, and shows the relevant output of both. */
 import { existsSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -15,27 +15,27 @@ import { chooseNode } from "./service-node.ts";
 import { ServiceProcess } from "./service-process.ts";
 import { QUIET_MS, watchSources } from "./source-watch.ts";
 
-/** What `stet dev` was asked, and where it runs. */
+/** The arguments and the environment of `stet dev`. */
 export interface DevOptions {
   readonly ports: readonly number[];
   readonly command: readonly string[];
   readonly restarts: boolean;
-  /** Set if the node is one of its own, for scripts: these start services themselves. */
+  /** Set for a temporary node. Scripts use such nodes, and start their services themselves. */
   readonly lone: { readonly usesUnixSockets: boolean; readonly isRetained: boolean } | undefined;
   readonly folder: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly isTerminal: boolean;
   readonly write: (text: string) => void;
   readonly now: () => Date;
-  /** Runs a node until it is told to stop; resolves with the exit code. */
+  /** Runs a node until it is stopped, and resolves with its exit code. */
   readonly serve: (companion: DevCompanion) => Promise<number>;
 }
 
-/** What the node has to know of its companion. */
+/** The defaults and callbacks that `stet dev` passes to its node. */
 export interface DevCompanion {
-  /** Settings that the user may change. */
+  /** Default settings, which the user's configuration overrides. */
   readonly defaults: Readonly<Record<string, unknown>>;
-  /** Takes what the node logs. */
+  /** Receives the node's log lines. */
   writeLog(line: string): void;
   onReady(node: DevNode): void;
 }
@@ -53,37 +53,49 @@ const DEFAULTS = {
   "bind-ip": "127.0.0.1",
   // `stet connect` needs no secret here.
   "ingress.dial-in-from-loopback": true,
-  // What becomes of calls is told below, in fewer words.
+  // Silence the invoker's warnings, since `CallLog` reports the outcome of calls more briefly.
   "log-filter":
     "warn,stet::ingress=debug,stet::metadata=debug,stet::invoker=error,stet::health=error",
   "log-format": "json",
 };
-/** What the official SDK says of each call then, which waits for an answer until it is cut off. */
+/**
+ * The error that the official SDK prints for each call on an old Node. The call then hangs until it
+ * times out.
+ */
 const OLD_NODE = /Promise\.withResolvers is not a function/;
-/** How often to see whether a process that was killed has left its port. */
+/** Maximum number of checks whether a killed process has freed its port. */
 const LOOKS_MAX = 20;
 const LOOK_MS = 50;
-/** A file that changed during so many starts in a row is written by the service itself. */
+/**
+ * A file that changes during this many consecutive starts is assumed to be written by the service
+ * itself.
+ */
 const EARLY_MAX = 3;
-/** A service that has not answered by then is restarted, even if it has changed the file itself. */
+/**
+ * A service that has not responded within this time is restarted, even if it changed the file
+ * itself.
+ */
 const MUTE_MS = 30_000;
-/** Services that are not there by then are missed. */
+/** Time after which `stet dev` warns that it has found no service. */
 const PATIENCE_MS = 5_000;
 
-/** Resolves with the exit code, when nothing is left that it has started. */
+/** Runs `stet dev`. Resolves with the exit code once the node and the service have stopped. */
 export async function develop(options: DevOptions): Promise<number> {
   return await new Workbench(options).run();
 }
 
+/**
+ * One run of `stet dev`. It starts the user's service and a node, keeps the service registered,
+ * restarts it when its sources change, and prints the outcome of calls.
+ */
 class Workbench {
   readonly #options: DevOptions;
   readonly #ports: readonly number[];
   readonly #stopping = new AbortController();
   #process: ServiceProcess | undefined;
-  /** Tells whether the service answers that this command has started. */
-  /** The handlers of the process that this command starts. */
+  /** Tracks the registration of the service that this command starts. */
   #own: RegisteredService | undefined;
-  /** From a change until the service answers again. */
+  /** True from a source change until the service responds again. */
   #isRestarting = false;
   #calls: CallLog | undefined;
 
@@ -94,7 +106,7 @@ class Workbench {
     this.#ports = ports.length > 0 ? ports : [port];
   }
 
-  /** Where the service listens that this command starts. */
+  /** The port of the service that this command starts. */
   get #port(): number {
     return this.#ports[0] as number;
   }
@@ -107,7 +119,7 @@ class Workbench {
     const { command, folder, serve, lone } = this.#options;
     const hadLeftover = endLeftover(this.#noteFile);
     if (hadLeftover) this.#print("Ended the service that the last start had left");
-    // Services on the other ports are started by hand.
+    // Check only the first port. The user starts the services on the other ports.
     let isTaken = await isListening(this.#port);
     for (let looks = 1; hadLeftover && isTaken && looks < LOOKS_MAX; looks++) {
       await sleep(LOOK_MS);
@@ -135,7 +147,7 @@ class Workbench {
       });
     } finally {
       this.#end();
-      // Until now it could finish what it had begun.
+      // Stop the service after the node, so that its handlers could finish their work.
       await this.#process?.stop();
     }
   }
@@ -158,7 +170,7 @@ class Workbench {
       folder,
       environment: {
         PYTHONUNBUFFERED: "1",
-        // There is no terminal on which npx could ask whether it may get a package.
+        // The child has no terminal on which npx could prompt before installing a package.
         npm_config_yes: "true",
         ...(isTerminal ? { FORCE_COLOR: "1" } : {}),
         ...node.environment,
@@ -178,7 +190,7 @@ class Workbench {
     if (this.#options.restarts) this.#restartWithChanges(service, command);
     if (!(await this.#tryStart(service, line))) return false;
     this.#process = service;
-    // Nothing of it is left behind, however this process ends.
+    // Kill the service when this process exits, so that it is not left running.
     process.once("exit", () => service.kill());
     return true;
   }
@@ -198,7 +210,10 @@ class Workbench {
     const line = words.join(" ");
     let restarting = Promise.resolve();
     let startedAtMs = performance.now();
-    /** Files that changed before the service answered, and in how many starts on end. */
+    /**
+     * For each file, the number of consecutive starts in which it changed before the service
+     * responded.
+     */
     const early = new Map<string, number>();
     const restart = async (file: string, changedAtMs: number): Promise<void> => {
       if (this.#stopping.signal.aborted || (service.isRunning && watchesSources)) return;
@@ -228,7 +243,10 @@ class Workbench {
     this.#stopping.signal.addEventListener("abort", end, { once: true });
   }
 
-  /** Resolves with whether the service still runs then, and has not answered. */
+  /**
+   * Waits until `untilMs`, and resolves with true if the service is still running but has not
+   * responded.
+   */
   async #isMute(service: ServiceProcess, untilMs: number): Promise<boolean> {
     const isStarting = (): boolean =>
       service.isRunning && !this.#own?.isThere && !this.#stopping.signal.aborted;
@@ -252,7 +270,8 @@ class Workbench {
     const nowMs = (): number => this.#options.now().getTime();
     const isRestarting = (): boolean => this.#isRestarting;
     this.#calls = new CallLog({ partitions, print, nowMs, isRestarting });
-    // A user who wants sockets only has means to reach them.
+    // With Unix sockets only, services are not registered automatically. The user does that over
+    // the sockets.
     if (lone?.usesUnixSockets === true) return;
     for (const port of this.#ports) {
       const service = new RegisteredService({
@@ -298,7 +317,7 @@ class Workbench {
     }
   }
 
-  /** What the node keeps is nothing to commit. */
+  /** Adds a `.gitignore` to the state folder, so that the node's data is not committed. */
   #ignoreState(): void {
     const state = join(this.#options.folder, STATE_FOLDER);
     const file = join(state, ".gitignore");

@@ -1,7 +1,7 @@
-/** A call that people can copy. */
+/** Builds an example `curl` command that the user can copy. */
 import type { Service } from "#libraries/endpoint/registration";
 
-/** Objects within objects that are filled in. */
+/** Maximum depth of nested objects in an example input. */
 const DEPTH_MAX = 4;
 
 interface JsonSchema {
@@ -12,7 +12,10 @@ interface JsonSchema {
   readonly default?: unknown;
 }
 
-/** Calls the first handler of a service; undefined if there is none. */
+/**
+ * Returns a `curl` command that calls the first handler of a service, or undefined if there is no
+ * handler.
+ */
 export function exampleCall(ingress: string, services: readonly Service[]): string | undefined {
   const service = services.find(({ ty }) => ty === "Service") ?? services[0];
   const [handler] = service?.handlers ?? [];

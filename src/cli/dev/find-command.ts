@@ -1,23 +1,25 @@
-/** What starts the service of a folder, as far as its files tell. */
+/** Detects from a folder's files which command starts its service. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "smol-toml";
 
-/** A command, and whether it restarts by itself what it runs. */
+/**
+ * A command that starts a service, and whether it restarts the service itself when sources change.
+ */
 export interface ServiceCommand {
   readonly words: readonly string[];
   readonly watchesSources: boolean;
 }
 
-/** Scripts of the official templates, and what others are called. */
+/** Script names to try, in order: those of the official templates, and other common names. */
 const SCRIPTS = ["dev", "app-dev", "start"];
-/** By the file that tells which tool keeps the packages. */
+/** Package managers, each with the lock file that identifies it. */
 const RUNNERS = [
   ["pnpm-lock.yaml", "pnpm"],
   ["yarn.lock", "yarn"],
   ["bun.lock", "bun"],
 ] as const;
-/** By a file of the folder, what one would type. */
+/** The usual start command for each kind of build file. */
 const USUAL_COMMANDS = [
   ["go.mod", "go run ."],
   ["Cargo.toml", "cargo run"],
@@ -28,36 +30,42 @@ const USUAL_COMMANDS = [
 const WATCHES =
   /\b(watch|watchexec|nodemon|ts-node-dev|reload|hot|air|wrangler|vite|next dev|quarkus)\b/;
 
-/** With an SDK of Restate, in TypeScript or Python. */
+/** Matches TypeScript or Python code that serves handlers with a Restate SDK. */
 const SERVES = /\brestate\.(serve|endpoint|app)\(/;
-/** What a web server of Python is told to serve, where the file starts none itself. */
+/**
+ * Matches the application object to pass to a Python web server, in a file that starts no server
+ * itself.
+ */
 const APPLICATION = /^(\w+) = restate\.app\(/m;
 
-/** A command that was typed. */
+/** Wraps a command that the user gave, and guesses whether it watches sources. */
 export function givenCommand(words: readonly string[]): ServiceCommand {
   return { words, watchesSources: WATCHES.test(words.join(" ")) };
 }
 
-/** What `package.json` or `pyproject.toml` says that serves; undefined if there is none. */
+/** Returns the start command that `pyproject.toml` or `package.json` defines, or undefined. */
 export function findCommand(folder: string): ServiceCommand | undefined {
   const named = readProject(folder);
   if (named !== undefined) return givenCommand(named.trim().split(/\s+/));
   const scripts = readScripts(folder);
-  // A script that runs this very command would run itself.
+  // Skip scripts that run `stet dev`, which would recurse.
   const name = SCRIPTS.find((each) => scripts[each] && !/\bstet\s+dev\b/.test(scripts[each]));
   if (name === undefined) return undefined;
   const runner = RUNNERS.find(([file]) => existsSync(join(folder, file)))?.[1] ?? "npm";
   return { words: [runner, "run", name], watchesSources: WATCHES.test(scripts[name] ?? "") };
 }
 
-/** What people type to start a service that is written like the one in this folder. */
+/** Guesses the usual command that starts a service like the one in this folder, for a hint. */
 export function usualCommand(folder: string, port: number): string {
   const known = USUAL_COMMANDS.find(([file]) => existsSync(join(folder, file)));
   if (known !== undefined) return known[1];
   return findProgram(folder, port) ?? "node src/app.ts";
 }
 
-/** A file that serves handlers, in a language that needs no build. */
+/**
+ * Finds a source file that serves handlers and needs no build, and returns the command that runs
+ * it.
+ */
 function findProgram(folder: string, port: number): string | undefined {
   for (const path of ["", "src"].flatMap((part) => listFiles(folder, part))) {
     const text = readFileSync(join(folder, path), "utf8");
@@ -80,7 +88,7 @@ function listFiles(folder: string, part: string): readonly string[] {
     .sort();
 }
 
-/** `dev` in the section `tool.stet` of `pyproject.toml`. */
+/** Reads `dev` from the section `tool.stet` of `pyproject.toml`. */
 function readProject(folder: string): string | undefined {
   try {
     const { tool } = parse(readFileSync(join(folder, "pyproject.toml"), "utf8"));

@@ -1,4 +1,4 @@
-/** The service that an earlier `stet dev` had started, and could not end because it was killed. */
+/** Cleans up a service that was left running because an earlier `stet dev` was killed. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { operatingSystem } from "#async/operating-system";
@@ -6,11 +6,14 @@ import { operatingSystem } from "#async/operating-system";
 interface Note {
   readonly groupId: number;
   readonly identity: string;
-  /** The process that started it; earlier versions noted none. */
+  /** The `stet dev` process that started the service. Earlier versions did not record it. */
   readonly owner?: { readonly id: number; readonly identity: string | undefined };
 }
 
-/** Notes the process group of a service that this process has started, for the next start. */
+/**
+ * Records the process group of a service that this process has started, so that the next start can
+ * clean it up.
+ */
 export function noteService(file: string, groupId: number): void {
   const identity = identityOf(groupId);
   if (identity === undefined) return;
@@ -19,7 +22,7 @@ export function noteService(file: string, groupId: number): void {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, JSON.stringify({ groupId, identity, owner } satisfies Note));
   } catch {
-    // The folder may be read-only. Only a killed start leaves the service behind then.
+    // The folder may be read-only. The service is then left behind only if this process is killed.
   }
 }
 
@@ -27,17 +30,20 @@ export function forgetService(file: string): void {
   try {
     rmSync(file, { force: true });
   } catch {
-    // What it says is checked before it is believed.
+    // A stale file is harmless, since `endLeftover` verifies its content.
   }
 }
 
-/** Ends the noted service if it is still there, and its owner is not. Returns whether it did. */
+/**
+ * Kills the recorded service if it is still running and its owner is not. Returns whether it killed
+ * the service.
+ */
 export function endLeftover(file: string): boolean {
   try {
     const { groupId, identity, owner } = JSON.parse(readFileSync(file, "utf8")) as Note;
     if (owner?.identity !== undefined && identityOf(owner.id) === owner.identity) return false;
     forgetService(file);
-    // Another process may have the number by now.
+    // The system may have reused the process ID.
     if (!(groupId > 1) || identityOf(groupId) !== identity) return false;
     return process.kill(-groupId, "SIGKILL");
   } catch {
@@ -45,7 +51,10 @@ export function endLeftover(file: string): boolean {
   }
 }
 
-/** When a process was started, and by which start of the machine; undefined if there is none. */
+/**
+ * Identifies a process by the machine's boot ID and its start time. Returns undefined if it does
+ * not exist.
+ */
 function identityOf(processId: number): string | undefined {
   const start = operatingSystem.startOf(processId);
   return start ? `${operatingSystem.bootId()} ${start}` : undefined;

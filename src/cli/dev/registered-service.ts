@@ -1,4 +1,4 @@
-/** Keeps registered what listens at one address, whatever protocol it speaks. */
+/** Keeps the service at one address registered, whether it uses HTTP/1.1 or HTTP/2. */
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -21,38 +21,51 @@ export interface RegisteredServiceOptions {
   readonly signal: AbortSignal;
   readonly print: (line: string) => void;
   readonly warn: (line: string) => void;
-  /** Remembers what was registered, so that the next start makes no new revision of the same. */
+  /**
+   * File with the digest of the last registration, so that the next start creates no new revision
+   * for unchanged handlers.
+   */
   readonly noteFile: string;
-  /** It answers, for the first time or again. */
+  /** Called when the service starts to respond, for the first time or after it was down. */
   readonly onThere: () => void;
-  /** Called once, with what was registered first. */
+  /** Called once, with the services of the first registration. */
   readonly onFirst: (services: readonly Service[]) => void;
 }
 
-/** Handlers that are spoken to in one protocol. */
+/** A client that probes the handlers over one HTTP version. */
 interface Candidate {
   readonly usesHttp1: boolean;
   readonly handlers: LocalHandlers;
 }
 
-/** Handlers that speak both protocols are called over HTTP/2, which may answer a moment later. */
+/**
+ * Time to wait for HTTP/2, which is preferred if the service supports both versions but may respond
+ * a moment later.
+ */
 const HTTP2_FIRST_MS = 500;
 const LOOK_MS = 20;
 const AGAIN_MS = 1_000;
 
-/** Looks for handlers, and registers them again whenever they are others. */
+/**
+ * Watches the address of a service, and registers the service again whenever its handlers change.
+ * When the service returns, it also checks unfinished calls against the new code, and retries
+ * failing calls.
+ */
 export class RegisteredService {
   readonly #options: RegisteredServiceOptions;
-  /** One for each protocol, until it is known which one they speak. */
+  /** A candidate for each HTTP version, until the service's version is known. */
   #candidates: readonly Candidate[];
   #registered: string | undefined;
   #isBusy = false;
-  /** Whether something has changed while it was busy. */
+  /** Whether a change arrived while `#follow` was running, so that it has to run again. */
   #isBehind = false;
   #wasThere = false;
-  /** Whether people wait to hear that it is there again. */
+  /** Whether the service went down after it was registered, so that its return must be reported. */
   #isMissed = false;
-  /** It went away during a registration or a check, and may be back with other code. */
+  /**
+   * Whether the service went down during a registration or a check. It may have returned with
+   * different code.
+   */
   #hasLeft = false;
 
   constructor(options: RegisteredServiceOptions) {
@@ -61,17 +74,20 @@ export class RegisteredService {
     options.signal.addEventListener("abort", () => this.close(), { once: true });
   }
 
-  /** True once its handlers are known to the node. */
+  /** True once the node has accepted or refused a registration of the service's handlers. */
   get isRegistered(): boolean {
     return this.#registered !== undefined;
   }
 
-  /** True if a server answers, with handlers or not. */
+  /** True if any server responds at the address, even one without handlers. */
   get isThere(): boolean {
     return this.#candidates.some(({ handlers }) => handlers.areThere);
   }
 
-  /** Its process was ended: the next may listen before a look has found it gone. */
+  /**
+   * Marks the service as down after its process was stopped. The next process may listen before a
+   * probe notices the gap.
+   */
   noteEnd(): void {
     for (const { handlers } of this.#candidates) handlers.noteAway("It is started again");
   }
@@ -107,7 +123,7 @@ export class RegisteredService {
       if (!this.isThere && this.#wasThere) {
         this.#isMissed = this.#registered !== undefined;
         warn(`The service at ${uri} is away: calls wait for it`);
-        // It may come back with another server, which speaks the other protocol.
+        // The service may return with a different server, which uses the other HTTP version.
         this.close();
         this.#candidates = this.#lookForBoth();
       }
@@ -133,7 +149,7 @@ export class RegisteredService {
     }
   }
 
-  /** Finds out which protocol the handlers speak; undefined while there are none. */
+  /** Detects which HTTP version the service uses. Returns undefined while no handlers are found. */
   async #choose(): Promise<Candidate | undefined> {
     if (this.#candidates.length === 1) return this.#candidates[0];
     const isServing = ({ handlers }: Candidate): boolean => handlers.served !== undefined;
@@ -149,7 +165,10 @@ export class RegisteredService {
     return chosen;
   }
 
-  /** What an earlier start has registered, if it is still the same and still there. */
+  /**
+   * Returns the services that an earlier start registered, if they are unchanged and still
+   * registered.
+   */
   async #findKnown(digest: string): Promise<readonly Service[]> {
     try {
       if (readFileSync(this.#options.noteFile, "utf8") !== digest) return [];
@@ -159,12 +178,12 @@ export class RegisteredService {
     }
   }
 
-  /** What has failed so far may succeed now: the next try should come at once. */
+  /** Retries failing calls immediately, since they may succeed with the new code. */
   async #retryCalls(): Promise<void> {
     const { admin, signal } = this.#options;
     const headers = { "content-type": "application/json" };
     const body = JSON.stringify({ verb: "resume", show: "failing" });
-    // Without an answer, calls are tried again at their time.
+    // If this request fails, the calls are still retried after their backoff.
     await fetch(`${admin}/stet/operations`, { method: "POST", headers, body, signal }).catch(
       () => undefined,
     );
@@ -175,7 +194,7 @@ export class RegisteredService {
       mkdirSync(dirname(this.#options.noteFile), { recursive: true });
       writeFileSync(this.#options.noteFile, digest);
     } catch {
-      // The next start makes a revision that is not needed.
+      // Without the file, the next start only creates an unnecessary revision.
     }
   }
 
@@ -193,7 +212,7 @@ export class RegisteredService {
     if (signal.aborted) return;
     if (result.kind !== "registered") {
       warn(`The service at ${uri} could not be registered: ${result.reason}`);
-      // What is refused is tried again when it has changed.
+      // Retry a refused registration only after the handlers change.
       if (result.kind === "refused") this.#registered = served;
       else setTimeout(() => void this.#follow(), AGAIN_MS);
       return;
@@ -209,10 +228,9 @@ export class RegisteredService {
 }
 
 /**
- * Resolves with what is wrong with a service, as soon as that is certain: no server answers, or
- * one that serves no handlers. Undefined if nothing is.
- *
- * @param pause how long it has to be like that
+ * Waits until a service is registered or clearly faulty. Resolves with `absent` if no server
+ * responds, `stranger` if the server has no handlers, and undefined once the service is registered.
+ * @param pause waits for the time that a fault must last
  */
 export async function findFault(
   service: Pick<RegisteredService, "isRegistered" | "isThere">,
@@ -221,7 +239,7 @@ export async function findFault(
   await pause();
   for (let wasThere = service.isThere; !service.isRegistered; wasThere = service.isThere) {
     await pause();
-    // A service that has just started may still answer.
+    // A service that has just started may still be registered, so wait again.
     if (service.isRegistered || service.isThere !== wasThere) continue;
     return wasThere ? "stranger" : "absent";
   }

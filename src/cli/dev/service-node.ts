@@ -1,24 +1,24 @@
-/** The Node that a service runs with: that of the machine, unless it is too old or missing. */
+/** Selects the Node.js for a service: the machine's own, unless that is too old or missing. */
 import { execFileSync } from "node:child_process";
 import { delimiter, dirname } from "node:path";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The first that runs TypeScript, and has all that the SDK uses. */
+/** The oldest version that runs TypeScript and has all features that the SDK uses. */
 const NODE_MIN = [22, 18] as const;
 
-/** What to start a service with, and why it is not the Node of the machine. */
+/** The environment for a service, with a notice if it does not use the machine's Node.js. */
 export interface ServiceNode {
   readonly environment: Environment;
   readonly notice: string | undefined;
 }
 
-/** Programs that run with the Node of the machine. */
+/** Programs that use the `node` on the PATH. */
 const RUN_WITH_NODE = /^(node|npm|npx|pnpm|yarn|tsx|ts-node|nodemon)$/;
 
 /**
- * @param program that starts the service
- * @param own path of the Node that runs this process
+ * @param program the program that starts the service
+ * @param own path of the Node.js that runs this process
  */
 export function chooseNode(program: string, environment: Environment, own: string): ServiceNode {
   if (!RUN_WITH_NODE.test(program)) return { environment, notice: undefined };

@@ -1,4 +1,4 @@
-/** The user's service, with everything that its command starts. */
+/** Runs the user's service as a child process, including all processes that its command starts. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { forgetService, noteService } from "./leftover.ts";
@@ -9,19 +9,22 @@ export interface ServiceProcessOptions {
   readonly folder: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly print: (line: string) => void;
-  /** Remembers its process, so that the next start can end it if this one cannot. */
+  /** File that records the process, so that the next `stet dev` can kill it if this run cannot. */
   readonly noteFile: string;
-  /** It has ended without being told to. */
+  /** Called when the process exits unexpectedly. */
   readonly onEnd: (how: string) => void;
 }
 
-/** After that, what has not ended is killed: calls go on where they stopped. */
+/**
+ * Grace period between SIGTERM and SIGKILL. Interrupted calls continue later from their journals.
+ */
 const PATIENCE_MS = 1_000;
 const LOOK_MS = 20;
 
 /**
- * Runs in a process group of its own: Ctrl-C of the terminal reaches the node first, which lets the
- * handlers finish, and whatever the command has started ends with it.
+ * Runs the service in its own process group. Ctrl-C in the terminal then reaches only the node,
+ * which lets the handlers finish first. Stopping the group also ends all processes that the command
+ * has started.
  */
 export class ServiceProcess {
   readonly #options: ServiceProcessOptions;
@@ -37,12 +40,15 @@ export class ServiceProcess {
     return this.#child !== undefined && !hasEnded(this.#child);
   }
 
-  /** When it ended without being told to, by `performance.now()`. */
+  /** The `performance.now()` at which the process exited unexpectedly, or Infinity. */
   get endedAtMs(): number {
     return this.#endedAtMs;
   }
 
-  /** Resolves once it runs. @throws Error if there is no such command */
+  /**
+   * Resolves once the process has started.
+   * @throws Error if the command does not exist
+   */
   async start(): Promise<void> {
     const { words, folder, environment, noteFile, print, onEnd } = this.#options;
     const [program = "", ...rest] = words;
@@ -60,14 +66,14 @@ export class ServiceProcess {
     this.#endedAtMs = Infinity;
     if (child.pid !== undefined) noteService(noteFile, child.pid);
     child.once("exit", (code, signal) => {
-      // What it has left in the background is ended by `stop`.
+      // `stop` ends any background processes that the command has left.
       if (this.#child !== child || this.#isStopping) return;
       this.#endedAtMs = performance.now();
       onEnd(signal === null ? `exit code ${code}` : signal);
     });
   }
 
-  /** Resolves when nothing of it is left. */
+  /** Stops the whole process group: with SIGTERM, and with SIGKILL after a grace period. */
   async stop(): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;
@@ -81,7 +87,7 @@ export class ServiceProcess {
     this.#isStopping = false;
   }
 
-  /** For the last moment of this process. */
+  /** Kills the process group synchronously, for use when this process exits. */
   kill(): void {
     if (this.#child === undefined) return;
     signalGroup(this.#child, "SIGKILL");
@@ -93,10 +99,11 @@ function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {
   return exitCode !== null || signalCode !== null;
 }
 
-/** False if no process is left in the group. */
+/** Sends a signal to the child's process group. Returns false if the group is empty. */
 function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
   const { pid } = child;
-  // The system gives a number to another process only when the group of that number is empty.
+  // The system reuses a process ID only after the group with that ID is empty, so a reused ID means
+  // that the group is gone.
   if (pid === undefined || (hasEnded(child) && isProcess(pid))) return false;
   try {
     return process.kill(-pid, signal);

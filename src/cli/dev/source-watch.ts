@@ -1,21 +1,22 @@
-/** Notices when people save sources. */
+/** Watches a folder for changes to source files. */
 import { createHash } from "node:crypto";
 import { type FSWatcher, lstatSync, readdirSync, readFileSync, watch } from "node:fs";
 import { join } from "node:path";
 import { operatingSystem } from "#async/operating-system";
 
-/** What tools write, and what is no source. */
+/** Matches hidden files, dependencies and build output, which are ignored. */
 const PASSED_OVER =
   /(^|\/)(\.[^/]+|node_modules|target|dist|build|out|vendor|venv|__pycache__)(\/|$)/;
 const SOURCE = /\.([cm]?[jt]sx?|py|go|rs|java|kts?|scala|rb|cs|fs|swift|proto)$/;
 const PROJECT = /(^|\/)(package\.json|go\.mod|Cargo\.toml)$/;
-/** Editors and formatters write several times: a change is told of so long after the last. */
+/** Debounce time after the last write, since editors and formatters write a file several times. */
 export const QUIET_MS = 150;
 const WATCHES_TREES = operatingSystem.watchesTrees;
 
 /**
- * Calls back after sources of a folder have changed. Generators write the same again with each
- * start of a service: that is no change. Returns what ends it.
+ * Calls `onChange` after source files in a folder have changed. Rewriting a file with the same
+ * content, as generators do at each start of a service, does not count. Returns a function that
+ * stops the watch.
  */
 export function watchSources(
   folder: string,
@@ -24,7 +25,7 @@ export function watchSources(
 ): () => void {
   let timer: NodeJS.Timeout | undefined;
   const written = new Set<string>();
-  /** Digests of what was written since the start. */
+  /** Digests of the files written since the watch began. */
   const known = new Map<string, string>();
   const look = (): void => {
     let changed: string | undefined;
@@ -49,7 +50,7 @@ export function watchSources(
   };
 }
 
-/** Empty for a file that is gone. */
+/** Returns the digest of a file, or an empty string if it cannot be read. */
 function digestOf(path: string): string {
   try {
     return createHash("sha256").update(readFileSync(path)).digest("base64");
@@ -59,14 +60,14 @@ function digestOf(path: string): string {
 }
 
 /**
- * Watches a folder with all below it. Where the system watches single folders only, so does this:
- * Node would watch each file, and lose it when an editor puts another one in its place.
+ * Watches a folder recursively. If the system cannot do that natively, this class watches each
+ * subfolder. Node's own fallback would watch each file, and lose a file when an editor replaces it.
  */
 class WatchedTree {
   readonly #root: string;
   readonly #onChange: (file: string) => void;
   readonly #onProblem: (reason: string) => void;
-  /** By their paths from the root, which itself has an empty one. */
+  /** Watchers by folder path relative to the root. The root has the empty path. */
   readonly #watchers = new Map<string, FSWatcher>();
   #isClosed = false;
 
@@ -82,7 +83,10 @@ class WatchedTree {
     for (const folder of [...this.#watchers.keys()]) this.#remove(folder);
   }
 
-  /** @param isLate whether there may be files from before the watch began */
+  /**
+   * @param isLate whether to report the folder's existing files, which may have been written before
+   *   its watch began
+   */
   #add(folder: string, isLate = false): void {
     if (this.#isClosed) return;
     const place = join(this.#root, folder);
@@ -102,12 +106,12 @@ class WatchedTree {
       }
     } catch (error) {
       const { code = "", message } = error as NodeJS.ErrnoException;
-      // It may be gone again, or belong to another user, as the data of a database.
+      // Skip a folder that was removed, or that belongs to another user, such as a database's data.
       if (!["ENOENT", "EACCES"].includes(code)) this.#giveUp(message);
     }
   }
 
-  /** @param isOther whether something has come, gone, or taken the place of another */
+  /** @param isOther whether the path was created, removed or replaced, rather than modified */
   #follow(path: string, isOther: boolean): void {
     if (PASSED_OVER.test(path)) return;
     this.#onChange(path);

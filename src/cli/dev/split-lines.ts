@@ -1,10 +1,10 @@
 import type { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 
-/** Longer ones are cut, so that what never ends a line fills no memory. */
+/** Longer lines are split, so that output without line breaks cannot fill the memory. */
 const LINE_CHARACTERS_MAX = 10_000;
 
-/** Hands over what a stream says, line by line. */
+/** Calls `onLine` for each line of a stream. */
 export function splitLines(stream: Readable, onLine: (line: string) => void): void {
   const decoder = new StringDecoder("utf8");
   let rest = "";

@@ -1,12 +1,12 @@
-/** The files of a first service, by language. `stet dev` starts it as it is. */
+/** Project templates for `stet new`, by language. `stet dev` runs each of them without changes. */
 
-/** What a language needs besides its files. */
+/** The project template for one language. */
 export interface Template {
-  /** By path in the new folder; `{{name}}` is the name of the folder. */
+  /** File contents by path in the new folder. `{{name}}` is replaced with the folder's name. */
   readonly files: Readonly<Record<string, string>>;
-  /** Gets what the service needs, one command after the other. */
+  /** Commands that install the dependencies, in order. */
   readonly install: readonly (readonly string[])[];
-  /** What to change first. */
+  /** The main source file, which the user edits first. */
   readonly main: string;
 }
 
@@ -157,7 +157,7 @@ export const TEMPLATES = {
           module: "nodenext",
           strict: true,
           noEmit: true,
-          // Node runs the sources as they are.
+          // Node.js runs the TypeScript sources directly, without a build.
           allowImportingTsExtensions: true,
           erasableSyntaxOnly: true,
           verbatimModuleSyntax: true,

@@ -1,4 +1,7 @@
-/** At least two for each command; `help.ts` finds them by their first words. */
+/**
+ * Usage examples, at least two per command. `help.ts` matches them to commands by their first
+ * words.
+ */
 export const ADMIN_EXAMPLES = `
 stet dev
 stet dev -- python app.py

@@ -1,19 +1,22 @@
-/** The order of every help: purpose, examples, usage, own options, remarks, general options. */
+/**
+ * Lays out every help text in this order: purpose, examples, usage, specific options, remarks,
+ * general options.
+ */
 import { type Command, Help, type Option } from "commander";
 import { ADMIN_EXAMPLES } from "./admin-examples.ts";
 import { OPERATOR_EXAMPLES } from "./operator-examples.ts";
 
-/** What every command of a kind has. */
+/** Options that many commands share. The help lists them separately, at its end. */
 export const GENERAL_OPTIONS: ReadonlySet<string> = new Set([
   ...["--help", "--json", "--yes", "--admin", "--auth-token", "--environment", "--address"],
   ...["--connect-timeout", "--request-timeout", "--insecure-skip-tls-verify", "--time-format"],
   ...["--table-style", "--verbose", "--quiet", "--watch", "--interval"],
 ]);
 
-/** Descriptions wrap if so many columns are left for them. */
+/** Descriptions are wrapped only if at least this many columns are left for them. */
 const WRAPPED_WIDTH_MIN = 20;
 
-/** The first commands by topic; the first topic has all that are not named. */
+/** Top-level commands by help topic. The first topic gets all commands that are not listed. */
 const TOPICS: Readonly<Record<string, string>> = {
   "Calls and their state:": "",
   "Develop:": "new dev test-server connect replay",
@@ -26,9 +29,8 @@ const TOPICS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Lays out the help of a command line and of all its commands.
- *
- * @param print ends the line, and does not mind a reader that leaves early, as `head` does
+ * Configures the help of a program and of all its commands.
+ * @param print appends a newline, and tolerates a reader that closes the pipe early, such as `head`
  */
 export function layOutHelp(program: Command, print: (text: string) => void): void {
   for (const command of program.commands) {
@@ -50,7 +52,9 @@ export function layOutHelp(program: Command, print: (text: string) => void): voi
   });
 }
 
-/** The examples of a command; a group shows the first ones of two of its commands. */
+/**
+ * Returns the examples of a command. A group shows the first example of each of two subcommands.
+ */
 export function examplesOf(command: Command): readonly string[] {
   const all = `${ADMIN_EXAMPLES}${OPERATOR_EXAMPLES}`.split("\n");
   const below = all.filter((line) => isExampleOf(command, line));
@@ -79,7 +83,7 @@ function formatHelp(command: Command, helper: Help): string {
   return [head, "", "Examples:", ...examples, "", usage].join("\n");
 }
 
-/** In the order of the topics. */
+/** Groups the commands by topic, in the order of `TOPICS`. */
 const groupItems: Help["groupItems"] = (all, visible, topicOf) => {
   const order = Object.keys(TOPICS);
   const groups = [...Help.prototype.groupItems(all, visible, topicOf)];
@@ -96,7 +100,7 @@ function generalOptions(command: Command, helper: Help): string {
 }
 
 function isGeneral({ long = "", short, optional }: Option): boolean {
-  // The --json of schedules also takes their input.
+  // The `--json` of schedules is not a general option, since it also takes their input.
   return (GENERAL_OPTIONS.has(long) && !optional) || short === "-V";
 }
 

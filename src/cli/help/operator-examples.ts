@@ -1,4 +1,7 @@
-/** The same as `admin-examples.ts`, for nodes and their data. */
+/**
+ * Usage examples of the operator commands, at least two per command. `help.ts` matches them by
+ * their first words.
+ */
 export const OPERATOR_EXAMPLES = `
 stet server
 stet server --config-file stet.toml --node-name stet-1 --require-protection

@@ -1,4 +1,7 @@
-/** Reads all rows of a running Restate with the readers of the copy, and keeps none. */
+/**
+ * Checks that the import can parse all rows of a running Restate. It uses the same parsers as the
+ * copy, and discards the results.
+ */
 import { REMEDY, UnreadableValue } from "./columns.ts";
 import { entryOf, SELECT_ENTRIES } from "./journals.ts";
 import { listed, NAMED_MAX } from "./progress.ts";
@@ -6,7 +9,7 @@ import { promiseOf, SELECT_PROMISES, SELECT_STATE, stateOf } from "./read-retain
 import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
 import type { Move } from "./stop-source.ts";
 
-/** Resolves with an obstacle that names the unreadable values, or with none. */
+/** Returns one obstacle that lists the unreadable values, or an empty list. */
 export async function checkValues({ source, file }: Move): Promise<readonly string[]> {
   const problems: string[] = [];
   let count = 0;

@@ -1,4 +1,4 @@
-/** Reads the columns of Restate's rows. A missing or unreadable value is an error. */
+/** Parses the columns of Restate's rows. A missing or unreadable value is an error. */
 import { parseDurationMs } from "#base/duration";
 import { type Failure, failureOf, TIME_MS_MAX } from "#core/model/index";
 import { OperatorError } from "../operator/operator-error.ts";
@@ -11,7 +11,7 @@ export const REMEDY =
   "the invocation, or clear the value, and repeat the command";
 
 export class UnreadableValue extends OperatorError {
-  /** @param subject the id of an invocation, or the name of another row */
+  /** @param subject identifies the row: the ID of an invocation, or a description */
   constructor(subject: string, column: string, value?: unknown) {
     const shown = JSON.stringify(value)?.slice(0, SHOWN_CHARACTERS_MAX);
     const problem = value == null ? `no ${column}` : `an unreadable ${column} (${shown})`;
@@ -19,7 +19,10 @@ export class UnreadableValue extends OperatorError {
   }
 }
 
-/** The columns of one row. Each method throws `UnreadableValue` unless it can read its column. */
+/**
+ * Typed access to the columns of one row. Each method throws `UnreadableValue` if its column is
+ * missing or malformed.
+ */
 export class Columns<Row extends object> {
   readonly #subject: string;
   readonly #row: Row;
@@ -52,13 +55,14 @@ export class Columns<Row extends object> {
 
   bytes(column: keyof Row & string): Uint8Array {
     return this.parse(column, (hex) => {
-      // Node stops without an error at the first character that is no digit.
+      // Check the length, since `Buffer.from` silently stops at the first character that is not a
+      // hex digit.
       const bytes = Buffer.from(hex, "hex");
       return bytes.length * 2 === hex.length ? bytes : undefined;
     });
   }
 
-  /** Reads `[409] killed` or `[500 Internal] message`. */
+  /** Parses a failure such as `[409] killed` or `[500 Internal] message`. */
   failure(column: keyof Row & string): Failure {
     return this.parse(column, (text) => {
       const head = /^\[(\d+)[^\]]*\] ?/.exec(text);
@@ -66,7 +70,9 @@ export class Columns<Row extends object> {
     });
   }
 
-  /** @param read throws, or returns nothing, if it cannot read the text */
+  /**
+   * @param read parses the text; it throws, or returns null or undefined, if the text is malformed
+   */
   parse<T>(column: keyof Row & string, read: (text: string) => T | null | undefined): T {
     const text = this.#row[column];
     let value: T | null | undefined;

@@ -1,6 +1,7 @@
 /**
- * Asks Restate and the cluster the same SQL, with all columns, and compares their answers. It uses
- * none of the readers of the copy, so a value that they misread shows up here as a difference.
+ * Runs the same SQL queries, with all columns, on Restate and on the cluster, and compares the
+ * results. The comparison shares no parser with the copy, so a value that the copy misreads shows
+ * up as a difference.
  */
 import { hash } from "node:crypto";
 import { isOneOf, literal } from "../admin/sql-text.ts";
@@ -22,13 +23,13 @@ import { counted, Progress } from "./progress.ts";
 import type { Move } from "./stop-source.ts";
 import { Tables } from "./tables.ts";
 
-/** One query stays within these, and so within the cluster's timeout and the command's memory. */
+/** Limits for one query, which keep it within the cluster's timeout and the command's memory. */
 const QUERY = { rowsMax: 150_000, bytesMax: 32 * 1024 * 1024 };
 const SAMPLED_KEYS = 50;
-/** Longer values are kept as their hash. */
+/** Longer values are compared by their hash. */
 const KEPT_CHARACTERS_MAX = 128;
 
-/** The number of rows, and the sum of their digests, which does not depend on their order. */
+/** Counts rows and sums their digests. The sum does not depend on the order of the rows. */
 class Tally {
   count = 0;
   #sum = 0n;
@@ -48,7 +49,10 @@ type Comparison = Readonly<Record<Part, Record<"restate" | "stet", Tally["result
 
 type Server = Pick<Tables, "rows" | "stream">;
 
-/** Compares rows of two servers, and counts them. */
+/**
+ * Compares the rows of Restate and the cluster, and keeps a count and a digest for each part of the
+ * data.
+ */
 export class Comparer {
   readonly #restate: Server;
   readonly #stet: Server;
@@ -71,8 +75,8 @@ export class Comparer {
   }
 
   /**
-   * The cluster may have more rows than Restate, whose retention keeps removing some.
-   *
+   * Checks that each matching row of Restate is also in the cluster. The cluster may have more
+   * rows, since Restate's retention keeps removing rows.
    * @throws OperatorError `IMPORT_SOURCE_CHANGED` at the first row that differs
    */
   async compare(table: Table, condition: string): Promise<void> {
@@ -105,7 +109,7 @@ export class Comparer {
     });
   }
 
-  /** All columns that both servers have. */
+  /** Returns the columns of a table that both servers have, without the unselected columns. */
   async #columnsOf(table: Table): Promise<readonly string[]> {
     const known = this.#columns.get(table);
     if (known !== undefined) return known;
@@ -122,7 +126,7 @@ export class Comparer {
   }
 }
 
-/** Hashes long values. Stet's SQL does not print a byte order mark that begins a text. */
+/** Hashes long values, and strips leading byte-order marks, which Stet's SQL does not print. */
 function normalize(row: Row, { key }: Table): Row {
   const columns = Object.entries(row).map(([name, value]) => {
     if (typeof value !== "string") return [name, value];
@@ -147,7 +151,10 @@ export function differs(text: string): OperatorError {
   return new OperatorError("IMPORT_SOURCE_CHANGED", text, { advice });
 }
 
-/** `sampled` describes the services that are too large to be compared as a whole. */
+/**
+ * Compares all imported tables. In the result, `sampled` lists the services that were too large to
+ * compare in full.
+ */
 export async function compareTables({ run, source, file }: Move, delayedCount: number) {
   const progress = new Progress(run, "Comparing");
   const cluster = new Tables(run, (path, request) => run.client.call(path, request));
@@ -176,8 +183,8 @@ export async function compareTables({ run, source, file }: Move, delayedCount: n
 }
 
 /**
- * Compares a table at once if it fits into one query, else service by service. Of a service that
- * does not fit either, it compares some keys, and resolves with a line that says so.
+ * Compares a table in one query if it fits, and otherwise service by service. For a service that is
+ * still too large, it compares a sample of keys, and returns a line that says so.
  */
 async function compareValues(
   source: Server,
@@ -200,7 +207,7 @@ async function compareValues(
       await compare(table, all);
       continue;
     }
-    // Without the partition key, Restate would read the whole table for each key.
+    // Select the partition key too. Without it, Restate would scan the whole table for each key.
     const keys = await source.rows<{ key: string; at: string }>(
       `SELECT DISTINCT service_key AS key, CAST(partition_key AS VARCHAR) AS at
       FROM ${table.name} WHERE ${all} LIMIT ${SAMPLED_KEYS}`,
@@ -226,7 +233,9 @@ function isOneOfIds(rows: readonly { readonly id: string }[]): string {
   return isOneOf("id", ids);
 }
 
-/** Groups journals so that one query can read each group. A single one may be larger. */
+/**
+ * Splits journals into groups that each fit into one query. A single journal may exceed the limits.
+ */
 function* inRuns<Journal extends Size>(journals: readonly Journal[]): Iterable<Journal[]> {
   let [run, n, bytes] = [[] as Journal[], 0, 0];
   for (const journal of journals) {

@@ -1,6 +1,12 @@
-/** The tables that the import compares, and all that may differ in them. The rest must be equal. */
+/**
+ * The tables that the import compares, and the differences allowed in each. All other columns must
+ * be equal.
+ */
 
-/** The journal of a completed invocation moves in one record, or only its result does. */
+/**
+ * Size limits for the journal of a completed invocation, which must fit into one record. Above
+ * them, only the result is imported.
+ */
 export const ENDED_JOURNAL = { entriesMax: 16_384, bytesMax: 15 * 1024 * 1024 };
 
 /** Selects the completed invocations that keep only their result. */
@@ -18,25 +24,28 @@ export type Part = (typeof PARTS)[number];
 export type Row = Readonly<Record<string, unknown>>;
 
 export interface Context {
-  /** The invocations that were paused before the import. */
+  /** The invocations that were already paused before the import. */
   readonly paused: ReadonlySet<unknown>;
   readonly stoppedAtMs: number;
   readonly delayedCount: number;
 }
 
-/** Tells whether two rows may differ in a column as they do. */
+/** Returns whether the difference between two rows in a column is allowed. */
 type Difference = (restate: Row, stet: Row, context: Context) => boolean;
 
 export interface Table {
   readonly name: string;
   readonly key: readonly string[];
-  /** An expression that tells keys apart which differ only in a byte order mark at their start. */
+  /** A SQL expression that distinguishes keys that differ only in a leading byte-order mark. */
   readonly path?: string;
   readonly differences: Readonly<Record<string, Difference>>;
-  /** No message shows the values of these columns. */
+  /** Columns whose values must not appear in error messages. */
   readonly payloads?: readonly string[];
   readonly unselected?: readonly string[];
-  /** Tells whether the import sends a row only after the comparison. */
+  /**
+   * Returns whether the import sends this row only after the comparison, so that it may still be
+   * missing.
+   */
   readonly comesLater?: (restate: Row, stet: Row | undefined) => boolean;
   nameOf(row: Row): string;
   partOf(stet: Row, restate: Row): Part;
@@ -64,9 +73,12 @@ const statusMayDiffer: Difference = (restate, stet, { paused, stoppedAtMs }) => 
   return isReady && restate["status"] === "inboxed";
 };
 
-/** To keep an object's calls in order, one may move within its second, and 1 ms for each other. */
+/**
+ * To keep an object's delayed calls in order, the import may postpone a call by up to a second,
+ * plus 1 ms per delayed call.
+ */
 const startMayDiffer: Difference = (restate, stet, { delayedCount }) => {
-  // Stet starts calls for years after 9999 at the end of that year.
+  // Stet moves start times after the year 9999 to the end of that year.
   if (String(restate["scheduled_start_at"]).startsWith("+"))
     return String(stet["scheduled_start_at"]).startsWith("9999-12-31");
   const laterMs = dueMs(stet) - dueMs(restate);
@@ -86,20 +98,20 @@ export const INVOCATIONS: Table = {
   name: "sys_invocation_status",
   key: ["id"],
   differences: {
-    // Each server has its own version, log positions and numbers of queues.
+    // Each server has its own version, log positions and queue IDs.
     ...always("created_using_restate_version", "canonical_id", "vqueue_id"),
-    // These tell when a server has stored or queued the row.
+    // These columns record when each server stored or queued the row.
     ...always("modified_at", "inboxed_at", "scheduled_at"),
-    // Trace contexts stay behind.
+    // Trace contexts are not imported.
     ...always("trace_id"),
-    // On Restate, these name the signal on which the import holds the invocation.
+    // On Restate, these columns show the signal on which the import has suspended the invocation.
     ...always("suspended_waiting_for_completions", "suspended_waiting_for_signals"),
     ...always("suspended_waiting_future_json"),
     // Timers and retention still change journals. Their entries are compared one by one.
     ...always("journal_size", "journal_commands_size"),
     status: statusMayDiffer,
     scheduled_start_at: startMayDiffer,
-    // The cluster has given a waiting call its turn.
+    // The cluster may have started a call that was still waiting on Restate.
     running_at: isWaiting,
     completion_retention: retentionMayDiffer("completion_retention"),
     journal_retention: retentionMayDiffer("journal_retention"),
@@ -118,9 +130,11 @@ export const ENTRIES: Table = {
   key: ["id", "index"],
   differences: {},
   payloads: ["raw"],
-  // These repeat `raw` at four times its size, with the internals of each server.
+  // These columns repeat `raw` at four times its size, with details that are internal to each
+  // server.
   unselected: ["entry_json", "entry_lite_json"],
-  // Restate's timers keep firing. If such an entry were lost among others, those would differ.
+  // Restate's timers keep firing, so new sleep notifications are sent later. If one were lost from
+  // the middle of a journal, the entries after it would differ.
   comesLater: (restate, stet) =>
     restate["entry_type"] === "Notification: Sleep" &&
     stet?.["entry_type"] !== restate["entry_type"],
@@ -157,7 +171,7 @@ export const PROMISES: Table = {
 export const RULES: Table = {
   name: "sys_rules",
   key: ["pattern"],
-  // Each server counts and dates its own changes.
+  // Each server has its own version numbers and modification times for rules.
   differences: always("version", "last_modified"),
   nameOf: ({ pattern }) => `The rule ${pattern}`,
   partOf: () => "rules",

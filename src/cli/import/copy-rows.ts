@@ -1,4 +1,7 @@
-/** Copies the rows of Restate, reads each back, and wakes the invocations. */
+/**
+ * Copies Restate's rows to the cluster, verifies each by reading it back, and wakes the
+ * invocations.
+ */
 import { Semaphore } from "#async/semaphore";
 import { digestOf, nameOf } from "#backup/import/row-digest";
 import { encode } from "#base/wire-codec";
@@ -17,8 +20,9 @@ import { persist } from "./tables.ts";
 type Copy = Move & { readonly ingress: Source };
 
 /**
- * Holders of keys come before the calls that queue behind them. Workflows come before their state:
- * if retention removes one from Restate in between, no state is left without its run.
+ * The parts in the order of copying. Invocations that hold a key come before the calls queued
+ * behind them. Workflows come before their state, so that no state is left without its run if
+ * Restate's retention removes the workflow in between.
  */
 const PARTS = {
   "started invocations": readStarted,
@@ -34,7 +38,10 @@ export type Counts = Readonly<Record<Part, number>>;
 
 const PART_NAMES = Object.keys(PARTS) as Part[];
 export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
-/** Keeps the entries of a batch below `IMPORT_ENTRIES_MAX`. */
+/**
+ * Bytes added to a batch's size for each journal entry, which keeps the number of entries below
+ * `IMPORT_ENTRIES_MAX`.
+ */
 const ENTRY_WEIGHT = 128;
 
 export async function copyRows(move: Copy, totals: Counts): Promise<void> {
@@ -52,8 +59,9 @@ export async function copyRows(move: Copy, totals: Counts): Promise<void> {
 }
 
 /**
- * Checks that the cluster has stored what was sent, including what SQL does not show: seeds, and
- * results without a journal. It keeps the rows of an earlier run that contradict them.
+ * Checks that the cluster has stored what was sent, including data that SQL does not show: random
+ * seeds, and results without a journal. A mismatch is possible because the cluster keeps
+ * conflicting rows from an earlier run.
  */
 async function readBack(move: Move, rows: readonly CopiedRow[]): Promise<void> {
   const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(nameOf) });
@@ -76,7 +84,7 @@ export async function wakeInvocations(move: Move, totals: Counts): Promise<void>
   await inBatches((emit) => readWaits(move, emit), send);
 }
 
-/** Sends one batch after the other, and reads the next one meanwhile. */
+/** Sends batches one at a time, and reads the next batch while the previous one is in flight. */
 async function inBatches<Row extends ImportedRow>(
   read: (emit: Emit<Row>) => Promise<void>,
   send: (rows: readonly Row[]) => Promise<void>,
@@ -89,7 +97,7 @@ async function inBatches<Row extends ImportedRow>(
     return turns.run(async () => {
       await sending;
       if (batch.length > 0) sending = send(batch);
-      // The next batch, or the end, reports a failure.
+      // Avoid an unhandled rejection. The next flush, or the final await, throws the error.
       sending.catch(() => undefined);
     });
   };

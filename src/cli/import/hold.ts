@@ -1,19 +1,26 @@
 /**
- * The import holds an invocation on Restate by suspending it on a signal that never comes. The
- * name of that signal carries what SQL does not show, so that Restate itself keeps it.
+ * The import holds an invocation on Restate by suspending it on a signal that is never sent. The
+ * signal's name encodes data that SQL does not show, so that Restate itself stores that data.
  */
 import { futureFromJson, futureJson } from "#core/model/future-json";
 import type { Future, Uint64Halves } from "#core/model/index";
 
 const PREFIX = "stet-import:";
 
-/** A condition on `sys_invocation` or `sys_invocation_status`. */
+/** The SQL condition for a held invocation, on `sys_invocation` or `sys_invocation_status`. */
 export const IS_HELD = `coalesce(suspended_waiting_future_json, '') LIKE '%"${PREFIX}%'`;
 
+/** The data that is encoded in the name of the signal that holds an invocation. */
 export interface Hold {
-  /** Of the handler's random numbers. Null if its protocol has none; missing if unreadable. */
+  /**
+   * The seed of the handler's random numbers. Null if its protocol version has no seed, and missing
+   * if it was unreadable.
+   */
   readonly seed?: Uint64Halves | null | undefined;
-  /** What it waited for. Without this, it runs after the release, and may suspend again. */
+  /**
+   * The future that the invocation was waiting for. Without it, the invocation runs when the
+   * cluster resumes, and may suspend again.
+   */
   readonly awaiting?: Future | undefined;
 }
 
@@ -28,8 +35,9 @@ export function holdIn(json: string | undefined): Hold | undefined {
 }
 
 /**
- * Returns undefined unless it understands every part, since an invocation would never wake for a
- * part that is left out. Without a future, an invocation is replayed, and says it again.
+ * Parses a future. Returns undefined unless every part is understood, since an invocation would
+ * never wake for a dropped part. An invocation without a future is replayed, and then reports its
+ * future again.
  */
 export function futureIn(json: string | undefined): Future | undefined {
   if (json === undefined) return undefined;

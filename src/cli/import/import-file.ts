@@ -1,4 +1,7 @@
-/** What Restate was like before the import changed it, for a repeat and for `--undo`. */
+/**
+ * The import file records Restate's state before the import changed it, for a repeated run and for
+ * `--undo`.
+ */
 import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { decodeText } from "#base/decode-text";
@@ -15,7 +18,7 @@ import type { Source } from "./source.ts";
 
 export interface SourceDeployment extends DeploymentReply<ServiceReply> {
   readonly auth?: unknown;
-  /** It takes new calls, or unfinished invocations are pinned to it. */
+  /** Whether the deployment takes new calls, or has unfinished invocations pinned to it. */
   readonly isNeeded: boolean;
 }
 
@@ -37,15 +40,21 @@ export interface SourceQueue {
 export interface ImportFile {
   readonly stetImport: 1;
   readonly id: string;
-  /** Without their headers, which may be secret, and which stay on the source. */
+  /** The deployments without their headers, which may be secret and remain readable on Restate. */
   readonly deployments: readonly SourceDeployment[];
   readonly services: readonly ServiceReply[];
   readonly subscriptions: readonly SourceSubscription[];
   readonly pausedQueues: readonly SourceQueue[];
   readonly pausedInvocations: readonly string[];
-  /** Set before the first change of the source. Until then, a repeat reads all this again. */
+  /**
+   * Set before the import first changes Restate. Until then, a repeated run reads all of this
+   * file's content again.
+   */
   readonly hasChangedSource?: true;
-  /** By the source's clock. Delayed calls that were due by then count as queued. */
+  /**
+   * The time at which Restate was stopped, by its own clock. Delayed calls that were due by then
+   * count as queued.
+   */
   readonly stoppedAt?: string;
 }
 
@@ -91,7 +100,7 @@ export async function listSubscriptions(server: Server): Promise<readonly Source
   return (await server.call<Pick<ImportFile, "subscriptions">>("/subscriptions")).subscriptions;
 }
 
-/** The fields of a request that say where a deployment is. */
+/** Returns the fields of a request that give a deployment's address. */
 export function addressOf({ uri, arn, assume_role_arn, http_version }: SourceDeployment) {
   if (arn !== undefined) return { arn, assume_role_arn };
   return { uri, use_http_11: http_version === "HTTP/1.1" };
@@ -110,7 +119,10 @@ export function readImportFile(path: string): ImportFile | undefined {
   }
 }
 
-/** A repeat and `--undo` decide by these members, so none may be taken for false or empty. */
+/**
+ * Returns the name of a missing or malformed member. A repeated run and `--undo` rely on these
+ * members, so none may default to false or empty.
+ */
 export function findDamage(file: ImportFile): string | undefined {
   const isText = (value: unknown) => typeof value === "string";
   const isFlag = (value: unknown) => typeof value === "boolean";

@@ -1,4 +1,7 @@
-/** Reads journals from Restate, whose column `raw` has each entry as handlers get it. */
+/**
+ * Reads journals from Restate. The column `raw` has each entry in the encoding of the service
+ * protocol.
+ */
 import {
   COMMAND_TYPES,
   decodeNotification,
@@ -19,7 +22,7 @@ import { Columns } from "./columns.ts";
 import type { Source } from "./source.ts";
 import type { StatusRow } from "./status-row.ts";
 
-/** Of the journals that are in memory together. A single one may be larger. */
+/** Maximum total size of the journals in memory. A single journal may be larger. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 200;
 const TOO_MUCH = new Error("The journals do not fit into memory together");
@@ -56,7 +59,7 @@ type Owner = Pick<StatusRow, "id" | "journal_size">;
 
 export type WithJournal<Row> = readonly [row: Row, journal: readonly JournalEntry[]];
 
-/** Hands over the rows in their order, as many at a time as fit into memory with their journals. */
+/** Passes rows with their journals to `take`, in order, in groups that fit into memory. */
 export async function withJournals<Row extends Owner>(
   source: Source,
   rows: readonly Row[],
@@ -99,7 +102,10 @@ export function unreadable(id: string, problem: string): OperatorError {
   return new OperatorError("IMPORT_REFUSED", `The journal of ${id} ${problem}`, { advice });
 }
 
-/** Restate shows neither timers nor who waits for whom. Both follow from the open commands. */
+/**
+ * Yields the timers and waits of an invocation. Restate's SQL shows neither, so they are derived
+ * from the journal's uncompleted commands.
+ */
 export function* openCommands(
   id: InvocationId,
   journal: readonly JournalEntry[],
@@ -127,7 +133,8 @@ export function* openCommands(
       const targetId = target.kind === "invocation" ? target.invocationId : invocationIdOf(target);
       yield { ...awaiting, targetId: targetId as InvocationId };
     } else {
-      // Restate answers all other commands, and names a callee, as it records them.
+      // Only a call can still be open here. Restate completes all other commands, and supplies a
+      // callee's ID, when it records them.
       const callee =
         command.kind === "call" ? results.get(command.invocationIdCompletionId) : undefined;
       if (callee?.kind !== "invocation-id")

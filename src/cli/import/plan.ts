@@ -1,4 +1,7 @@
-/** Finds out what an import would move, and what it cannot. Changes nothing on either side. */
+/**
+ * Finds out what an import would move, and what it cannot move. It changes nothing on either
+ * server.
+ */
 import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
 import { IMPORT_PATH, type ImportStatus } from "#core/api-types/import";
@@ -17,14 +20,14 @@ import type { StatusRow } from "./status-row.ts";
 import type { Move } from "./stop-source.ts";
 
 export interface Findings {
-  /** These prevent the import. */
+  /** Problems that prevent the import. */
   readonly obstacles: string[];
-  /** These need `--accept-losses`. */
+  /** Losses that require `--accept-losses`. */
   readonly losses: string[];
   readonly notes: string[];
 }
 
-/** A request to the admin API has at most 32 MiB. */
+/** A request to the admin API is limited to 32 MiB. */
 const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024;
 
 const STATUS = "SELECT id FROM sys_invocation_status WHERE";
@@ -36,7 +39,7 @@ export const KILLED = [
   `${STATUS} completion_failure LIKE '%${STAND_IN_PATH}%'`,
 ] as const;
 
-/** Each query names the rows that its sentence is about. */
+/** Each check has a message, and a query for the rows that the message applies to. */
 const CHECKS: readonly (readonly [kind: keyof Findings, text: string, query: string])[] = [
   [
     "obstacles",
@@ -94,7 +97,8 @@ const OF_KAFKA =
 export async function planImport(move: Move & { ingress: Source }, standIn: StandIn) {
   const { run, source, file } = move;
   const findings = await checkRows(source);
-  // A repeat is in a hurry, since attempts may be failing. Its copy stops at the same values.
+  // A repeated run skips this check, since attempts may be failing meanwhile. Its copy would stop
+  // at the same unreadable values anyway.
   if (run.options.dryRun || !file.hasChangedSource) {
     const unreadable = await checkValues(move);
     findings.obstacles.push(...unreadable);
@@ -181,7 +185,8 @@ async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) 
   const isOther = present && (present.id !== file.id || present.stage === "abandoned");
   const why = isOther ? "it holds the data of an earlier import" : obstacle;
   if (why !== undefined) obstacles.push(`The cluster must be new, but ${why}`);
-  // The cluster refuses rows of an unknown import with a code of its own, and a proxy has none.
+  // Probe for a proxy's size limit. The cluster refuses rows of an unknown import with a specific
+  // error code, which a proxy's response lacks.
   const probe = { method: "POST", body: new Uint8Array(BATCH_BYTES_MAX) } as const;
   await run.client.call(`${IMPORT_PATH}/size-check/rows`, probe).catch((error) => {
     const text = "A proxy refuses large requests. Let it pass 32 MiB, or name a node with --admin";

@@ -2,10 +2,13 @@ import { plural } from "#base/plural";
 import type { ImportRun } from "./import-command.ts";
 
 const LINE_EVERY_MS = 5_000;
-/** A message names at most this many rows. */
+/** Maximum number of rows that a message lists. */
 export const NAMED_MAX = 10;
 
-/** Shows how far a step is: in place on a terminal, and as a line now and then in a log. */
+/**
+ * Shows the progress of a step: in the status line of a terminal, or otherwise as an occasional
+ * line.
+ */
 export class Progress {
   readonly #run: ImportRun;
   #printedAtMs: number;
@@ -32,7 +35,7 @@ export function counted(count: number, word: string): string {
   return `${count} ${plural(count, word)}`;
 }
 
-/** Joins the first few of `count` items. */
+/** Joins the first few items, and says how many of the `count` items are left out. */
 export function listed(items: readonly string[], count = items.length): string {
   const more = count > NAMED_MAX ? `; and ${count - NAMED_MAX} more` : "";
   return items.slice(0, NAMED_MAX).join("; ") + more;

@@ -1,4 +1,4 @@
-/** Reads what Restate keeps beside unfinished invocations: results, state and promises. */
+/** Reads Restate's data other than unfinished invocations: results, state and promises. */
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import {
@@ -21,7 +21,7 @@ import type { Move } from "./stop-source.ts";
 import { persist } from "./tables.ts";
 
 const FETCHES_MAX = 8;
-/** A result can be any bytes, so only a header tells it from a proxy's sign-in page. */
+/** A result can be any bytes, so only this header distinguishes it from a proxy's sign-in page. */
 const OF_INGRESS = { expectedHeader: "x-restate-id" };
 
 export async function readCompleted(move: Move & { ingress: Source }, emit: Emit): Promise<void> {
@@ -31,7 +31,7 @@ export async function readCompleted(move: Move & { ingress: Source }, emit: Emit
     const result =
       resultIn(journal, failure) ??
       (await persist(run, () => fetchResult(ingress, row.id, failure)).catch(async (error) => {
-        // Its retention may have ended just now.
+        // Ignore the error if the invocation's retention has just ended.
         if (await source.count(`sys_invocation_status WHERE id = ${literal(row.id)}`)) throw error;
       }));
     if (result === undefined) return;
@@ -45,7 +45,7 @@ export async function readCompleted(move: Move & { ingress: Source }, emit: Emit
   );
 }
 
-/** Undefined if only the ingress knows the whole result. */
+/** Returns the result from the journal, or undefined if only the ingress has the full result. */
 function resultIn(
   journal: readonly JournalEntry[],
   failure: Failure | undefined,
@@ -53,12 +53,12 @@ function resultIn(
   const output = journal.findLast(({ type }) => type === COMMAND_TYPES.output);
   const result = output && decodeOutput(output.body);
   if (failure === undefined || journal.length === 0) return result;
-  // One that was killed has no output, or another one.
+  // A killed invocation has no output entry, or one that differs from its failure.
   const isOwn = result?.kind === "failure" && result.failure.message === failure.message;
   return isOwn ? result : { kind: "failure", failure };
 }
 
-/** @param failure as SQL shows it, which is without its metadata */
+/** @param failure the failure as SQL shows it, without its metadata */
 export async function fetchResult(
   ingress: Source,
   id: string,
@@ -89,7 +89,10 @@ interface ValueRow {
 const NAMES = "scope, service_name, service_key, key";
 
 export const SELECT_STATE = `SELECT ${NAMES}, value FROM state`;
-/** A promise without a result exists only for its waiters, which their journals name. */
+/**
+ * Selects completed promises only. A pending promise consists of its waiters, which are derived
+ * from their journals.
+ */
 export const SELECT_PROMISES = `SELECT ${NAMES}, completion_success_value, completion_failure
   FROM sys_promise WHERE completed`;
 

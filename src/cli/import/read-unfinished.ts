@@ -22,7 +22,9 @@ export type Emit<Row = CopiedRow> = (row: Row) => Promise<void> | undefined;
 const RUN_ENTRIES_MAX = 2_048;
 const RUN_BYTES_MAX = 1024 * 1024;
 
-/** What an invocation that is ready to run waits for, until the import wakes it. */
+/**
+ * The future on which an invocation that is ready to run is suspended, until the import wakes it.
+ */
 const ONLY_CANCEL: Future = {
   combinator: "unknown",
   completions: [],
@@ -56,7 +58,10 @@ export async function readStarted(move: Move, emit: Emit): Promise<void> {
   });
 }
 
-/** Also sends the last notifications again, since they may have arrived after the copy. */
+/**
+ * Emits the rows that connect the waits of started invocations and wake them. It also resends
+ * trailing notifications, which may have arrived after the copy.
+ */
 export async function readWaits(move: Move, emit: Emit<ImportedRow>): Promise<void> {
   await eachUnfinished(move, STARTED, async (row, journal) => {
     const { id, scope } = row;
@@ -69,7 +74,7 @@ export async function readWaits(move: Move, emit: Emit<ImportedRow>): Promise<vo
   });
 }
 
-/** Leaves out the sleeps that have ended last: Restate's timers keep firing. */
+/** Drops trailing sleep notifications, since Restate's timers keep firing during the import. */
 function settled(journal: readonly JournalEntry[]): readonly JournalEntry[] {
   const last = journal.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.sleep);
   return journal.slice(0, last + 1);
@@ -87,7 +92,8 @@ export async function readDelayed(move: Move, emit: Emit): Promise<void> {
   let before = { queue: "", timeMs: 0 };
   await eachUnfinished(move, choice, async (row, entries) => {
     const invocation = unstarted(move, row);
-    // Restate starts an object's calls of one second in order of arrival, and Stet by their times.
+    // Restate starts an object's calls that are due in the same second in order of arrival, while
+    // Stet orders them by time. Adjust the times to keep the order.
     const earliestMs = row.needsLock && row.queue === before.queue ? before.timeMs + 1 : 0;
     const wantedMs = new Columns(row.id, row).timeMs("scheduled_start_at");
     before = { queue: row.queue, timeMs: Math.min(Math.max(wantedMs, earliestMs), TIME_MS_MAX) };
@@ -106,7 +112,7 @@ function unstarted({ file }: Move, row: QueuedRow) {
   return { ...invocationOf(row, file, row.needsLock), pin: undefined };
 }
 
-/** @param choice a condition on `sys_vqueues`, and the first columns of the order */
+/** @param choice a condition on `sys_vqueues`, followed by ORDER BY and the leading sort columns */
 async function eachUnfinished(
   { source }: Move,
   choice: string,
@@ -139,7 +145,7 @@ async function eachUnfinished(
   });
 }
 
-/** Cuts a journal into runs that each fit into a record. */
+/** Splits a journal into chunks that each fit into a record. */
 function* runsOf(journal: readonly JournalEntry[]) {
   let [from, bytes] = [0, 0];
   for (const [at, { body }] of journal.entries()) {

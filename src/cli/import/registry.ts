@@ -1,4 +1,4 @@
-/** Plans the move of deployments, settings, rules, Kafka clusters and subscriptions. */
+/** Plans the import of deployments, settings, rules, Kafka clusters and subscriptions. */
 import { isDeepStrictEqual } from "node:util";
 import { forEachLimited } from "#async/for-each-limited";
 import { errorMessage } from "#base/error-message";
@@ -23,11 +23,13 @@ import type { Move } from "./stop-source.ts";
 /** A request that the import will send to the new cluster. */
 export type Step = AdminRequest & { readonly path: string };
 
-/** The settings of a service that Restate has too. */
+/** The service settings that Restate also has. */
 const SETTINGS = SERVICE_SETTINGS.filter(
   ({ key, type }) => key === "public" || type === "duration",
 ).map(({ name }) => name);
-/** These also count for invocations on an old revision, which an operator cannot change. */
+/**
+ * Timeouts also apply to invocations on an old revision, whose settings an operator cannot change.
+ */
 const TIMEOUTS = SETTINGS.filter((name) => name.endsWith("_timeout"));
 const DISCOVERIES_MAX = 8;
 
@@ -38,7 +40,7 @@ export async function planRegistry(move: Move, findings: Findings) {
   await forEachLimited(file.deployments, DISCOVERIES_MAX, async (deployment, at) => {
     const { id, isNeeded } = deployment;
     const present = listed.get(id);
-    // Only Restate has the headers of a deployment.
+    // The import file lacks the headers of deployments, so they must be read from Restate.
     if (present === undefined && isNeeded)
       findings.obstacles.push(`${id} was removed from Restate during the import. Use --undo`);
     const whole = { ...deployment, additional_headers: present?.additional_headers };
@@ -50,7 +52,7 @@ export async function planRegistry(move: Move, findings: Findings) {
   const body = rules.map(({ concurrency, ...rule }) => ({ ...rule, limits: { concurrency } }));
   const { clusters } = await source.call<KafkaClusters>("/kafka-clusters");
   const steps: readonly Step[] = [
-    // Settings apply to the latest revision, so they follow all deployments.
+    // Settings apply to the latest revision, so they are sent after all deployments are registered.
     ...planned.flatMap((each) => each.slice(0, 1)),
     ...planned.flatMap((each) => each.slice(1)),
     { method: "PUT", path: "/limits/rules", body },
@@ -70,7 +72,10 @@ export async function planRegistry(move: Move, findings: Findings) {
   return { steps, counts };
 }
 
-/** Its registration, and then the settings of its services. */
+/**
+ * Returns the requests for a deployment: its registration, followed by the settings of its
+ * services.
+ */
 async function planDeployment(move: Move, deployment: SourceDeployment, findings: Findings) {
   const { id, additional_headers, metadata, isNeeded } = deployment;
   const address = { ...addressOf(deployment), additional_headers };
@@ -88,7 +93,7 @@ async function planDeployment(move: Move, deployment: SourceDeployment, findings
   for (const service of isNeeded ? deployment.services : []) {
     const { name } = service;
     const here = found.get(name) as ServiceReply;
-    // Restate leaves out a retention of journals that is turned off.
+    // Restate omits the journal retention when it is turned off.
     const there: ServiceReply = {
       journal_retention: here["journal_retention"] && "0s",
       ...service,
@@ -112,7 +117,10 @@ async function planDeployment(move: Move, deployment: SourceDeployment, findings
   return steps;
 }
 
-/** Its services as the new cluster finds them, or why it cannot move. */
+/**
+ * Returns a deployment's services as the new cluster discovers them, or the reason why it cannot be
+ * imported.
+ */
 async function discover({ run }: Move, deployment: SourceDeployment, address: object) {
   if (deployment.auth) return "Stet cannot call it with a Google ID token";
   let services: ReadonlyMap<string, ServiceReply>;
@@ -135,7 +143,10 @@ async function discover({ run }: Move, deployment: SourceDeployment, address: ob
   return services;
 }
 
-/** Stet numbers queues in another way, but has the same partition key in their ids. */
+/**
+ * Converts Restate's ID of a queue to Stet's. The IDs are derived differently, but contain the same
+ * partition key.
+ */
 function ownIdOf({ id, service_name: service, lock_name: lock, ...queue }: SourceQueue): string {
   const handlerType = lock === undefined ? "shared" : "exclusive";
   const names = { service, handler: "", key: lock?.slice(service.length + 1), scope: queue.scope };

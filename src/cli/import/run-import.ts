@@ -1,4 +1,4 @@
-/** The steps of `stet import`, in their order. `README.md` explains them. */
+/** Runs the steps of `stet import` in order. `README.md` explains them. */
 import { rmSync } from "node:fs";
 import { errorMessage } from "#base/error-message";
 import { IMPORT_PATH, type ImportProgress } from "#core/api-types/import";
@@ -69,7 +69,10 @@ async function requireRestate(source: Source): Promise<Partial<VersionReply>> {
   throw new OperatorError("IMPORT_REFUSED", text, { advice });
 }
 
-/** Refuses to go on with the file of another server, or without that of a stopped one. */
+/**
+ * Reads the import file. Refuses a file that belongs to another server, and refuses to continue
+ * without the file if an earlier import has stopped this server.
+ */
 async function findFile({ options }: ImportRun, source: Source) {
   const file = readImportFile(options.file);
   const present = await listDeployments(source);
@@ -92,7 +95,7 @@ function requireMovable({ options }: ImportRun, { obstacles, losses }: Findings)
   });
 }
 
-/** Pauses the cluster and fills its registry, while Restate still works. */
+/** Pauses the cluster and fills its registry, while Restate is still running normally. */
 async function prepare(move: Move, steps: readonly Step[]): Promise<void> {
   move.run.note("Pausing the cluster, and registering the deployments");
   await advance(move, { stage: "copying" });
@@ -103,7 +106,7 @@ async function transfer(given: Move & { ingress: Source }, standIn: StandIn) {
   const { run, source } = given;
   const { file, interrupted } = await stop(given, standIn);
   const move = { ...given, file };
-  // Restate has worked on since the plan was made.
+  // Check again, since Restate has kept running after the plan was made.
   requireMovable(run, await checkRows(source));
   await advance(move, { stage: "copying", standstill: (await requireStandstill(move)).text });
   const totals = await countRows(source);
@@ -123,7 +126,7 @@ async function transfer(given: Move & { ingress: Source }, standIn: StandIn) {
 
 async function stop({ run, source, file: planned }: Move, standIn: StandIn) {
   const path = run.options.file;
-  // The question may have waited for long.
+  // Read the paused invocations again, since the user may have taken long to confirm.
   const { pausedInvocations } = planned.hasChangedSource ? planned : await describeSource(source);
   const file = writeImportFile(path, { ...planned, pausedInvocations, hasChangedSource: true });
   const interruption = run.environment.awaitInterrupt();

@@ -1,4 +1,6 @@
-/** Finds out what the running attempts of Restate are doing, and cuts off those that only wait. */
+/**
+ * Finds out what Restate's running attempts are doing, and interrupts those that are only waiting.
+ */
 import { ByteReader } from "#base/byte-reader";
 import { formatDuration } from "#base/duration";
 import {
@@ -19,13 +21,16 @@ import { counted, listed } from "./progress.ts";
 import type { Source } from "./source.ts";
 import type { StatusRow } from "./status-row.ts";
 
-/** Working attempts may resolve promises and awakeables of waiting ones, so they get this long. */
+/**
+ * Working attempts may resolve promises and awakeables of waiting attempts, so they get this long
+ * before any waiting attempt is interrupted.
+ */
 const GRACE_MS = 5_000;
 /** A pause must reach Restate before the next timer of its invocation fires. */
 const MARGIN = { baseMs: 250, roundTrips: 4 };
 const PAUSES_MAX = 32;
 const NAME_EVERY_MS = 30_000;
-/** From this version on, an SDK tells Restate what its attempt waits for. */
+/** From this protocol version on, an SDK reports to Restate what its attempt is waiting for. */
 const REPORTS_FUTURE = 7;
 const [RUN_COMPLETION_ID, RUN_NAME] = [0x58, 0x62];
 
@@ -39,11 +44,11 @@ export interface Attempt {
   readonly id: string;
   readonly target: string;
   readonly journalSize: number;
-  /** Says what it does, unless it only waits. */
+  /** Describes what the attempt is doing. Undefined if it is only waiting. */
   readonly work: string | undefined;
-  /** The time of its next timer, by Restate's clock. */
+  /** The time of the attempt's next timer, by Restate's clock. */
   readonly wakesAtMs: number;
-  /** The invocations whose results it lacks. */
+  /** The invocations whose results the attempt is still waiting for. */
   readonly callees: readonly string[];
 }
 
@@ -87,7 +92,10 @@ export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): At
   };
 }
 
-/** Older SDKs do not say that they wait. The last thing that they did must be to begin a wait. */
+/**
+ * Detects waiting for older SDKs, which do not report it: the last journal entry must be an
+ * uncompleted command.
+ */
 function endsWithOpenCommand({ id }: RunningRow, journal: readonly JournalEntry[]): boolean {
   const last = journal.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.callInvocationId);
   return last > 0 && [...openCommands(id, journal.slice(last))].length > 0;
@@ -110,15 +118,17 @@ export function describeAttempt({ id, target, work }: Attempt): string {
 }
 
 /**
- * Ends the attempts that still run on their deployments. Restate suspends an attempt only after a
- * minute without activity, so one that wakes more often would run for ever. A pause ends it at
- * once, but would also cut off a step that has just begun. So the drain pauses an attempt only if
- * nothing that it knows of is about to wake it, and checks afterwards that nothing has.
+ * Ends the attempts that are still running on their deployments.
+ *
+ * Restate suspends an attempt only after a minute without activity, so an attempt that wakes more
+ * often would run forever. Pausing the invocation ends the attempt immediately, but would also
+ * interrupt a step that has just begun. So this class pauses an attempt only if no known timer or
+ * callee is about to wake it, and checks afterwards that nothing did.
  */
 export class Drain {
-  /** Describes the attempts whose step may run again on Stet. */
+  /** Descriptions of the attempts whose step may run again on Stet. */
   readonly interrupted: string[] = [];
-  /** The attempts of the last round that it has not cut off. */
+  /** The attempts that the last round left running. */
   left: readonly Attempt[] = [];
   readonly #run: ImportRun;
   readonly #source: Source;
@@ -132,12 +142,13 @@ export class Drain {
     this.#startedAtMs = run.environment.monotonicMs();
   }
 
-  /** @param interrupts also cuts off the attempts that work */
+  /** @param interrupts whether to also interrupt attempts that are working */
   async round(interrupts: boolean): Promise<void> {
     const all = await readAttempts(this.#source);
     const [previous, present] = [this.#previous, new Set(all.map(({ id }) => id))];
     this.#previous = present;
-    // The others may be on their way to the stand-in.
+    // Consider only attempts that the previous round saw too. Newer attempts may be on their way to
+    // the stand-in.
     const lasting = all.filter(({ id }) => interrupts || previous.has(id));
     const elapsedMs = this.#run.environment.monotonicMs() - this.#startedAtMs;
     const mayCut = interrupts || elapsedMs > GRACE_MS || lasting.every(({ work }) => !work);
@@ -171,7 +182,7 @@ export class Drain {
     await this.#pause(this.left);
   }
 
-  /** Reports the waiting attempts that something has woken before their pause. */
+  /** Pauses the attempts, and reports any waiting attempt that woke up just before its pause. */
   async #pause(attempts: readonly Attempt[]): Promise<void> {
     await this.#source.operate(
       "pause",
@@ -194,7 +205,9 @@ export class Drain {
     return new Map(rows.map((row) => [row.id, row]));
   }
 
-  /** Says it at once, since the command may not reach its end. */
+  /**
+   * Reports an interrupted attempt immediately, since the command may fail before its final report.
+   */
   #report(attempt: Attempt): void {
     this.interrupted.push(describeAttempt(attempt));
     this.#run.terminal.status("");
@@ -214,7 +227,7 @@ export class Drain {
   }
 }
 
-/** Names those that work first. */
+/** Lists attempts for a message, working attempts first. */
 export function describeAttempts(attempts: readonly Attempt[]): string {
   return listed(
     attempts.toSorted((a, b) => Number(!a.work) - Number(!b.work)).map(describeAttempt),

@@ -4,20 +4,21 @@ import { parseTimeoutMs } from "../operator/operator-values.ts";
 import type { ImportRun } from "./import-command.ts";
 import { PAGE_ROWS_MAX, persist, Tables } from "./tables.ts";
 
-/** The Restate server that is imported. */
+/** Client for the Restate server that is being imported. */
 export class Source extends Tables {
   readonly url: string;
   readonly #run: ImportRun;
   readonly #client: AdminClient;
 
-  /** @param url of its admin API, or of its ingress */
+  /** @param url of Restate's admin API, or of its ingress */
   constructor(run: ImportRun, url: string) {
     super(run, (path, request) => this.call(path, request));
     const { options, environment } = run;
     const { variables } = environment;
     this.#run = run;
     const token = (options.fromToken ?? variables["STET_IMPORT_TOKEN"])?.trim();
-    // The ingress that Restate advertises may be on another host, and without TLS.
+    // Send the token only to URLs that the user gave. The ingress that Restate advertises may be on
+    // another host, and without TLS.
     const isNamed = url === options.from || url === options.fromIngress;
     this.#client = new AdminClient({
       url,
@@ -39,7 +40,7 @@ export class Source extends Tables {
     return this.#client.fetch(path, request).catch(blameSource);
   }
 
-  /** Restate skips the invocations that have ended meanwhile. */
+  /** Pauses or resumes invocations in batches. Restate skips those that have ended meanwhile. */
   async operate(verb: "pause" | "resume", ids: readonly string[]): Promise<void> {
     for (let from = 0; from < ids.length; from += PAGE_ROWS_MAX) {
       const body = { invocation_ids: ids.slice(from, from + PAGE_ROWS_MAX) };
@@ -49,7 +50,10 @@ export class Source extends Tables {
   }
 }
 
-/** The usual advice is about `--admin` and its token. */
+/**
+ * Rethrows an error with advice about Restate, since the default advice refers to `--admin` and its
+ * token.
+ */
 function blameSource(error: unknown): never {
   if (!(error instanceof OperatorError)) throw error;
   const { code, message, exitCode } = error;

@@ -16,7 +16,7 @@ import type { SourceDeployment } from "./import-file.ts";
 export const STAND_IN_PATH = "/stet-import/";
 
 const MANIFEST_TYPE = "application/vnd.restate.endpointmanifest.v1+json";
-/** A Start message has the state of its object. */
+/** This is large because a Start message includes the state of its object. */
 const START_BYTES_MAX = 256 * 1024 * 1024;
 const READERS_MAX = 16;
 const [DEBUG_ID, RANDOM_SEED, FUTURE] = [0x12, 0x48, 0x22];
@@ -24,11 +24,15 @@ const [DEBUG_ID, RANDOM_SEED, FUTURE] = [0x12, 0x48, 0x22];
 const signalCodec = message<{ name: string }>({ name: field(3, string) });
 
 /**
- * Takes the place of the deployments for Restate. It runs no handler: it reads the random seed of
- * each attempt, which Restate reveals nowhere else, and suspends the invocation.
+ * An HTTP server that replaces Restate's deployments during the import. It runs no handlers. It
+ * reads the random seed of each attempt, which Restate reveals nowhere else, and suspends the
+ * invocation.
  */
 export class StandIn {
-  /** The invocations that were resumed and have not come yet, with what each had waited for. */
+  /**
+   * Invocations that were resumed and have not arrived here yet, each with the future it had been
+   * waiting for.
+   */
   readonly expected = new Map<string, Future | undefined>();
   heldCount = 0;
   readonly #server: Server;
@@ -37,7 +41,8 @@ export class StandIn {
   #origin = "";
 
   private constructor() {
-    // A request that meets a connection while it closes would count as a failed attempt.
+    // Never close idle connections: a request that races with the close would count as a failed
+    // attempt.
     this.#server = createServer(
       { keepAliveTimeout: 0, maxHeaderSize: 1 << 20 },
       (request, reply) => {
@@ -73,7 +78,7 @@ export class StandIn {
     return this.#origin;
   }
 
-  /** The body of a `PATCH` that sends a deployment's attempts here. */
+  /** Returns the body of a `PATCH` that redirects a deployment's attempts to this server. */
   addressFor({ id, min_protocol_version: min, max_protocol_version: max }: SourceDeployment) {
     return { uri: `${this.#origin}${this.#path}/${id}/${min}/${max}`, use_http_11: true };
   }
@@ -93,12 +98,12 @@ export class StandIn {
     if (verb !== "invoke") throw new Error("This port belongs to stet import");
     const { id, seed } = await this.#readers.run(() => readStart(request));
     const type = request.headers["content-type"] ?? "";
-    // Before version 6, an SDK derives the seed from the id.
+    // Before protocol version 6, an SDK derives the seed from the invocation ID.
     const absent = /\.v[45]$/.test(type) ? null : undefined;
     const name = signalNameOf({ seed: seed ?? absent, awaiting: this.expected.get(id) });
     this.expected.delete(id);
     this.heldCount++;
-    // Since version 7, the list of signals is inside a future.
+    // From protocol version 7 on, the list of signals is wrapped in a future.
     const signals = encode(signalCodec, { name });
     const body = /\.v[456]$/.test(type)
       ? new ByteReader(signals).readBytes()
@@ -112,7 +117,7 @@ interface Start {
   readonly seed: Uint64Halves | undefined;
 }
 
-/** Reads the first message, and discards the journal that follows it. */
+/** Reads the Start message, and discards the journal that follows it. */
 async function readStart(request: IncomingMessage): Promise<Start> {
   const decoder = new FrameDecoder(START_BYTES_MAX);
   let frame: ReturnType<FrameDecoder["next"]>;
@@ -138,7 +143,7 @@ async function readStart(request: IncomingMessage): Promise<Start> {
   return { id, seed: { high: Number(seed >> 32n), low: Number(BigInt.asUintN(32, seed)) } };
 }
 
-/** The address of this machine on its way to a server. */
+/** Returns the local IP address that this machine uses to reach a server. */
 async function addressToward(url: string): Promise<string> {
   const { protocol, hostname, port } = new URL(url);
   if (protocol === "unix:") return "127.0.0.1";

@@ -1,4 +1,4 @@
-/** Turns a row of Restate's `sys_invocation_status` into what Stet stores. */
+/** Converts a row of Restate's `sys_invocation_status` to the data that Stet stores. */
 import type { ServiceReply } from "#core/api-types/registry";
 import type {
   DeploymentId,
@@ -16,7 +16,7 @@ const STATUSES = ["scheduled", "inboxed", "invoked", "suspended", "paused", "com
 const CALLERS = ["ingress", "service", "subscription", "restart_as_new"] as const;
 const SERVICE_TYPES = ["service", "virtual_object", "workflow"] as const;
 
-/** Restate leaves out the columns that are null. */
+/** A row of `sys_invocation_status`. Restate omits null columns. */
 export interface StatusRow {
   readonly id: InvocationId;
   readonly status: (typeof STATUSES)[number];
@@ -56,7 +56,8 @@ export const SELECT_STATUS = "SELECT * FROM sys_invocation_status";
 type Named = Pick<InvocationTarget, "service" | "handler" | "key">;
 
 /**
- * @param needsLock known for unfinished invocations; for others, the registry decides
+ * @param needsLock whether the invocation needs its object's lock; if undefined, as for completed
+ *   invocations, the registered handler type decides
  * @throws UnreadableValue
  */
 export function invocationOf(
@@ -93,7 +94,10 @@ export function invocationOf(
   return { kind: "invocation", id: columns.get("id"), metadata, pin, runningAtMs };
 }
 
-/** When and how a completed invocation has ended. @throws UnreadableValue */
+/**
+ * Returns the completion time of a completed invocation, and its failure if any.
+ * @throws UnreadableValue
+ */
 export function endOf(row: StatusRow): { atMs: number; failure: Failure | undefined } {
   const columns = new Columns(row.id, row);
   const hasFailed = columns.oneOf("completion_result", ["success", "failure"]) === "failure";
@@ -135,7 +139,8 @@ function callerOf(row: StatusRow, file: ImportFile): InvokedBy {
     return { kind, subscriptionId: columns.get("invoked_by_subscription_id") };
   if (kind === "restart_as_new")
     return { kind: "restart-as-new", invocationId: columns.get("restarted_from") };
-  // Restate shows only the caller's name, and Stet keeps it only to show it.
+  // Restate shows only the caller's name, so its types are inferred. Stet uses this target only for
+  // display.
   const named = columns.parse("invoked_by_target", (text) => {
     const [, service, key, handler] = /^([^/]+)(?:\/(.*))?\/([^/]+)$/s.exec(text) ?? [];
     return service && handler ? { service, key, handler } : undefined;

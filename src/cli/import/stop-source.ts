@@ -1,4 +1,6 @@
-/** All changes that the import makes on Restate, and their reversal. Each can be repeated. */
+/**
+ * All changes that the import makes on Restate, and their reversal. Each step is safe to repeat.
+ */
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import type { ServiceList } from "#core/api-types/registry";
@@ -13,23 +15,30 @@ import type { Source } from "./source.ts";
 import { STAND_IN_PATH, type StandIn } from "./stand-in.ts";
 import { persist } from "./tables.ts";
 
+/**
+ * The context that all steps of an import share: the command, the Restate server and the import
+ * file.
+ */
 export interface Move {
   readonly run: ImportRun;
   readonly source: Source;
   readonly file: ImportFile;
 }
 
-/** Time for changes of the registry, and for messages between partitions, to arrive. */
+/** Time allowed for registry changes and messages between partitions to arrive. */
 const SETTLE_MS = 2_000;
 const ROUND_PAUSE_MS = 300;
 const ARRIVAL_POLL_MS = 20;
-/** An invocation with a larger future is replayed once after the release. */
+/** A larger future is not preserved. Its invocation is replayed once when the cluster resumes. */
 const FUTURE_JSON_MAX = 4_096;
 const REQUESTS_MAX = 16;
 
 const LOOSE = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
 const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
-/** A repeat overwrites values, but would not remove one whose name is gone. */
+/**
+ * Hashes the name of a state value, to detect removed names. A repeated import overwrites values,
+ * but would not delete a value that was removed from Restate.
+ */
 const NAME_HASH = `CAST(translate(left(md5(concat_ws('/', scope, service_name, service_key, key)),
   12), 'abcdef', '012345') AS BIGINT)`;
 
@@ -40,14 +49,18 @@ interface LooseRow {
 }
 
 /**
- * Keeps new work out, ends the running attempts, and holds every invocation that has started.
- * Resolves with descriptions of the attempts whose step may run again.
+ * Blocks new work, ends the running attempts, and holds every started invocation. Returns
+ * descriptions of the attempts whose step may run again.
+ *
+ * It works in rounds. Each round pauses the attempts that only wait, and resumes the invocations
+ * that are not held yet, so that they reach the stand-in. Queues are paused once all invocations
+ * are held. It finishes when a further round, after a settling time, finds nothing to do.
  */
 export async function stopSource(move: Move, standIn: StandIn): Promise<readonly string[]> {
   const { run, source, file } = move;
   const { pause, monotonicMs } = run.environment;
   const progress = new Progress(run, "Bringing Restate to a standstill");
-  // First, since a repeat may find attempts that fail at the address of the earlier run.
+  // Redirect first, since in a repeated run attempts may be failing at the earlier run's address.
   await redirect(move, (deployment) => standIn.addressFor(deployment));
   await setPublic(move, false);
   for (const { id } of await listSubscriptions(source)) {
@@ -62,7 +75,7 @@ export async function stopSource(move: Move, standIn: StandIn): Promise<readonly
     const isLate = monotonicMs() > giveUpAtMs;
     await drain.round(isLate && mayInterrupt);
     const round = await holdLoose(move, standIn, progress);
-    // Restate lets a new call overtake a paused queue, so queues come last.
+    // Pause the queues last, since Restate lets new calls bypass a paused queue.
     const queueCount = round.count > 0 ? 0 : await changeQueues(move, "pause", OPEN_QUEUES);
     if (round.count + queueCount === 0 && quietRounds > 0) return drain.interrupted;
     quietRounds = round.count > 0 ? 0 : quietRounds + 1;
@@ -74,7 +87,10 @@ export async function stopSource(move: Move, standIn: StandIn): Promise<readonly
   }
 }
 
-/** Sends the invocations that are not held yet to the stand-in. `left` is one that did not come. */
+/**
+ * Sends the invocations that are not held yet to the stand-in. In the result, `left` is an
+ * invocation that did not arrive there.
+ */
 async function holdLoose(move: Move, standIn: StandIn, progress: Progress) {
   const { run, source } = move;
   const { expected } = standIn;
@@ -114,8 +130,9 @@ function stillRunning(attempts: string): OperatorError {
 }
 
 /**
- * Checks that Restate stands still, and describes what must not change from now on. Retention may
- * still remove results and the state of ended workflows, as it will in the new cluster.
+ * Checks that Restate is at a standstill, and summarizes the data that must not change from now on.
+ * Retention may still remove results and the state of completed workflows, as it will in the new
+ * cluster.
  */
 export async function requireStandstill({ source, file }: Move) {
   const fenced = (await listDeployments(source)).every(({ id, uri }) => {
@@ -138,7 +155,7 @@ export async function requireStandstill({ source, file }: Move) {
   return { unfinished, text: `${counted(unfinished, "unfinished invocation")} and ${state}` };
 }
 
-/** Lets Restate work as it did before the import. */
+/** Undoes the import's changes, so that Restate runs as it did before. */
 export async function restartSource(move: Move): Promise<void> {
   const { run, source, file } = move;
   const progress = new Progress(run, "Letting Restate work again");
@@ -148,7 +165,7 @@ export async function restartSource(move: Move): Promise<void> {
   await changeQueues(move, "resume", "queue_is_paused");
   const paused = new Set(file.pausedInvocations);
   let count = 0;
-  // Among them are the calls that had waited for a limit.
+  // The paused invocations include calls that had been waiting for a limit.
   const query = `SELECT entry_id AS id FROM sys_vqueues WHERE entry_id IN
     (SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD})
     ORDER BY first_runnable_at, sequence_number`;
@@ -185,7 +202,10 @@ async function setPublic({ source, file }: Move, isPublic: boolean): Promise<voi
     await source.call(urlPath`/services/${name}`, { method: "PATCH", body: { public: isPublic } });
 }
 
-/** A handler whose code declares it public stays so in a private service. */
+/**
+ * Lists the handlers that are still public. A handler that its code declares public stays public in
+ * a private service.
+ */
 export async function listPublicHandlers(source: Source): Promise<readonly string[]> {
   const { services } = await source.call<ServiceList>("/services");
   return services.flatMap(({ name, handlers }) =>
@@ -193,7 +213,10 @@ export async function listPublicHandlers(source: Source): Promise<readonly strin
   );
 }
 
-/** Leaves the queues alone that an operator had paused. Resolves with the number of others. */
+/**
+ * Pauses or resumes the matching queues, except those that an operator had paused. Returns how many
+ * it changed.
+ */
 async function changeQueues({ run, source, file }: Move, verb: string, condition: string) {
   const kept = new Set(idsOf(file.pausedQueues));
   let count = 0;

@@ -16,17 +16,20 @@ import {
 import { Columns } from "./columns.ts";
 import type { ImportRun } from "./import-command.ts";
 
-/** Restate takes at most 1,000 ids in a batch. */
+/** Rows per page. Restate accepts at most 1,000 IDs in a batch. */
 export const PAGE_ROWS_MAX = 500;
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
-/** A query is silent while Restate sorts, and while its reader waits for the cluster. */
+/**
+ * Idle timeout of a query, which sends nothing while Restate sorts, or while its consumer waits for
+ * the cluster.
+ */
 const SILENCE_MS_MAX = 10 * 60_000;
 const RETRY = { firstMs: 200, maxMs: 5_000 };
 const RETRIES_MAX = 16;
 
 type Call = (path: string, request: AdminRequest) => Promise<unknown>;
 
-/** Asks one server SQL: Restate, or the cluster. */
+/** Runs SQL queries on one server, either Restate or the cluster, with streaming and retries. */
 export class Tables {
   readonly #run: ImportRun;
   readonly #call: Call;
@@ -47,17 +50,17 @@ export class Tables {
     return (await this.one<{ n: number }>(`SELECT count(*) AS n FROM ${from}`)).get("n");
   }
 
-  /** For a query that has exactly one row. */
+  /** Runs a query that returns exactly one row. */
   async one<Row extends object>(query: string): Promise<Columns<Row>> {
     const [row] = await this.rows<Row>(query);
     return new Columns(`"${query}"`, row ?? ({} as Row));
   }
 
   /**
-   * Hands over the rows of a query as they arrive. While `take` is busy, the scan blocks one of
-   * Restate's few threads for queries, so `take` must not ask Restate for anything.
-   *
-   * @param isRepeatable `take` may get rows again after a failure
+   * Passes the rows of a query to `take` as they arrive. While `take` runs, the scan blocks one of
+   * Restate's few query threads, so `take` must not send requests to Restate.
+   * @param isRepeatable whether `take` may receive rows again when the query is retried after a
+   *   failure
    */
   async stream<Row>(query: string, take: Take<Row>, { isRepeatable = false } = {}): Promise<void> {
     let hasBegun = false;
@@ -72,12 +75,15 @@ export class Tables {
     await persist(this.#run, read, () => isRepeatable || !hasBegun);
   }
 
-  /** Reads the whole answer into a temporary file first, so `take` may ask Restate for more. */
+  /**
+   * Passes the rows of a query to `take` in pages. The whole response is saved to a temporary file
+   * first, so `take` may send requests to Restate.
+   */
   async eachPage<Row>(query: string, take: Take<Row>): Promise<void> {
     const path = join(tmpdir(), `stet-import-${randomUUID()}`);
     const file = await open(path, "ax+", 0o600).catch(blameFolder);
     try {
-      // Nothing stays behind if the command is killed.
+      // Unlink the open file, so that nothing is left behind if the command is killed.
       await rm(path);
       await persist(this.#run, async () => {
         await file.truncate();
@@ -107,7 +113,7 @@ export class Tables {
 
 type Take<Row> = (page: Row[]) => void | Promise<void>;
 
-/** Turns the pieces of an answer into pages of rows. */
+/** Collects the chunks of a response into pages of rows. */
 class Pages<Row> {
   readonly #take: Take<Row>;
   readonly #rows: Row[] = [];
@@ -141,7 +147,7 @@ function blameFolder(error: unknown): never {
   throw usageError(`${tmpdir()} cannot be written: ${errorMessage(error)}. Set TMPDIR`);
 }
 
-/** Repeats a request for about a minute while its server is away or busy. */
+/** Retries a request for about a minute while its server is unavailable or overloaded. */
 export async function persist<T>(
   run: ImportRun,
   ask: () => Promise<T>,

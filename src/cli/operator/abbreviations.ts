@@ -2,12 +2,12 @@ import type { Command, Option } from "commander";
 import { usageError } from "./operator-error.ts";
 
 /**
- * Spells out commands that were abbreviated to a prefix that only one of them has:
- * `part lead pin` becomes `partitions leadership pin`. Options in front of a command are put behind
- * it, where they belong: `-y nodes drain n1` becomes `nodes drain -y n1`. `help nodes drain` asks
- * for its `--help`. All else stays as it is.
+ * Expands commands that were abbreviated to an unambiguous prefix: `part lead pin` becomes
+ * `partitions leadership pin`. Options in front of their command move behind it: `-y nodes drain
+ * n1` becomes `nodes drain -y n1`. `help nodes drain` becomes `nodes drain --help`. All other words
+ * stay unchanged.
  *
- * @throws OperatorError when several commands start like that
+ * @throws OperatorError when a prefix matches several commands
  */
 export function expandAbbreviations(program: Command, words: readonly string[]): string[] {
   const path: string[] = [];
@@ -37,7 +37,7 @@ export function expandAbbreviations(program: Command, words: readonly string[]):
   return [...path, ...options, ...words.slice(at)];
 }
 
-/** How many words an option of a command further down takes; 0 if there is none. */
+/** Returns how many words a subcommand's option takes up, or 0 if `word` is no such option. */
 function optionLength(command: Command, word: string): number {
   const [flag = ""] = word.split("=", 1);
   if (command.options.some((option) => isCalled(option, flag))) return 0;
@@ -58,7 +58,10 @@ function findOption(command: Command, flag: string): Option | undefined {
   return undefined;
 }
 
-/** The first commands: what they were abbreviated to has to go on working. */
+/**
+ * The oldest top-level commands. They win when a prefix is ambiguous, so that existing
+ * abbreviations keep working.
+ */
 const FIRST_COMMANDS: ReadonlySet<string> = new Set([
   "server",
   "cluster",
@@ -70,7 +73,10 @@ const FIRST_COMMANDS: ReadonlySet<string> = new Set([
   "config",
 ]);
 
-/** Abbreviations of a release that later commands would make ambiguous, after their parent. */
+/**
+ * Abbreviations that worked in a published version and that newer commands would make ambiguous.
+ * The key is the parent command and the abbreviation.
+ */
 const KEPT: ReadonlyMap<string, string> = new Map([
   ["access r", "revoke"],
   ["stet st", "state"],
@@ -100,7 +106,10 @@ function findCommand(parent: Command, word: string, next = "-"): Command | undef
   throw usageError(`"${word}" may be any of: ${names}`);
 }
 
-/** Tells whether a word may follow: `serv` is the server, but `serv list` speaks of services. */
+/**
+ * Returns whether the command accepts `next` as its next word. This makes `serv` mean `server`, but
+ * `serv list` mean `services list`.
+ */
 function takes({ commands, registeredArguments }: Command, next: string): boolean {
   return next.startsWith("-") || commands.length > 0 || registeredArguments.length > 0;
 }

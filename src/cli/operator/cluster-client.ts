@@ -5,7 +5,7 @@ import type { AdminClient, AdminRequest } from "../admin/admin-client.ts";
 import { findNodePort, readOlderStatus } from "./older-admin.ts";
 import { EXIT_FORBIDDEN, EXIT_NOT_FOUND, OperatorError, reasonOf } from "./operator-error.ts";
 
-/** Calls to nodes by address; what the transport between nodes offers to tools. */
+/** The part of the node transport that tools use: calls to a node by its address. */
 export interface OperatorCalls {
   callAddress(
     target: { readonly address: string; readonly service: string },
@@ -15,48 +15,61 @@ export interface OperatorCalls {
   close(): Promise<void>;
 }
 
-/** Whom to ask, and how long to wait. */
+/** The endpoints that a `ClusterClient` tries, and its timeouts. */
 export interface ClusterClientOptions {
-  /** Tried in order. */
+  /** The client tries these endpoints in order. */
   readonly places: readonly Place[];
   readonly connectTimeoutMs: number;
   readonly timeoutMs: number;
-  /** The admin API, if it is one of the places. */
+  /** Returns the client of the admin API, for use when that API is one of the endpoints. */
   openAdmin(): AdminClient;
   /** Loads the transport; called at most once. */
   openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorCalls>;
 }
 
-/** The place that answers, and whether there is a cluster. */
+/** The endpoint that responded, and whether its node is a member of a cluster. */
 interface Found {
   readonly place: Place;
   readonly isMember: boolean;
 }
 
-/** Answered by the node port of every node, member or not, and without effect as a dry run. */
+/**
+ * Every node serves this on its node port, even before it joins a cluster. A dry run changes
+ * nothing, so it works as a probe.
+ */
 const PROVISION = "cluster.provision";
 const STATUS = "cluster.status";
-/** Answered by every admin API that operators can ask, from memory. */
+/**
+ * Used to probe the admin API: every admin API that has operator services serves it from memory.
+ */
 const CHEAP_SERVICE = "metadata.list";
-/** Time for that, until the next place is asked. A node without a cluster does not answer it. */
+/**
+ * Timeout for probing the admin API, after which the next endpoint is tried. A node without a
+ * cluster does not respond to the probe.
+ */
 const ADMIN_PROBE_MS = 1_000;
 
-/** Asks a cluster for its operators, at the first of several places where it answers. */
+/**
+ * Sends the requests of operator commands to a cluster. The first request probes the configured
+ * endpoints (the admin API or node ports) in order, and all requests then use the endpoint that was
+ * found. An endpoint whose node is a cluster member is preferred.
+ */
 export class ClusterClient {
   readonly #configure: () => ClusterClientOptions;
   #options: ClusterClientOptions | undefined;
   #calls: Promise<OperatorCalls> | undefined;
   #found: Promise<Found> | undefined;
-  /** Stands in for the admin API of a node that is not upgraded yet. */
+  /** The node port that is used instead of the admin API of a node that is not upgraded yet. */
   #nodePort: Promise<string> | undefined;
 
-  /** @param configure called with the first question; may throw */
+  /** @param configure called on the first request; may throw */
   constructor(configure: () => ClusterClientOptions) {
     this.#configure = configure;
   }
 
   /**
-   * The address of the node that waits for a cluster; undefined if there is one.
+   * Returns the address of the node if it is waiting to be provisioned, or undefined if a cluster
+   * exists.
    *
    * @throws OperatorError `UNREACHABLE`
    */
@@ -66,7 +79,7 @@ export class ClusterClient {
   }
 
   /**
-   * Asks a service, of a certain node if that matters.
+   * Calls an operator service, on `node` if one is given.
    *
    * @throws OperatorError `UNREACHABLE`, `NOT_PROVISIONED`, or the error of the service
    */
@@ -111,7 +124,7 @@ export class ClusterClient {
 
   async #search(): Promise<Found> {
     const { places, openAdmin } = this.#opened();
-    // It says itself why it does not answer.
+    // With only the admin API there is nothing to probe: its client explains a failure itself.
     if (places.length === 1 && places[0] === ADMIN) return { place: ADMIN, isMember: true };
     const failures: string[] = [];
     let waiting: Found | undefined;
@@ -124,7 +137,7 @@ export class ClusterClient {
         if (isMember) return { place, isMember };
         waiting ??= { place, isMember };
       } catch (error) {
-        // Asking another port would get around this refusal.
+        // Trying another port would bypass this refusal.
         if ((error as OperatorError).exitCode === EXIT_FORBIDDEN) throw error;
         if (place === ADMIN && (error as OperatorError).code === "CALL_TIMED_OUT") {
           busy = { place, isMember: true };
@@ -143,7 +156,7 @@ export class ClusterClient {
     return true;
   }
 
-  /** Tells whether the node is a member of a cluster. */
+  /** Returns whether the node is a member of a cluster. */
   async #probeNode(address: string): Promise<boolean> {
     const request = { isDryRun: true };
     const { connectTimeoutMs: timeoutMs } = this.#opened();
@@ -153,23 +166,26 @@ export class ClusterClient {
     } catch (error) {
       const { code } = error as { readonly code?: string };
       if (code === "ALREADY_PROVISIONED" || code === "SERVICE_UNKNOWN") return true;
-      // Its settings make no cluster, which matters to `provision` alone.
+      // The node's settings are not valid for a new cluster, which matters only to `provision`.
       if (code === "INVALID_REQUEST") return false;
       throw error;
     }
   }
 
-  /** Asks the admin API, of whichever release it is. */
+  /**
+   * Calls the admin API, and falls back to a node port if the API is too old to have operator
+   * services.
+   */
   async #askAnyAdmin(service: string, request: object, node?: NodeReply): Promise<unknown> {
     const { openAdmin, timeoutMs } = this.#opened();
     try {
       return await this.#askAdmin(service, { body: request, query: { node: node?.nodeId } });
     } catch (error) {
-      // Where the admin API has services, their refusals count.
+      // If the admin API does have operator services, the error is the service's real response.
       const isOlder = isNotFound(error) && (await this.#probeAdmin().then(() => false, isNotFound));
       if (!isOlder) throw error;
     }
-    // Its node port may be out of reach from here.
+    // Read the status from the admin API if possible: the node port may be unreachable from here.
     const status = service === STATUS ? await readOlderStatus(openAdmin()) : undefined;
     if (status !== undefined) return status;
     const ask = (address: string) => this.#askNode(address, STATUS, { request: {}, timeoutMs });

@@ -1,9 +1,9 @@
-/** What replies mean: the figures that several commands show. */
+/** Interprets the cluster's status replies for the commands that display them. */
 import type { MemberReply, NodeReply, PartitionReply } from "#cluster";
 import { OperatorError, usageError } from "./operator-error.ts";
 import { splitList } from "./operator-values.ts";
 
-/** What a replica is in its group. */
+/** Returns a replica's role in its Raft group, for the MODE column. */
 export function modeOf(partition: PartitionReply, member: MemberReply): string {
   if (member.role === undefined) return "-";
   if (member.role === "leader") return "Leader";
@@ -14,7 +14,7 @@ export function modeOf(partition: PartitionReply, member: MemberReply): string {
   return leader === undefined ? "Voter" : "Waiting";
 }
 
-/** Whether a replica takes part. */
+/** Returns whether and how a replica takes part in its group, for the STATUS column. */
 export function statusOf(partition: PartitionReply, member: MemberReply): string {
   if (member.role === undefined) return "Unreachable";
   if (member.isStopped === true) return "Stopped";
@@ -23,14 +23,16 @@ export function statusOf(partition: PartitionReply, member: MemberReply): string
   return isLeaving ? "Leaving" : "Active";
 }
 
-/** The member that leads, as it reports itself. */
+/**
+ * Returns the leader's member entry, provided that it reports itself as leader of the current term.
+ */
 export function leaderOf({ leaderNode, members, term }: PartitionReply): MemberReply | undefined {
   return members.find(
     (member) => member.nodeId === leaderNode && member.role === "leader" && member.term === term,
   );
 }
 
-/** How far a replica's log is known to agree with the leader's. */
+/** Returns the index up to which the replica's log is known to match the leader's. */
 export function matchOf(partition: PartitionReply, member: MemberReply): number | undefined {
   const known = leaderOf(partition)?.members?.find(({ replicaId }) => {
     return replicaId === member.replicaId;

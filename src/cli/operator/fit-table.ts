@@ -2,23 +2,26 @@
 
 /** A text column is not made narrower than this. */
 const TEXT_WIDTH_MIN = 24;
-/** Longer words are broken; ids are shorter. */
+/** Words longer than this may be split. Ids are shorter, so they stay whole. */
 const WORD_WIDTH_MAX = 44;
-/** What an empty cell shows. */
+/** The text of an empty cell. */
 export const NOTHING = "-";
 const INDENT = "    ";
 const PLAIN = /^[ -~]*$/;
-/** Letters and punctuation of East Asia, and emoji. */
+/** Characters that take two columns: East Asian letters and punctuation, and emoji. */
 const WIDE = /[\p{sc=Han}\p{sc=Hang}\u3000-\u33ff\uff01-\uff60]|\p{Emoji_Presentation}|\ufe0f/u;
 const INVISIBLE = /^[\p{M}\p{Cf}]+$/u;
-/** Only these make one character of several code points. */
+/**
+ * Code points that can combine with others into one character. Text without them needs no
+ * segmenting.
+ */
 const JOINING = /[\p{M}\p{Cf}\p{Emoji_Modifier}\p{Regional_Indicator}\u1100-\u11ff]/u;
-/** Segmenting takes more than linear time. */
+/** Splits text into short pieces, because segmenting takes more than linear time. */
 const PIECE = /.{1,500}/gsu;
 
 let segmenter: Intl.Segmenter | undefined;
 
-/** What a reader sees as one character each. */
+/** Splits a text into graphemes, the units that a reader sees as one character. */
 function charactersOf(text: string): readonly string[] {
   if (!JOINING.test(text)) return [...text];
   segmenter ??= new Intl.Segmenter();
@@ -26,7 +29,7 @@ function charactersOf(text: string): readonly string[] {
   return pieces.flatMap((piece) => [...(segmenter?.segment(piece) ?? [])].map((it) => it.segment));
 }
 
-/** Columns that a text takes in a terminal. */
+/** Returns the number of terminal columns that a text occupies. */
 export function widthOf(text: string): number {
   if (PLAIN.test(text)) return text.length;
   return charactersOf(text).reduce((sum, character) => sum + columnsOf(character), 0);
@@ -42,7 +45,7 @@ export function pad(text: string, width: number, isRight = false): string {
   return isRight ? spaces + text : text + spaces;
 }
 
-/** Breaks a text at spaces, and words only if they are longer than a line. */
+/** Wraps a text at spaces. A word is split only if it is longer than a line. */
 export function wrap(text: string, width: number): string[] {
   if (widthOf(text) <= width) return [text];
   const lines: string[] = [];
@@ -67,7 +70,7 @@ export function wrap(text: string, width: number): string[] {
   return [...lines, line];
 }
 
-/** How wide a column would like to be, and how narrow it may get. */
+/** The preferred width (`most`) and the minimum width (`least`) of a column. */
 export interface Need {
   readonly most: number;
   readonly least: number;
@@ -81,7 +84,10 @@ export function needOf(texts: readonly string[]): Need {
   return { most, least: Math.min(most, Math.max(word, TEXT_WIDTH_MIN)) };
 }
 
-/** Narrows the widest columns until all fit; undefined if they cannot. */
+/**
+ * Narrows the widest columns until all fit, and returns their widths. Returns undefined if they
+ * cannot fit.
+ */
 export function shareWidth(needs: readonly Need[], room: number): number[] | undefined {
   for (let cap = room; cap >= 0; cap--) {
     const widths = needs.map(({ most, least }) => Math.max(least, Math.min(most, cap)));
@@ -97,7 +103,10 @@ interface Table {
   readonly gap: string;
 }
 
-/** A table that is too wide does without the columns in which no row has anything. */
+/**
+ * Renders a table within `width` columns. If it is too wide, columns that are empty in every row
+ * are dropped first.
+ */
 export function fitTable(table: Table, width: number): string {
   const { lines, gap } = table;
   const [, ...rows] = lines;
@@ -112,7 +121,10 @@ function needsOf({ lines, isRight }: Table): readonly Need[] {
   return isRight.map((_, column) => needOf(lines.map((line) => line[column] ?? "")));
 }
 
-/** Columns that find no room go to a second line of each row; if that is too little, all do. */
+/**
+ * Moves columns that do not fit to a second line of each row. If two lines are not enough, each
+ * column gets its own line.
+ */
 function fitColumns(table: Table, width: number): string {
   const { lines, isRight, gap } = table;
   const needs = needsOf(table);
@@ -141,7 +153,7 @@ function fitColumns(table: Table, width: number): string {
   return printRecords(lines, width);
 }
 
-/** Each row as a paragraph, with a line for each column. */
+/** Renders each row as a paragraph, with one line per column. */
 export function printRecords([headers = [], ...rows]: Table["lines"], width: number): string {
   const left = Math.min(Math.floor(width / 2), needOf(headers).most) + 2;
   const field = (header: string, text: string) => {

@@ -2,17 +2,20 @@ import { groupByMachine, haveNeighbours } from "#core/cluster-status/index";
 import { formatAge } from "./operator-values.ts";
 import { type Cell, renderTable } from "./table.ts";
 
-/** What a line says of a node, or of a machine with several. */
+/** The values of a node's table row, which are summed up in the row of its machine. */
 export interface HostFacts {
   readonly nodeName: string;
   readonly machine?: string | undefined;
   readonly status: string;
   readonly uptimeMs?: number | undefined;
-  /** Replicas of several kinds, which add up. */
+  /** Replica counts, one per count column. A machine's row shows their sums. */
   readonly counts: readonly (number | undefined)[];
 }
 
-/** A table of machines with the sums of their nodes; none when every node has its own. */
+/**
+ * Renders a table of machines with the totals of their nodes. Returns no table if no machine runs
+ * several nodes.
+ */
 export function renderMachines(
   nodes: readonly HostFacts[],
   countHeaders: readonly string[],
@@ -29,13 +32,16 @@ export function renderMachines(
   return [renderTable(["MACHINE", "NODES", "STATUS", ...countHeaders, "UPTIME"], rows)];
 }
 
-/** The nodes of each machine together, its first one on top. */
+/** Orders nodes so that those of one machine are adjacent, with the machine's first node on top. */
 export function byMachine<Node extends HostFacts>(nodes: readonly Node[]): readonly Node[] {
   const machines = groupByMachine(nodes);
   return haveNeighbours(machines) ? machines.flatMap((machine) => machine.nodes) : nodes;
 }
 
-/** One word if all say the same, else how many say what. */
+/**
+ * Returns the state if all states are equal, and otherwise a count for each, such as "2 Alive, 1
+ * Down".
+ */
 function summarize(states: readonly string[]): string {
   const counts = [...Map.groupBy(states, (state) => state)];
   if (counts.length === 1) return states[0] as string;

@@ -1,13 +1,12 @@
-/** Ids are what the cluster goes by, names are what people gave: commands show both. */
+/** The cluster identifies nodes by id and people know them by name, so commands show both. */
 import { formatNode } from "./operator-values.ts";
 
-/** A node with both. */
 export interface NamedNode {
   readonly nodeId: number;
   readonly nodeName: string;
 }
 
-/** Nodes in a sentence, such as `N3 ("stet-2")`, by ascending id. */
+/** Formats nodes for use in a sentence, such as `N3 ("stet-2")`, by ascending id. */
 export function describeNodes(nodes: readonly NamedNode[], nodeIds: readonly number[]): string {
   return nodeIds
     .toSorted((left, right) => left - right)
@@ -18,7 +17,10 @@ export function describeNodes(nodes: readonly NamedNode[], nodeIds: readonly num
     .join(", ");
 }
 
-/** Adds to a table with ids what their names are; `undefined` from builds that do not tell. */
+/**
+ * Appends a legend of node names to a table that shows ids. `nodes` is undefined if the server's
+ * version does not send them.
+ */
 export function withNames(text: string, nodes: readonly NamedNode[] | undefined): string {
   if (nodes === undefined || nodes.length === 0) return text;
   const names = nodes.map(({ nodeId, nodeName }) => `${formatNode(nodeId)} ${nodeName}`);

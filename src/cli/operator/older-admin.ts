@@ -1,6 +1,6 @@
 /**
- * The admin API of a node that is not upgraded yet, and answers operators only on its node port.
- * Commands have to work through it during a rolling upgrade.
+ * Supports nodes that are not upgraded yet and serve operator commands only on their node port.
+ * Commands have to work through the admin API of such a node during a rolling upgrade.
  */
 import type { StatusReply } from "#cluster";
 import type { ClusterHealth } from "#core/api-types/server";
@@ -10,16 +10,16 @@ import { OperatorError, reasonOf } from "./operator-error.ts";
 const USUAL_ADMIN_PORT = "9070";
 const USUAL_NODE_PORT = "5122";
 
-/** The status of the cluster; undefined if the admin API is too old to have it. */
+/** Returns the status of the cluster, or undefined if the admin API is too old to serve it. */
 export function readOlderStatus(admin: AdminClient): Promise<StatusReply | undefined> {
   return admin.find<StatusReply>("/stet/cluster");
 }
 
 /**
- * Finds a node port of the cluster that this admin API belongs to. An address may lead to another
- * cluster from here, so each has to say which one it is.
+ * Finds a node port of the cluster that this admin API belongs to. From this machine an address may
+ * lead to a different cluster, so each candidate's cluster identity is checked.
  *
- * @throws OperatorError `NOT_SUPPORTED` if none answers
+ * @throws OperatorError `NOT_SUPPORTED` if no such port responds
  */
 export async function findNodePort(
   admin: AdminClient,
@@ -56,7 +56,8 @@ async function findCandidates(admin: AdminClient): Promise<Candidates> {
       isSame: ({ clusterFingerprint }) => clusterFingerprint === known.clusterFingerprint,
     };
   }
-  // The first release names no node. With its usual admin port, it has its usual node port, too.
+  // The first version of Stet does not list its nodes. If it uses the default admin port, try the
+  // default node port.
   const health = await admin.call<ClusterHealth>("/cluster-health");
   const { hostname, port } = new URL(admin.url);
   return {

@@ -3,10 +3,10 @@ import { type LinkSecurity, systemClock, systemRandom } from "#cluster";
 import { GrpcNodeTransport } from "#transport";
 import type { OperatorCalls } from "./cluster-client.ts";
 
-/** Commands print what went wrong themselves. */
+/** The transport logs nothing, because commands print failures themselves. */
 const silent = () => undefined;
 
-/** Calls to nodes by a tool, which is no member of any cluster. */
+/** Opens a node transport for the command line, which is not a member of any cluster. */
 export function openOperatorCalls({
   connectTimeoutMs,
   security,

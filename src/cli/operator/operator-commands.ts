@@ -17,7 +17,7 @@ import { releaseCommand } from "./commands/release-cluster.ts";
 import { snapshotsCommands } from "./commands/snapshots.ts";
 import { unsafeRecoverCommand } from "./commands/unsafe-recover.ts";
 
-/** All commands for operators. Making them is cheap: nothing connects before one runs. */
+/** Creates all operator commands. This is cheap: nothing connects until a command runs. */
 export function createOperatorCommands(): Command[] {
   return [
     commandGroup("cluster", "create a cluster, check its state", [

@@ -3,33 +3,32 @@ import { PathSegmentError } from "#base/url-path";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 
 /**
- * How a command ended: done; refused, failed or unhealthy; called wrongly or not supported.
- * Commands over the admin API say more: not confirmed, not found, no connection, not allowed,
- * declined, failed in the server, and undone by a restore.
+ * The exit code of a command: 0 success; 1 refused, failed or unhealthy; 2 wrong usage or not
+ * supported. Commands that use the admin API have more: 3 not confirmed, 4 not found, 5 no
+ * connection, 6 forbidden, 7 declined, 8 server error, 9 undone by a restore.
  */
 export type ExitCode = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
 
-/** Nothing is there. */
+/** The requested resource does not exist. */
 export const EXIT_NOT_FOUND = 4;
-/** The node does not answer. */
+/** The node cannot be reached. */
 export const EXIT_NETWORK = 5;
 /** The caller may not do this. */
 export const EXIT_FORBIDDEN = 6;
-/** The node has failed to do it. */
+/** The request failed in the server. */
 export const EXIT_SERVER = 8;
 
-/** What is special about one failure. */
 export interface OperatorErrorOptions {
   readonly exitCode?: ExitCode;
-  /** What to do, where that is more than the table of errors says; empty for nothing. */
+  /** Advice that replaces the one in the table of errors. An empty string prints no advice. */
   readonly advice?: string;
   readonly cause?: unknown;
 }
 
-/** A command that cannot go on, with what to tell the operator. */
+/** The failure of a command, with the message, advice and exit code for the operator. */
 export class OperatorError extends Error {
   override readonly name = "OperatorError";
-  /** Stable word for scripts. */
+  /** A stable identifier for scripts. */
   readonly code: ErrorCode;
   readonly exitCode: ExitCode;
   readonly advice: string | undefined;
@@ -46,18 +45,18 @@ export class OperatorError extends Error {
   }
 }
 
-/** The node cannot be reached, or cannot answer now: the same request may work later. */
+/** Returns whether the node is unreachable or cannot respond now, so that a retry may succeed. */
 export function isTemporary(error: unknown): boolean {
   const { code, exitCode } = error as Partial<OperatorError>;
   return exitCode === EXIT_NETWORK || exitCode === EXIT_SERVER || code === "TOO_MANY_REQUESTS";
 }
 
-/** The arguments or options of the command are not valid. */
+/** Creates the error for invalid arguments or options. */
 export function usageError(message: string): OperatorError {
   return new OperatorError("USAGE", message, { exitCode: 2 });
 }
 
-/** What a command speaks of is not there. */
+/** Creates the error for a resource that a command names and that does not exist. */
 export function notFound(
   message: string,
   advice?: string,
@@ -66,7 +65,7 @@ export function notFound(
   return new OperatorError(code, message, { exitCode: EXIT_NOT_FOUND, ...(advice && { advice }) });
 }
 
-/** Any failure as operators see it: what happened, and what can be done. */
+/** Converts any error into the code, message, hint and exit code that the operator sees. */
 export function describeFailure(error: unknown): {
   readonly code: string;
   readonly message: string;
@@ -79,12 +78,12 @@ export function describeFailure(error: unknown): {
   }
   const { code, exitCode = 1, advice } = error as Partial<OperatorError>;
   const message = errorMessage(error);
-  // Without a code, it has happened in the command: the log of no node knows more.
+  // An error without a code arose in the command itself, so no hint refers to a node's log.
   const hint = advice ?? (code && findErrorDefinition(code)?.advice);
   return { code: code ?? "INTERNAL", message, hint: hint === "" ? undefined : hint, exitCode };
 }
 
-/** Why a place does not answer, as people say it. */
+/** Returns the reason for a connection failure in plain words. */
 export function reasonOf(error: unknown): string {
   const { message, cause, errors } = error as Partial<AggregateError>;
   const inner = error instanceof OperatorError ? cause : errors?.at(-1);

@@ -5,7 +5,7 @@ import { usageError } from "./operator-error.ts";
 
 const PARTITIONS_MAX = 65_535;
 
-/** Texts from lists that may be separated by commas, spaces, or both. */
+/** Splits lists whose items are separated by commas, spaces, or both. */
 export function splitList(values: readonly string[]): string[] {
   return values.flatMap((value) => value.split(/[\s,]+/)).filter((value) => value !== "");
 }
@@ -19,7 +19,10 @@ export function parseReplication(text: string): Replication {
 
 export { formatReplication };
 
-/** Reads ids of partitions: `3`, `0,4`, `0-7`; without repetitions, in ascending order. */
+/**
+ * Parses partition ids such as `3`, `0,4` or `0-7`. Returns them in ascending order, without
+ * duplicates.
+ */
 export function parsePartitionIds(values: readonly string[]): number[] {
   const ids = new Set<number>();
   for (const text of splitList(values)) {
@@ -42,7 +45,7 @@ export function parsePartitionId(text: string): number {
   throw usageError(`"${text}" is not one partition`);
 }
 
-/** Reads a whole number, from `min` on. */
+/** Parses an integer that is at least `min`. */
 export function parseCount(text: string, { min, name }: { min: number; name: string }): number {
   const value = /^\d+$/.test(text) ? Number(text) : Number.NaN;
   if (Number.isSafeInteger(value) && value >= min) return value;
@@ -69,12 +72,12 @@ export function formatAge(durationMs: number | undefined): string | undefined {
   return formatDuration(durationMs - (durationMs % smallestMs));
 }
 
-/** A node id as people write it. */
+/** Formats a node id as `N3`. */
 export function formatNode(nodeId: number | undefined): string | undefined {
   return nodeId === undefined ? undefined : `N${nodeId}`;
 }
 
-/** Node ids as people write them, in ascending order. */
+/** Formats node ids as `N1,N2`, in ascending order. */
 export function formatNodes(nodeIds: readonly number[]): string {
   return nodeIds
     .toSorted((left, right) => left - right)

@@ -3,7 +3,7 @@ import { matchOf, modeOf, statusOf } from "./cluster-facts.ts";
 import { formatNode } from "./operator-values.ts";
 import { type Cell, renderTable } from "./table.ts";
 
-/** Ways to order replicas. */
+/** The sort orders for the table of replicas. */
 export const PARTITION_ORDERS = ["partition", "node", "mode", "status", "lag"] as const;
 
 export type PartitionOrder = (typeof PARTITION_ORDERS)[number];
@@ -31,7 +31,7 @@ interface Row {
   readonly lag: number | undefined;
 }
 
-/** One line per replica. */
+/** Renders a table with one row per replica. */
 export function renderPartitions(
   partitions: readonly PartitionReply[],
   order: PartitionOrder,
@@ -42,7 +42,7 @@ export function renderPartitions(
   return renderTable(HEADERS, rows.toSorted(comparators[order]).map(cellsOf));
 }
 
-/** Entries that a replica has not applied yet, of those that are committed. */
+/** Returns the number of committed entries that a replica has not applied yet. */
 export function lagOf(partition: PartitionReply, member: MemberReply): number | undefined {
   if (partition.commit === undefined || member.applied === undefined) return undefined;
   return Math.max(0, partition.commit - member.applied);

@@ -4,7 +4,7 @@ import { OperatorError } from "./operator-error.ts";
 import { formatNodes } from "./operator-values.ts";
 import { renderTable } from "./table.ts";
 
-/** What is left of a partition whose majority is lost. */
+/** The surviving and the lost replicas of a partition that has lost its majority. */
 export interface Recovery {
   readonly partitionId: number;
   /** Nodes that still have a replica; none when everything is lost. */
@@ -13,10 +13,10 @@ export interface Recovery {
 }
 
 /**
- * What recovering partitions without these nodes means.
+ * Determines which replicas of each partition survive the loss of the `lost` nodes.
  *
- * @throws OperatorError `NODE_DOWN` when a node that is not lost does not answer: it may have the
- *         newest log; `NODE_ALIVE` when one that is called lost does
+ * @throws OperatorError `NODE_DOWN` when a node that is not declared lost does not respond, since
+ *   it may have the newest log; `NODE_ALIVE` when a node that is declared lost does respond
  */
 export function planRecoveries(
   partitions: readonly PartitionReply[],
@@ -24,7 +24,7 @@ export function planRecoveries(
 ): readonly Recovery[] {
   const living = lost.filter((id) => nodes.some(({ nodeId, isAlive }) => nodeId === id && isAlive));
   const plan = partitions.map(({ partitionId, replicas, leaving, members }) => {
-    // What is to leave counts where nothing else is left: it may have everything.
+    // Replicas that are being removed count only if no other survives: they may have all the data.
     const isLeft = replicas.some(({ nodeId }) => !lost.includes(nodeId));
     const holders = (isLeft ? replicas : [...replicas, ...leaving]).map(({ nodeId }) => nodeId);
     const survivors = holders.filter((nodeId) => !lost.includes(nodeId));
@@ -54,7 +54,7 @@ export function planRecoveries(
   return plan.map(({ silent: _, ...recovery }) => recovery);
 }
 
-/** What is going to happen, one line per partition. */
+/** Renders the recovery plan, one row per partition. */
 export function renderRecoveries(plan: readonly Recovery[], nodes: readonly NodeReply[]): string {
   const table = renderTable(
     ["ID", "LOST ON", "LEFT ON", "THEN"],

@@ -2,26 +2,32 @@ import { layOutJson, printJson } from "#base/json-text";
 import { describeFailure, type ExitCode, OperatorError, usageError } from "./operator-error.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** How a command talks to its caller. */
+/** Prints a command's result and prompts the user for confirmation. */
 export interface Speaker {
   /** Prints the result: for scripts as JSON, for people as text. */
   report(value: unknown, text: string | (() => string)): void;
   /**
-   * Asks before something that is hard to take back; resolves when the person agrees.
+   * Prompts before an action that is hard to undo, and resolves when the user agrees.
    *
-   * @throws OperatorError when they do not, or there is no terminal to ask on
+   * @throws OperatorError when the user declines, or there is no terminal for the prompt
    */
   confirm(question: string, expected?: string): Promise<void>;
-  /** The same for a command that did not ask in earlier releases: without a terminal it goes on. */
+  /**
+   * Like `confirm`, but proceeds if there is no terminal. Commands that did not prompt in earlier
+   * versions use this.
+   */
   confirmHere(question: string): Promise<void>;
 }
 
-/** What decides how a command talks. */
+/** Options that control a command's output and prompts. */
 export interface Manner {
   readonly isJson: boolean;
-  /** The caller has agreed already. */
+  /** The user has confirmed in advance, with `--yes`. */
   readonly isAgreed: boolean;
-  /** Commands for operators are called wrongly without `--yes`; others have an exit code for it. */
+  /**
+   * Without a terminal and without `--yes`, operator commands fail with a usage error. Other
+   * commands have a separate exit code for this case.
+   */
   readonly isForOperators: boolean;
 }
 
@@ -58,7 +64,7 @@ export function speakerOf(terminal: Terminal, manner: Manner): Speaker {
   };
 }
 
-/** Says why a command failed, and returns how it ends. */
+/** Prints why a command failed, and returns its exit code. */
 export function printFailure(terminal: Terminal, error: unknown, isJson: boolean): ExitCode {
   const { code, message, hint, exitCode } = describeFailure(error);
   if (isJson) terminal.note(JSON.stringify({ error: { code, message, hint } }));

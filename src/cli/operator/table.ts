@@ -11,27 +11,32 @@ import {
 } from "./fit-table.ts";
 import { showForPeople } from "./terminal.ts";
 
-/** A value of a cell; nothing is shown as a dash. */
+/** The value of a table cell. A missing value is shown as a dash. */
 export type Cell = string | number | boolean | undefined;
 
 const GAP = "  ";
-/** A wider cell sticks out, so that one large value does not pad all other rows. */
+/** A wider cell overflows its column, so that one large value does not pad all other rows. */
 const ALIGNED_WIDTH_MAX = 200;
-/** A longer cell sticks out without being measured, which takes seconds for megabytes. */
+/**
+ * A longer cell overflows its column without being measured, because measuring megabytes takes
+ * seconds.
+ */
 const MEASURED_LENGTH_MAX = 1_000;
 
-/** Files and programs get a line for each row, however long. */
+/** Returns the terminal's width. Files and pipes have no limit, so they get one line per row. */
 function terminalWidth(): number {
   return (process.stdout.isTTY && process.stdout.columns) || Number.POSITIVE_INFINITY;
 }
 
-/** A table for people: columns as wide as they need to be, numbers to the right. */
+/**
+ * Renders a table for people. Columns are as wide as their contents, and numbers are right-aligned.
+ */
 export function renderTable(
   headers: readonly string[],
   rows: readonly (readonly Cell[])[],
   widthMax = terminalWidth(),
 ): string {
-  // A row is a line, whatever users have written.
+  // Each row stays on one line, even if user data contains line breaks.
   const texts = rows.map((row) => headers.map((_, column) => oneLine(textOf(row[column]))));
   const lines = [headers.map(oneLine), ...texts];
   const isRight = headers.map(
@@ -41,7 +46,7 @@ export function renderTable(
   );
   if (Number.isFinite(widthMax)) return fitTable({ lines, isRight, gap: GAP }, widthMax);
   const widths = headers.map((_, column) =>
-    // Not as parameters of one call: there may be a million.
+    // Spreading into `Math.max` would fail, since there may be a million rows.
     lines.reduce((most, line) => {
       const cell = line[column] ?? "";
       if (cell.length > MEASURED_LENGTH_MAX) return most;
@@ -60,7 +65,7 @@ function oneLine(text: string): string {
   return printable(lines.filter((line) => line !== "").join(" "));
 }
 
-/** The same with lines around the cells, which may have several lines of text. */
+/** Renders a table with borders around its cells. A cell may have several lines of text. */
 export function renderBorderedTable(
   headers: readonly string[],
   rows: readonly (readonly Cell[])[],
@@ -91,7 +96,7 @@ export function renderBorderedTable(
   return `${rule("┌", "┬", "┐")}\n${drawn.join(between)}\n${rule("└", "┴", "┘")}`;
 }
 
-/** As the terminal shows it, which decides its width. */
+/** Escapes a text as the terminal output will, so that its width is measured correctly. */
 function printable(text: string): string {
   return showForPeople(text).replaceAll("\t", " ");
 }

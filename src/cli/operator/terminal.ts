@@ -1,36 +1,42 @@
 import process from "node:process";
 
-/** Where commands write, and whom they ask. */
+/** The output streams and the prompt that commands use. */
 export interface Terminal {
-  /** False in scripts: there is no person to answer. */
+  /** False in scripts, where no user can respond to a prompt. */
   readonly isInteractive: boolean;
-  /** Writes a result and ends the line. */
+  /** Writes a result to stdout, followed by a newline. */
   print(text: string): void;
-  /** Writes a remark that is no result: progress, warnings, errors. */
+  /** Writes progress, a warning or an error to stderr. */
   note(text: string): void;
-  /** Shows how far something is, in place of what it said before; an empty text takes it away. */
+  /** Shows a progress line that replaces the previous one. An empty text clears it. */
   status(text: string): void;
   /** Clears the screen for what follows, if the output is a terminal. */
   clear(): void;
-  /** Asks a question; an empty answer at the end of the input. */
+  /** Prompts the user for a line. Returns an empty string at the end of the input. */
   ask(question: string): Promise<string>;
 }
 
 const CLEAR_SCREEN = "\u001B[2J\u001B[H";
 const CLEAR_LINE = "\r\u001B[K";
-/** All but line breaks and tabs. */
+/** All control characters except newline and tab. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are looked for
 const CONTROLS = /[\u0000-\u0008\u000B-\u001F\u007F-\u009F]/g;
 
-/** These change the direction of the text behind them, or end its line. */
+/** Unicode characters that change the direction of the following text, or end its line. */
 const TURNING = /[\u2028-\u202E\u2066-\u2069]/g;
 
-/** Errors and values are texts of users, which must not move the cursor or change colours. */
+/**
+ * Escapes control characters. Errors and values contain user data, which must not move the cursor
+ * or change colours.
+ */
 export function showControls(text: string): string {
   return text.replace(CONTROLS, escaped);
 }
 
-/** For what people read, where a text of a user must not rearrange its neighbours either. */
+/**
+ * Escapes control and text direction characters, so that user data cannot reorder the text around
+ * it on screen.
+ */
 export function showForPeople(text: string): string {
   return showControls(text).replace(TURNING, escaped);
 }
@@ -39,7 +45,7 @@ function escaped(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
-/** The terminal that the process was started from; its streams are touched when they are needed. */
+/** Returns the terminal of this process. Its streams are not accessed until they are needed. */
 export function processTerminal(): Terminal {
   let output: NodeJS.WriteStream | undefined;
   return {
@@ -65,7 +71,7 @@ export function processTerminal(): Terminal {
       try {
         return await lines.question(question);
       } catch (error) {
-        // Ctrl-D or Ctrl-C.
+        // Ctrl-D and Ctrl-C raise an `AbortError`.
         if ((error as Error).name !== "AbortError") throw error;
         process.stderr.write("\n");
         return "";
@@ -76,7 +82,7 @@ export function processTerminal(): Terminal {
   };
 }
 
-/** A reader that has seen enough, such as `head`, closes the pipe; that is no failure. */
+/** Returns stdout, and exits quietly when a reader such as `head` closes the pipe. */
 function watchedOutput(): NodeJS.WriteStream {
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE") throw error;

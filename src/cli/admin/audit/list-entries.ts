@@ -12,7 +12,7 @@ interface ListOptions {
   readonly follow?: true;
 }
 
-/** What people see without `--since`. */
+/** Number of entries shown without `--since` or `--json`. */
 const LATEST = 50;
 const FOLLOW_MS = 1_000;
 const HEADS = ["TIME", "WHO", "FROM", "OPERATION", "TARGET", "RESULT", "COUNT", "DETAILS"];
@@ -52,7 +52,7 @@ Without --since, it shows the latest ${LATEST}. With --json, it prints all entri
   });
 }
 
-/** Shows the latest entries; returns the number of the last one. */
+/** Prints the latest entries, and returns the number of the last entry, or 0. */
 async function showLatest(run: Run<ListOptions>): Promise<number> {
   const query = { limit: LATEST };
   const page = await run.client.call<AuditPage>("/stet/audit", { query });
@@ -63,7 +63,7 @@ async function showLatest(run: Run<ListOptions>): Promise<number> {
 }
 
 function print(run: Run<ListOptions>, rows: readonly AuditRow[], hasHead: boolean): void {
-  // What comes later is not of the moment at which the command began.
+  // With `--follow`, relative times must refer to the present, not to the start of the command.
   const times = new Times(run.options.timeFormat ?? "human", Date.now());
   const cells = rows.map((row) => [
     times.at(row.time),
@@ -79,7 +79,7 @@ function print(run: Run<ListOptions>, rows: readonly AuditRow[], hasHead: boolea
   run.terminal.print(hasHead ? table.slice(table.indexOf("\n") + 1) : table);
 }
 
-/** A time, or how long ago it was, in ISO 8601. */
+/** Converts a timestamp, or a duration before the present, to an ISO 8601 time. */
 function sinceOf(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   const timeMs = parseDateMs(text);

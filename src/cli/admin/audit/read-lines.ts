@@ -1,17 +1,19 @@
 import { OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 
-/** Entries that are asked for at a time: some 5 MB. */
+/** Entries per request, which is about 5 MB. */
 const PAGE_LINES = 10_000;
 
 export interface WantedLines {
-  /** Number of the entry before the first one. */
+  /** Only entries after this entry number are read. */
   readonly after?: number | undefined;
-  /** Time of the first entry, in ISO 8601. */
+  /** Only entries from this ISO 8601 time on are read. */
   readonly since?: string | undefined;
 }
 
-/** Reads the audit log page by page, oldest entries first, as the node has them. */
+/**
+ * Reads the audit log in pages, oldest entry first. The lines are exactly as the node stores them.
+ */
 export async function* readLines(
   client: AdminClient,
   { after, since }: WantedLines,

@@ -16,11 +16,14 @@ interface VerifyOptions {
   readonly known?: string;
 }
 
-/** What is known after all entries. */
+/** The result of checking all entries. */
 type Checked = Pick<ChainCheck, "count" | "start" | "last" | "fault"> &
   Partial<Pick<ChainCheck, "restoredAtMs" | "undoneBy">>;
 
-/** Reads of a log that removes old entries at the same time. */
+/**
+ * Maximum number of reads of the log. A read can be incomplete if retention removes entries
+ * meanwhile.
+ */
 const TRIES_MAX = 3;
 const EXIT_RESTORED = 9;
 
@@ -82,7 +85,7 @@ async function checkCluster(
     }
     run.terminal.status("");
     if (check.fault !== undefined || end === null) return check;
-    // All entries were old enough to be removed.
+    // Retention has removed all entries.
     if (end.number === start?.number) return { count: 0, start, last: end, fault: undefined };
     const isWhole = check.start?.hash === start?.hash && atEnd?.hash === end.hash;
     if (isWhole) return check;
@@ -102,14 +105,17 @@ async function checkFile(file: string, known: KnownPlace | undefined): Promise<C
   } catch (error) {
     throw usageError(`Cannot read "${file}": ${errorMessage(error)}`);
   }
-  // An export that has failed leaves an empty file.
+  // A failed export leaves an empty file, which must not pass.
   if (check.count > 0) return check;
   const text = `${nameOfInput(file)} has no entries, so it proves nothing`;
   const advice = 'Export the log again with "stet audit list --json", and check its exit code';
   throw new OperatorError("AUDIT_LOG_DAMAGED", text, { advice });
 }
 
-/** Shells and editors may have added a byte-order mark, or saved the export as UTF-16. */
+/**
+ * Decodes the export, to which a shell or editor may have added a byte-order mark, or which it
+ * saved as UTF-16.
+ */
 async function* decoded(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   for await (const chunk of chunks) {
@@ -119,7 +125,9 @@ async function* decoded(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   if (decoder !== undefined) yield decoder.decode();
 }
 
-/** @throws OperatorError if something is wrong with the entries */
+/**
+ * @throws OperatorError if entries are damaged or missing, or the known entry cannot be confirmed
+ */
 function requireWhole(check: Checked, known: KnownPlace | undefined): void {
   const { fault, start, last, undoneBy } = check;
   if (fault !== undefined) throw damaged(`Line ${fault.line}: ${fault.problem}`);
@@ -152,7 +160,10 @@ function undone({ number }: KnownPlace, restore: AuditRow): OperatorError {
   return new OperatorError("AUDIT_LOG_RESTORED", text, { exitCode: EXIT_RESTORED, advice });
 }
 
-/** In a restored log it names the last restore, which then is no excuse if the place is gone. */
+/**
+ * Formats the checkpoint to pass to `--known` later. For a restored log it includes the time of the
+ * last restore, so that this restore cannot later explain why the entry is missing.
+ */
 function placeAfter({ last, restoredAtMs }: Checked, known?: KnownPlace): string | undefined {
   const restored = restoredAtMs ?? known?.restoredAtMs;
   return last && `${last.number}:${last.hash}${restored === undefined ? "" : `:${restored}`}`;

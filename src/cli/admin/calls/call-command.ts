@@ -26,7 +26,7 @@ interface CallOptions {
 }
 
 const POLL_BACKOFF = { firstMs: 10, maxMs: 1_000 };
-/** The node may be restarting. */
+/** Maximum time that polling tolerates an unavailable node, which may be restarting. */
 const SILENCE_MS_MAX = 60_000;
 
 export function callCommand(): Command {
@@ -79,7 +79,7 @@ function add(text: string, before: readonly string[] = []): readonly string[] {
 async function bodyOf(run: Run<CallOptions>, isSent: boolean): Promise<CallBody> {
   const { file, delay, idempotencyKey, scope, header = [] } = run.options;
   const [target = "", input] = run.parameters;
-  // Keys may have slashes themselves.
+  // The key may contain slashes.
   const [, service, key, handler] = /^([^/]+)(?:\/(.*))?\/([^/]+)$/s.exec(target) ?? [];
   if (service === undefined || handler === undefined) {
     throw usageError(`"${target}" names no handler: write Service/handler or Object/key/handler`);
@@ -89,7 +89,7 @@ async function bodyOf(run: Run<CallOptions>, isSent: boolean): Promise<CallBody>
   const found = handlers.find(({ name }) => name === handler);
   const given = await givenInput({ text: input, file }, found, headers["content-type"]);
   const isWorkflowRun = found?.ty === "Workflow";
-  // Without a key, the result may be forgotten before it is read.
+  // Without an idempotency key, the server may discard the result before this command reads it.
   const ownKey = idempotencyKey ?? (isSent || isWorkflowRun ? undefined : randomUUID());
   const fields = { key, scope, delay, idempotency_key: ownKey, ...given };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);

@@ -1,4 +1,7 @@
-/** `stet resolve` and `stet reject`: give an invocation what it waits for. */
+/**
+ * `stet resolve` and `stet reject`: complete the promise, awakeable or step that an invocation
+ * waits for.
+ */
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
@@ -89,7 +92,7 @@ function nameOf({ step, promise, awakeable }: CompleteBody): string {
   return awakeable === undefined ? "what it waits for" : `the awakeable ${awakeable}`;
 }
 
-/** @throws OperatorError unless exactly one invocation of a target is under way */
+/** @throws OperatorError unless the target has exactly one unfinished invocation */
 async function findOnly(run: CompleteRun, target: string): Promise<string> {
   const { client } = run;
   const choice = scopeChoiceOf(run);
@@ -122,7 +125,7 @@ async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id
     if (!parsed.ok) throw usageError(`"${what}" is not ${WHAT}`);
     return { id: parsed.value.invocationId, awakeable: what };
   }
-  // Keys and names of promises may have slashes themselves.
+  // Keys and promise names may contain slashes, so try every split.
   const keys = parts.slice(1).map((_, at) => parts.slice(0, at + 1).join("/"));
   const condition =
     `target_service_name = ${literal(service)} ` +

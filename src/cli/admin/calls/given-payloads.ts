@@ -6,7 +6,7 @@ import { usageError } from "../../operator/operator-error.ts";
 import { type InputLimit, nameOfInput, readInput } from "../../read-input.ts";
 import { typedJson } from "./payloads.ts";
 
-/** In base64, this just fits into a request of the admin API. */
+/** In base64, this size just fits into a request to the admin API. */
 const LIMIT: InputLimit = { mibMax: 23, advice: "Send it to the ingress instead" };
 
 interface Given {
@@ -14,7 +14,7 @@ interface Given {
   readonly file: string | undefined;
 }
 
-/** @throws OperatorError unless exactly one of both is given, and is JSON */
+/** @throws OperatorError unless exactly one of `text` and `file` is given, and holds valid JSON */
 export async function givenValue({ text, file }: Given): Promise<JsonText> {
   if (file === undefined && text !== undefined) return typedJson("The value", text);
   if (file === undefined || text !== undefined) throw usageError("Give either a value or --file");
@@ -22,8 +22,8 @@ export async function givenValue({ text, file }: Given): Promise<JsonText> {
 }
 
 /**
- * The fields of a request for the input of a handler. If the handler takes JSON, a file is checked
- * and sent as UTF-8, whatever encoding its editor chose; other files are sent as they are.
+ * Returns the request fields for a handler's input. If the handler takes JSON, a file is validated
+ * and sent as UTF-8, whatever its encoding. Other files are sent unchanged.
  */
 export async function givenInput(
   { text, file }: Given,

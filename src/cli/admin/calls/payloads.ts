@@ -1,4 +1,4 @@
-/** Inputs and results, as people type and read them. */
+/** Parses and prints the inputs and results of handlers. */
 
 import { isUtf8 } from "node:buffer";
 import { type JsonText, readJsonText } from "#base/json-text";
@@ -7,7 +7,7 @@ import type { InvocationOutcome } from "#core/api-types/views";
 import { usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 
-/** @throws OperatorError if it is no JSON, with the way to write a text */
+/** @throws OperatorError if the text is not JSON; the message explains how to quote a string */
 export function typedJson(what: string, text: string): JsonText {
   try {
     return readJsonText(text);
@@ -17,12 +17,15 @@ export function typedJson(what: string, text: string): JsonText {
   }
 }
 
-/** A step as the server takes it: by its number in the journal, or by its name. */
+/** Parses a step argument as a journal index if it is a number, and otherwise as a name. */
 export function stepOf(text: string): number | string {
   return /^\d{1,9}$/.test(text) ? Number(text) : text;
 }
 
-/** A payload for `--json`: under its name if it is JSON, else as `…_text` or `…_base64`. */
+/**
+ * Returns a payload as a field for `--json`: under `name` if it is JSON, otherwise as `…_text` or
+ * `…_base64`.
+ */
 export function payloadFields(name: string, bytes: Buffer): Record<string, unknown> {
   if (bytes.length === 0) return {};
   if (!isUtf8(bytes)) return { [`${name}_base64`]: bytes.toString("base64") };

@@ -1,4 +1,4 @@
-/** Whether deployments are still needed. */
+/** Finds out whether deployments are still needed. */
 
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { DeploymentState, NeedsReport } from "#core/api-types/replay-check";
@@ -7,14 +7,14 @@ import { readServices } from "../registry.ts";
 
 type Asking = Pick<Run, "client" | "note">;
 
-/** Said when a node of an earlier release answers. */
+/** The warning to print when the node runs an earlier version. */
 export const STARTED_CALLS_ONLY =
   "This node is not upgraded: it overlooks queued and delayed calls, schedules and subscriptions";
 
 /**
- * What needs which code, as the node counts it; undefined if it cannot.
- *
- * @param ids only these calls
+ * Returns the node's report of the calls, schedules and subscriptions that need each handler and
+ * deployment. Returns undefined if the node is too old to provide it.
+ * @param ids restricts the report to these invocations
  */
 export async function readNeeds(
   { client, note }: Asking,
@@ -26,7 +26,7 @@ export async function readNeeds(
   return report;
 }
 
-/** Asks for the states of deployments, by id. */
+/** Returns the states of deployments, by ID. */
 export async function readStates(
   run: Asking,
   deployments: readonly DeploymentReply[],
@@ -35,7 +35,7 @@ export async function readStates(
   return new Map(states.map((state) => [state.id, state]));
 }
 
-/** The states as nodes of earlier releases can tell them. */
+/** Derives the states from SQL, for nodes of earlier versions. Only started invocations count. */
 async function countStarted(
   { client }: Asking,
   deployments: readonly DeploymentReply[],

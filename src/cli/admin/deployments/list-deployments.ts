@@ -77,7 +77,7 @@ function describeRevision(
 ): string {
   const newest = services.find((each) => each.name === name)?.revision;
   if (newest === undefined) return `revision ${revision}`;
-  // A release holds it back, or has rolled it back.
+  // This revision is in a release that is still running, or was rolled back.
   if (newest < revision) return `revision ${revision}, beside revision ${newest}`;
   return newest === revision
     ? `revision ${revision}, the newest`
@@ -110,7 +110,7 @@ function fieldsOf(
   return all.filter((field): field is [string, string | number] => field[1] !== undefined);
 }
 
-/** Values of headers are often secrets. */
+/** Lists only the names of headers, since their values are often secrets. */
 function namesOf(headers: Readonly<Record<string, string>> | undefined): string | undefined {
   const names = Object.keys(headers ?? {});
   return names.length === 0 ? undefined : names.join(", ");

@@ -113,7 +113,7 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   const question = `${when}${warning}Register ${run.parameters[0]}${share}?`;
   if (!(await run.agreeTo({ ...plan, expiry, changes }, list, question))) return 0;
   const done = await client.call<RegisteredDeployment>("/deployments", { method: "POST", body });
-  // Behind a load balancer, another node may have answered the dry run.
+  // Check again: behind a load balancer, a different node may have handled the dry run.
   if (isGradual && done.release === undefined)
     throw notUpgraded(`${done.id} is registered without a share, and takes all new calls`);
   const state = done.release === undefined ? "new calls go there" : describeStart(done.release);
@@ -122,7 +122,10 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
   return 0;
 }
 
-/** The notes of a release say the same. */
+/**
+ * Warns about services that are no longer confined to their scope. A gradual release has this
+ * warning in its notes already.
+ */
 function noteUnconfined(
   run: Run,
   planned: readonly ServiceReply[],
@@ -158,7 +161,7 @@ function tellOfKnown(run: Run, known: RegisteredDeployment, isGradual: boolean):
   return 0;
 }
 
-/** Nodes of earlier releases ignore the field `release`. */
+/** Builds the error for a node of an earlier version, which ignores the field `release`. */
 function notUpgraded(outcome: string): OperatorError {
   const text = `${outcome}: this node cannot send a share of calls to a deployment`;
   return new OperatorError("NOT_SUPPORTED", text, { exitCode: 2, advice: "Upgrade all nodes" });
@@ -169,7 +172,10 @@ function isSupersededBy(plan: RegisteredDeployment, { release, services }: Deplo
   return release?.state === "running" && services.some(({ name }) => names.includes(name));
 }
 
-/** Whether recorded calls could go on there, as the node reaches it; shows those that could not. */
+/**
+ * Lets a node replay recorded calls against the new deployment. Returns whether all passed, and
+ * prints the failures.
+ */
 async function understandsCalls(
   run: Run<RegisterOptions>,
   { uri, use_http_11, arn, assume_role_arn, additional_headers }: Record<string, unknown>,
@@ -182,7 +188,10 @@ async function understandsCalls(
   return false;
 }
 
-/** What needs a handler that is gone fails later, or keeps the old deployment in use. */
+/**
+ * Warns about removed handlers that are still needed. Their callers fail later, or keep the old
+ * deployment in use.
+ */
 async function tellOfNeeds(
   run: Run<RegisterOptions>,
   changes: readonly ServiceChange[],
@@ -191,7 +200,7 @@ async function tellOfNeeds(
     changes.flatMap(({ name, removed }) => removed.map((each) => `${name}/${each}`)),
   );
   if (gone.size === 0) return;
-  // The registration does not depend on it.
+  // This check is only advisory, so its failure does not stop the registration.
   const report = await readNeeds(run).catch((error: Error) => {
     run.note(`It is not known what needs the handlers that are gone then: ${error.message}`);
   });
@@ -231,7 +240,7 @@ function bodyOf({ options, parameters }: Run<RegisterOptions>): Record<string, u
   };
 }
 
-/** A port alone is one of this machine. */
+/** Expands an address to a URL. A bare port means localhost, and the default scheme is http. */
 function urlOf(address: string): string {
   if (/^\d+$/.test(address)) return `http://localhost:${address}`;
   return /^[\w+-]+:\/\//.test(address) ? address : `http://${address}`;
@@ -264,7 +273,10 @@ function compare(service: ServiceReply, services: readonly ServiceReply[]): Serv
   };
 }
 
-/** During a release, the metadata of the old deployment holds for both sides. */
+/**
+ * Lists the settings that the new metadata puts in force. During a release, the old deployment's
+ * metadata applies to both sides.
+ */
 function printInForce({ services, release }: RegisteredDeployment): readonly string[] {
   const { inForce } = printReports(services);
   const heading = release?.state === "running" ? ["From the promotion on:"] : [];

@@ -51,14 +51,15 @@ export function removeDeploymentsCommand(): Command {
     }
     const question = found.length === 1 ? "Remove it?" : `Remove these ${found.length}?`;
     if (!(await run.agreeTo({ deployments }, list, question))) return 0;
-    // The node looks again, since the answer may have taken long.
+    // The node checks again that the deployment is drained, since the user may have taken long to
+    // confirm.
     const query = { force: true, ...(options.force !== true && { require_drained: true }) };
     for (const { id } of found) {
       const path = urlPath`/deployments/${id}`;
       await client.call(path, { method: "DELETE", query });
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);
-    // An earlier revision may have taken over, and kept the expiry of the removed one.
+    // An earlier revision may have taken over, and kept the expiry setting of the removed revision.
     const expiring = found.flatMap(({ services }) => services.filter(namesExpiry));
     const names = new Set(expiring.map(({ name }) => name));
     if (needed.length === 0 || names.size === 0) return;

@@ -17,7 +17,7 @@ const PATH = "/stet/events/destinations";
 export const DESTINATION = "name of the destination";
 const SECRET_FILE = "file with the signing secret (whsec_…), or - for stdin; else one is generated";
 
-/** The path of the destination that a command names first. */
+/** Returns the API path of the destination that the command's first argument names. */
 export function destinationPath({ parameters: [name = ""] }: Run): string {
   return PATH + urlPath`/${name}`;
 }
@@ -156,14 +156,18 @@ function deleteCommand(): Command {
   });
 }
 
-/** The text may be a secret, so the error does not quote it. */
+/**
+ * Splits a text at the first separator. The error does not quote the text, which may be a secret.
+ */
 function split(text: string, separator: string, form: string): readonly [string, string] {
   const at = text.indexOf(separator);
   if (at < 1) throw usageError(`Expected ${form}`);
   return [text.slice(0, at).trim(), text.slice(at + 1).trim()];
 }
 
-/** Trimming also removes the byte order mark that some editors write. */
+/**
+ * Reads a secret from a file. Trimming also removes the byte-order mark that some editors write.
+ */
 async function readSecret(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined;
   const bytes = await readInput(path);

@@ -43,7 +43,7 @@ function listCommand(): Command {
   });
 }
 
-/** The API calls the first one `completed`, as the type of its events does. */
+/** The API and the event types call `succeeded` `completed`. */
 const OUTCOMES = ["succeeded", "failed", "paused", "promoted", "rolled-back"];
 const OF_RELEASES = ["promoted", "rolled-back"];
 

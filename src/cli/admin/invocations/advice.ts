@@ -3,7 +3,10 @@ import type { InvocationRow } from "./invocation-row.ts";
 
 const FAILING = ["backing-off", "paused"];
 
-/** What to do about what fails now, a line for each code: what has recovered keeps its last one. */
+/**
+ * Returns a line of advice for each error code of the invocations that are failing or paused. Other
+ * invocations are skipped, since they keep their last error code after recovering.
+ */
 export function adviceOn(rows: readonly InvocationRow[]): readonly string[] {
   const failing = rows.filter(({ status }) => FAILING.includes(status));
   const codes = new Set(failing.map((row) => row.last_failure_error_code));

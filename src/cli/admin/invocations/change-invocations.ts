@@ -27,11 +27,11 @@ export interface ChangeOptions extends ScopeOptions {
 }
 
 const QUERY = "ids, Service, Service/handler, Object/key, Object/key/handler, or filter words";
-/** Above it, the server changes them, at a pace. */
+/** Above this number of invocations, the server changes them in a rate-limited operation. */
 const FEW_MAX = 500;
-/** So many can be read one by one. */
+/** Up to this number of invocations, the list is short enough to need no summary by cause. */
 const UNCOUNTED_MAX = 10;
-/** Requests at a time. */
+/** Maximum number of concurrent requests. */
 const CONCURRENCY = 32;
 
 export function changeInvocationsCommands(): Command[] {
@@ -70,7 +70,7 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
   }
   if (chosen.length > FEW_MAX && !given) return changeMany(run, verb, choice);
   const found = verb.name === "restart-as-new" ? await withoutAnswered(run, chosen) : chosen;
-  // With --limit, the counts would be of more than are changed.
+  // If --limit cut the list, the counts would include invocations that are not changed.
   const isCounted = found.length > UNCOUNTED_MAX && chosen.length < limit;
   const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
@@ -85,7 +85,10 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
   return failed.length === 0 ? 0 : 1;
 }
 
-/** Leaves out the calls of a group whose run restarts too, since that repeats their work. */
+/**
+ * Leaves out calls that took their result from a group's run if that run is restarted too, since it
+ * repeats their work.
+ */
 async function withoutAnswered(run: Run, chosen: readonly Chosen[]): Promise<readonly Chosen[]> {
   const [all, answered] = [new Set(chosen.map(({ id }) => id)), new Set<string>()];
   await forEachLimited(all.size > 1 ? chosen : [], CONCURRENCY, async ({ id }) => {
@@ -97,7 +100,10 @@ async function withoutAnswered(run: Run, chosen: readonly Chosen[]): Promise<rea
   return chosen.filter(({ id }) => !answered.has(id));
 }
 
-/** Filter words for what a choice has found; `a/b` is a handler or a key, as its targets tell. */
+/**
+ * Converts a selection to filter words. The first match shows whether `a/b` meant a handler or a
+ * key.
+ */
 function wordsOf(choice: Choice, verb: Verb, [first]: readonly Chosen[]): string {
   if (choice.kind === "words") return `${choice.show} ${verb.words}`;
   const meanings = meaningsOf(choice);

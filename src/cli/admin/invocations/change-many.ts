@@ -1,4 +1,4 @@
-/** Changes more invocations than are listed, with an operation of the server. */
+/** Changes a large number of invocations with a bulk operation on the server. */
 import type { Operation, OperationBody, OperationPreview } from "#core/api-types/bulk";
 import type { Run } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -11,7 +11,7 @@ import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
 import { countOf, questionOf, type Verb } from "./verb.ts";
 
-/** Says what would happen, asks, and stays until the server is done. */
+/** Previews the operation, prompts for confirmation, starts it, and waits until it has finished. */
 export async function changeMany(
   run: Run<ChangeOptions>,
   verb: Verb,
@@ -19,7 +19,7 @@ export async function changeMany(
 ): Promise<0 | 1> {
   const { client, options } = run;
   const perSecond = parseCount(options.perSecond, { min: 1, name: "pace" });
-  // Operations need the whole index.
+  // Wait for the SQL index, which operations need in full.
   await listPage(run, { limit: 1 });
   const preview = (show: string) => {
     const body = { verb: verb.name, show, dry_run: true } satisfies OperationBody;
@@ -35,7 +35,8 @@ export async function changeMany(
     verb: verb.name,
     show,
     deployment: options.deployment,
-    // New ones may come meanwhile, but not many that the user has not agreed to.
+    // More invocations may match by then, but the total must stay near the number that the user
+    // confirmed.
     at_most: matching * 2,
     per_second: perSecond,
   };
@@ -45,7 +46,10 @@ export async function changeMany(
   return ended.state === "done" && ended.refusals.every(({ code }) => isOver(verb, code)) ? 0 : 1;
 }
 
-/** Among thousands, some end by themselves before it is their turn: that is no failure. */
+/**
+ * Whether a refusal only means that the invocation ended before the operation reached it. That is
+ * normal among thousands, and not a failure.
+ */
 function isOver({ name }: Verb, code: string): boolean {
   if (code === "INVOCATION_NOT_FOUND") return name !== "resume" && name !== "restart-as-new";
   return code === "INVOCATION_ALREADY_COMPLETED" && (name === "cancel" || name === "kill");

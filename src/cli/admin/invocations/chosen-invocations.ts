@@ -1,4 +1,4 @@
-/** Finds the invocations that a command is to change. */
+/** Finds the invocations that a command should change. */
 import { urlPath } from "#base/url-path";
 import { parseFilter } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
@@ -17,11 +17,11 @@ import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
 import type { Verb } from "./verb.ts";
 
-/** What the arguments of a command name. */
+/** The invocations that a command's arguments select. */
 export type Choice =
-  /** An id, a service or a part of a target, as the original's command takes it. */
+  /** An ID, a service or part of a target, in the syntax of Restate's CLI. */
   | { readonly kind: "query"; readonly query: string; readonly scope: ScopeChoice }
-  /** Filter words, as lists take them. */
+  /** Filter words, as in `stet invocations list`. */
   | { readonly kind: "words"; readonly show: string };
 
 export interface Chosen {
@@ -33,7 +33,10 @@ export interface Chosen {
 const ID = /^inv_\w+$/;
 const PAGE_MAX = 500;
 
-/** Tells filter words from what the original's command takes. @throws OperatorError */
+/**
+ * Decides whether the arguments are filter words or a query in the syntax of Restate's CLI.
+ * @throws OperatorError
+ */
 export async function choiceOf(run: Run<ScopeOptions>): Promise<Choice> {
   const { parameters: words, client } = run;
   const scope = scopeChoiceOf(run);
@@ -45,11 +48,11 @@ export async function choiceOf(run: Run<ScopeOptions>): Promise<Choice> {
   const parsed = parseFilter(joinWords(words));
   const [term] = parsed.ok ? parsed.terms : [];
   const hasWords = words.length > 1 || /^-?[a-z]+:/i.test(first);
-  // A service may be called `failed`.
+  // A service may have the name of a state, such as `failed`.
   const isState = term?.field === "state" && !hasWords && (await isNoService(first, client));
   if (!hasWords && !isState) return { kind: "query", query: first, scope };
   if (!parsed.ok) throw usageError(parsed.problem);
-  // Unset variables of a script would choose all invocations.
+  // Refuse empty arguments: an unset variable in a script would select all invocations.
   if (term === undefined) {
     throw usageError("The arguments are empty: for all that have not ended, say unfinished");
   }
@@ -60,7 +63,7 @@ function within(show: string, scope: ScopeChoice): string {
   return [show, ...scopeWords(scope)].join(" ");
 }
 
-/** Filter words for each thing that a query may mean. */
+/** Returns filter words for each possible meaning of a query. */
 export function meaningsOf({ query, scope }: Choice & { readonly kind: "query" }): string[] {
   return meaningsOfQuery(query).map((words) => within(words, scope));
 }
@@ -69,7 +72,7 @@ async function isNoService(name: string, client: AdminClient): Promise<boolean> 
   return (await client.find(urlPath`/services/${name}`)) === undefined;
 }
 
-/** The first of those that a verb is for. */
+/** Returns up to `limit` selected invocations that the verb applies to. */
 export async function findChosen(
   run: Pick<Run, "client" | "environment" | "note">,
   { choice, verb, limit }: { readonly choice: Choice; readonly verb: Verb; readonly limit: number },
@@ -102,10 +105,9 @@ async function findByWords(
 }
 
 /**
- * Filter words for an operation on all of them.
- *
- * @param countAll how many some words find
- * @throws OperatorError if the argument means two things
+ * Returns the filter words for a bulk operation on all selected invocations.
+ * @param countAll counts the invocations that match filter words
+ * @throws OperatorError if several meanings of the query have matches
  */
 export async function wordsFor(
   choice: Choice,
@@ -122,7 +124,7 @@ export async function wordsFor(
   throw usageError(`"${choice.query}" may be any of: ${found.join("; ")}. Give one of these`);
 }
 
-/** Nothing fits. */
+/** Builds the error for a selection that matches no invocation. */
 export function nothingFound(run: Run<ScopeOptions>, { otherwise }: Verb): OperatorError {
   const text = inScope(`No invocation fits "${run.parameters.join(" ")}"`, run.options.scope);
   return notFound(text, otherwise, "INVOCATION_NOT_FOUND");

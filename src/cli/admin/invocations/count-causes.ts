@@ -1,15 +1,18 @@
-/** What the invocations that are about to be changed have in common. */
+/** Summarizes by cause the invocations that a command is about to change. */
 
 import type { Cause, InvocationList, Summary } from "#core/api-types/lists";
 import { STATES } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 
-/** Each costs a query; the others are counted by their state. */
+/**
+ * Maximum number of causes per state, since each costs a query. The remaining invocations are
+ * counted by state only.
+ */
 const CAUSES_MAX = 30;
 
 /**
- * A table of counts by cause for the invocations that some words find. Empty for scripts, and
- * while the node cannot tell.
+ * Returns a table that counts the matching invocations by cause. Returns an empty string with
+ * `--json`, or while the node's index is not ready.
  */
 export async function countByCause(run: Run, show: string): Promise<string> {
   const { client, options, terminal } = run;

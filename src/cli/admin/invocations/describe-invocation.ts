@@ -25,7 +25,7 @@ import { explainAll, stateOfStatus } from "./reasons.ts";
 
 export const SUBJECT = "id of the invocation, or a target such as Order/7 for its newest one";
 const STEPS_SHOWN = 100;
-/** Before states; `is` before all others. */
+/** The verb that precedes a state in a sentence. All other states take `is`. */
 const VERBS: Readonly<Record<string, string>> = {
   succeeded: "has",
   failed: "has",
@@ -42,7 +42,7 @@ export function describeInvocationCommand(): Command {
   return runs<ScopeOptions & { readonly payloads?: boolean }>(withScope(command), async (run) => {
     const found = await findInvocation(run);
     const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
-    // SQL says `ingress` of a handler that runs because its object expires.
+    // SQL reports `ingress` as the caller of a handler that runs because its object expires.
     const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
     const { holds = [], waiting_for = [] } = view ?? {};
     const holders = waiting_for.flatMap((wait) =>
@@ -88,10 +88,9 @@ export function journalCommand(): Command {
 }
 
 /**
- * The invocation with an id, or the newest of a target. If the target is in several scopes and the
- * user has named none, a command that only shows says which it has taken.
- *
- * @throws OperatorError if there is none, or a command that `changes` it would have to guess
+ * Finds an invocation by ID, or the newest invocation of a target. If the target exists in several
+ * scopes and the user named none, a read-only command takes the newest and prints a note.
+ * @throws OperatorError if nothing matches, or if the scope is ambiguous and `purpose` is `changes`
  */
 export async function findInvocation(
   run: Run<ScopeOptions>,

@@ -1,19 +1,17 @@
-/** Shows how far an operation of the server is, until it is over. */
+/** Shows the progress of a bulk operation until it ends. */
 import { urlPath } from "#base/url-path";
 import type { Operation } from "#core/api-types/bulk";
 import type { Run } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
 import { countOf, VERBS } from "./verb.ts";
 
-/** Of the admin API. */
 export const OPERATIONS_PATH = "/stet/operations";
 const LOOK_MS = 500;
 const EXIT_LEFT = 7;
 
 /**
- * Waits for the end of an operation. Ctrl-C ends the wait, and not the operation.
- *
- * @throws OperatorError after Ctrl-C, with how to go on or stop it
+ * Waits until an operation ends. Ctrl-C stops the waiting, but not the operation.
+ * @throws OperatorError after Ctrl-C, with the commands that follow or stop the operation
  */
 export async function followOperation(run: Run, begun: Operation): Promise<Operation> {
   const { client, environment, terminal } = run;
@@ -43,7 +41,7 @@ function leftAlone(operation: Operation): OperatorError {
   });
 }
 
-/** `12000 of 123456, about 9 min left` */
+/** Formats the progress of an operation: `12000 of 123456, about 9 min left`. */
 export function progressOf(operation: Operation): string {
   const { state, tried, matching, per_second: perSecond } = operation;
   if (state === "waiting") return "waits for its turn";
@@ -52,13 +50,13 @@ export function progressOf(operation: Operation): string {
   return `${tried} of ${matching}${state === "running" ? `, about ${left} left` : ""}`;
 }
 
-/** What was asked for may be more than the cluster can do. */
+/** Estimates invocations per second. The cluster may be slower than the requested rate. */
 function paceOf({ tried, started_at: startedAt }: Operation, asked: number): number {
   const tookS = startedAt === null ? 0 : (Date.now() - Date.parse(startedAt)) / 1_000;
   return tookS > 2 && tried > 0 ? Math.min(asked, tried / tookS) : asked;
 }
 
-/** What has become of an operation, and why some were refused. */
+/** Describes the outcome of an operation, with the reasons for any refusals. */
 export function describeOperation(operation: Operation): string {
   const { verb, state, changed, matching, refusals, problem, failed_show: show } = operation;
   const done = VERBS.find(({ name }) => name === verb)?.done ?? verb;

@@ -1,4 +1,4 @@
-/** Which invocations a command speaks of. */
+/** Converts a command's arguments to SQL conditions and filter words for invocations. */
 import { printWord } from "#core/filter-words/index";
 import { literal } from "../sql-text.ts";
 import { unshield } from "./negated-words.ts";
@@ -6,8 +6,8 @@ import { unshield } from "./negated-words.ts";
 const ID = /^inv_\w+$/;
 
 /**
- * The condition for an argument: an id, a service, or a part of a target. Of `a/b`, `b` is the
- * handler of a service and the key of an object or workflow.
+ * Returns the SQL condition for an ID, a service, or part of a target. In `a/b`, `b` is the handler
+ * of a service, or the key of an object or workflow.
  */
 export function conditionOfQuery(query: string): string {
   if (ID.test(query)) return `id = ${literal(query)}`;
@@ -17,7 +17,7 @@ export function conditionOfQuery(query: string): string {
   const service = `target_service_name = ${literal(query.slice(0, first))}`;
   const rest = literal(query.slice(first + 1));
   const isHandler = `(target_service_ty = 'service' AND target_handler_name = ${rest})`;
-  // Keys may have slashes themselves.
+  // The key may contain slashes.
   const isKey = `(target_service_ty <> 'service' AND target_service_key = ${rest})`;
   if (first === last) return `${service} AND (${isHandler} OR ${isKey})`;
   const key = literal(query.slice(first + 1, last));
@@ -26,7 +26,10 @@ export function conditionOfQuery(query: string): string {
   return `${service} AND (${isBoth} OR ${isKey})`;
 }
 
-/** The same as filter words, one text for each thing that the argument may mean. */
+/**
+ * Converts an ID, a service, or part of a target to filter words, with one string for each possible
+ * meaning.
+ */
 export function meaningsOfQuery(query: string): readonly string[] {
   if (ID.test(query)) return [printWord("id", [query])];
   const first = query.indexOf("/");
@@ -39,12 +42,12 @@ export function meaningsOfQuery(query: string): readonly string[] {
   return [`${service} ${printWord("key", [query.slice(first + 1, last)])} ${handler}`, isKey];
 }
 
-/** Joins arguments to filter words; the shell has taken the quotes away. */
+/** Joins arguments into a filter, and restores the quotes that the shell removed. */
 export function joinWords(words: readonly string[]): string {
   return words.map(unshield).map(quoteAgain).join(" ");
 }
 
-/** `step:"call bank"` comes as one word with a space. */
+/** Quotes a value with spaces: the shell passes `step:"call bank"` without its quotes. */
 function quoteAgain(word: string): string {
   if (!/\s/.test(word) || word.includes('"')) return word;
   const [, start = "", text = ""] = /^(-?(?:\w+:)?)(.*)$/s.exec(word) ?? [];

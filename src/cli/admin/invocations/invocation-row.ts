@@ -1,4 +1,4 @@
-/** What commands read of an invocation; JSON has all of its columns. */
+/** The columns of `sys_invocation` that commands use. JSON output has all selected columns. */
 export interface InvocationRow {
   readonly id: string;
   readonly target: string;
@@ -26,7 +26,7 @@ export interface InvocationRow {
   readonly completion_failure?: string;
 }
 
-/** Columns of it, as SELECT names them. */
+/** The SELECT list for an `InvocationRow`. */
 export const INVOCATION_COLUMNS =
   "id, target, target_service_name, target_service_key, target_handler_name, " +
   "target_service_ty, status, created_at, modified_at, idempotency_key, scope, limit_key, " +

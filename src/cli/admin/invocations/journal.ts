@@ -1,4 +1,4 @@
-/** Steps of invocations, as people read them. */
+/** Formats journal entries for display. */
 import { CANCEL_SIGNAL } from "#core/model/index";
 import type { Times } from "../times.ts";
 
@@ -8,16 +8,18 @@ export interface JournalRow {
   readonly entry_type: string;
   readonly name?: string;
   readonly appended_at?: string;
-  /** The entry without its values. */
+  /** The entry as JSON, without its payloads. */
   readonly entry_lite_json?: string;
 }
 
-/** Columns of it, as SELECT names them. */
+/** The SELECT list for a `JournalRow`. */
 export const JOURNAL_COLUMNS = "id, index, entry_type, name, appended_at, entry_lite_json";
 
 type Facts = Readonly<Record<string, unknown>>;
 
-/** What an entry says of itself, whatever its kind: whom it calls, until when it sleeps. */
+/**
+ * Describes an entry of any kind by its fields, such as the target of a call or the end of a sleep.
+ */
 export function describeStep(row: JournalRow, times: Times): string {
   const { name = row.name, ty: _, ...facts } = factsOf(row);
   const said = Object.entries(facts).map(([field, value]) => printFact(field, value, times));
@@ -38,14 +40,14 @@ function untilText(atMs: number, times: Times): string {
   return `${at.slice(0, 19).replace("T", " ")}Z (${times.at(at)})`;
 }
 
-/** Values in the JSON that the entry's kind stands before. */
+/** Returns the fields of an entry, which the JSON nests under the entry's kind. */
 function factsOf({ entry_lite_json: text = "{}" }: JournalRow): Facts {
   const parsed = JSON.parse(text) as { readonly Command?: Facts; readonly Notification?: Facts };
   const [inner] = Object.values(parsed.Command ?? {});
   return (inner ?? parsed.Notification ?? {}) as Facts;
 }
 
-/** Another invocation, a handler or a signal. */
+/** Formats a reference to another invocation, a handler or a signal. */
 function printNamed(value: Facts): string | undefined {
   const [[kind = "", named] = []] = Object.entries(value);
   if (typeof named === "string") return named;

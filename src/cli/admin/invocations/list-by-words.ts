@@ -1,4 +1,4 @@
-/** Lists of invocations by filter words, which the console takes as well. */
+/** Lists invocations by filter words, in the same syntax as the console. */
 
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import { parseFilter, printWord } from "#core/filter-words/index";
@@ -27,11 +27,11 @@ export interface ListOptions extends ScopeOptions {
 }
 
 const PAGE_MAX = 500;
-/** For lists that leave out what has ended. */
+/** The note for an empty list that excludes completed invocations. */
 export const NONE_UNDER_WAY = "None is under way: --all also shows those that have ended";
 const FAILURES = ["failed", "cancelled", "killed"];
 
-/** Prints the invocations that all words and options fit. */
+/** Prints the invocations that match all filter words and options. */
 export async function listByWords(run: Run<ListOptions>, limit: number): Promise<0> {
   const { options } = run;
   const sort = options.oldestFirst === true ? "oldest" : "newest";
@@ -65,7 +65,10 @@ export async function listByWords(run: Run<ListOptions>, limit: number): Promise
   return 0;
 }
 
-/** A text that is in no id, key or error may be a target, as lists print it. */
+/**
+ * Returns the filters to try in order. A single text that matches no ID, key or error may be a
+ * target such as `Order/7`.
+ */
 function meaningsOf(parameters: readonly string[]): readonly string[] {
   const words = joinWords(parameters);
   const [only = ""] = parameters;
@@ -74,7 +77,10 @@ function meaningsOf(parameters: readonly string[]): readonly string[] {
   return isText && !only.startsWith("-") ? [words, ...meaningsOfQuery(only)] : [words];
 }
 
-/** One filter of words and options; what has ended is left out unless it is asked for. */
+/**
+ * Combines filter words and options into one filter. It excludes completed invocations, unless it
+ * has a state or `--all` is set.
+ */
 function filterOf({ options }: Run<ListOptions>, given: string): string {
   if (options.zombie === true || options.virtualObjectsOnly === true) {
     throw usageError("--zombie and --virtual-objects-only do not go with filter words");

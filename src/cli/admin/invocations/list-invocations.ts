@@ -11,10 +11,10 @@ import { type ListOptions, listByWords, NONE_UNDER_WAY } from "./list-by-words.t
 import { withPayloads } from "./read-payloads.ts";
 import { explainAll } from "./reasons.ts";
 
-/** Statuses of SQL; all other words are those of filters. */
+/** Matches the statuses of SQL. Any other `--status` value is a filter word. */
 const STATUSES = /^(?:scheduled|pending|ready|running|suspended|backing-off|completed|paused)$/;
 
-/** Lists may be repeated, or separated by commas. */
+/** Parses a list option, which may be repeated or have comma-separated values. */
 function addToList(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, ...text.split(",").filter((word) => word !== "")];
 }
@@ -55,7 +55,7 @@ async function listInvocations(run: Run<ListOptions>): Promise<0> {
   const hasWords = run.parameters.length > 0 || status.some((word) => !STATUSES.test(word));
   if (hasWords) return listByWords(run, limit);
   const order = options.oldestFirst === true ? "ASC" : "DESC";
-  // One more than asked for tells whether there are more.
+  // Fetch one extra row to find out whether there are more.
   const found = await client.rows<InvocationRow>(
     `SELECT ${INVOCATION_COLUMNS} FROM sys_invocation${whereAll(conditionsOf(run))} ` +
       `ORDER BY created_at ${order}, id LIMIT ${limit + 1}`,

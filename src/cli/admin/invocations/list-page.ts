@@ -2,9 +2,12 @@ import type { InvocationList } from "#core/api-types/lists";
 import type { Run } from "../../command.ts";
 import type { AdminRequest } from "../admin-client.ts";
 
-/** Between two looks at an index that is being built. */
+/** Polling interval while the index is being built. */
 const PAUSE_MS = 500;
-/** A command may ask many times while the index is behind, and says so once. */
+/**
+ * The `behind_since` that was last reported for a client, so that a command with many requests
+ * warns only once.
+ */
 const noted = new WeakMap<Run["client"], string>();
 
 type Asker = Pick<Run, "client" | "environment" | "note">;
@@ -15,8 +18,9 @@ export function listPage(run: Asker, query: Query): Promise<InvocationList> {
 }
 
 /**
- * Asks for what the server finds by an index, which it builds at the first question after a start:
- * until it is there, an answer covers only a part of the invocations.
+ * Sends a request that depends on the SQL index, and polls until the index is complete. The server
+ * builds the index at the first query after a start, and until then responses cover only some
+ * invocations.
  */
 export async function askIndex<T extends Pick<InvocationList, "indexing" | "behind_since">>(
   run: Asker,

@@ -1,4 +1,6 @@
-/** Filter words with a minus, such as `-handler:refund` or `-failed`, which look like options. */
+/**
+ * Handles negated filter words, such as `-handler:refund` or `-failed`, which look like options.
+ */
 import { STATE_WORDS, TEXT_FIELDS } from "#core/filter-words/index";
 
 const NAMES = [
@@ -18,12 +20,14 @@ const NEGATED = new RegExp(
   `^-(?:(?:${NAMES.join("|")}):|(?:${[...STATE_WORDS.keys()].join("|")})$)`,
 );
 
-/** Puts a space before them, so that they are not taken for options. */
+/**
+ * Prefixes negated filter words with a space, so that the parser does not treat them as options.
+ */
 export function shieldNegated(words: readonly string[]): string[] {
   return words.map((word) => (NEGATED.test(word) ? ` ${word}` : word));
 }
 
-/** Takes it away again. */
+/** Removes the space that `shieldNegated` added. */
 export function unshield(word: string): string {
   return word.startsWith(" -") ? word.slice(1) : word;
 }

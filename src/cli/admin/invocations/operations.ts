@@ -9,7 +9,7 @@ import {
   progressOf,
 } from "./follow-operation.ts";
 
-/** `stet invocations operations`: what the server does to many invocations. */
+/** `stet invocations operations`: lists, follows and stops bulk operations on invocations. */
 export function operationsCommands(): Command {
   const id = new Argument("<id>", "of the operation, such as op_1_12ab");
   const follow = adminCommand("follow", "wait until an operation has finished").addArgument(id);

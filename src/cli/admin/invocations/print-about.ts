@@ -10,7 +10,10 @@ export function printTarget({
   return [service, key, handler].filter((part) => part !== null).join("/");
 }
 
-/** `order=4711 amount=12.50`, or how the input begins. */
+/**
+ * Summarizes an invocation's input as fields, such as `order=4711 amount=12.50`, or else by its
+ * beginning.
+ */
 export function printAbout({ about = [], input }: ListedInvocation): string {
   return shorten(about.map(({ name, value }) => `${name}=${value}`).join(" ") || (input ?? ""));
 }
@@ -19,7 +22,10 @@ export function shorten(text: string): string {
   return text.length > CHARACTERS_MAX ? `${text.slice(0, CHARACTERS_MAX).toWellFormed()}…` : text;
 }
 
-/** Without the beginnings of payloads: in the JSON of commands, these names have whole ones. */
+/**
+ * Removes the truncated payloads from a row. In the JSON output of commands, `input` and `result`
+ * hold whole payloads.
+ */
 export function withoutPreviews({ input, result, found, ...row }: ListedInvocation) {
   return row;
 }

@@ -1,4 +1,4 @@
-/** Inputs and results of invocations, for commands that print them. */
+/** Reads the inputs and results of invocations, for commands that print them. */
 import type { PayloadPage } from "#core/api-types/views";
 import type { Run } from "../../command.ts";
 import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
@@ -10,7 +10,7 @@ type Payloads = readonly (readonly [name: string, bytes: Buffer])[];
 const BYTES_MAX = 64 * 1024 * 1024;
 const AT_ONCE = 100;
 
-/** Those that it has, and that are still kept. */
+/** Returns the input and result of an invocation, as far as they exist and are still retained. */
 export async function readPayloads(client: AdminClient, id: string): Promise<Payloads> {
   return payloadsIn(await readPage(client, [id]), id);
 }
@@ -25,8 +25,8 @@ function payloadsIn({ payloads }: PayloadPage, id: string): Payloads {
 }
 
 /**
- * With `--json`, adds `input` and `result` to invocations. Roles that see no payloads get the rows
- * as they are, and so does `--no-payloads`.
+ * With `--json`, adds `input` and `result` to invocations. The rows stay unchanged with
+ * `--no-payloads`, or if the role may not see payloads.
  */
 export async function withPayloads<Row extends { readonly id: string }>(
   { client, options, note }: Run<{ readonly payloads?: boolean }>,
@@ -48,7 +48,7 @@ export async function withPayloads<Row extends { readonly id: string }>(
     }
     if (wanted.length > 0) note(`Payloads exceed 64 MiB: ${wanted.length} rows come without`);
   } catch (error) {
-    // Nodes of an earlier release cannot answer this, and the rows are still of use.
+    // Nodes of an earlier version lack this route. The rows are still useful without payloads.
     const { exitCode, message } = error as OperatorError;
     if (exitCode !== EXIT_FORBIDDEN) note(`Inputs and results are missing: ${message}`);
   }

@@ -1,4 +1,4 @@
-/** What invocations do, and why: a word and a sentence for each, as the console says them. */
+/** Explains what invocations are doing and why, with the same state and sentence as the console. */
 import { urlPath } from "#base/url-path";
 import type { InvocationView } from "#core/api-types/views";
 import { STATE_WORDS } from "#core/filter-words/index";
@@ -9,31 +9,31 @@ import { isOneOf, whereAll } from "../sql-text.ts";
 import type { InvocationRow } from "./invocation-row.ts";
 import { listPage } from "./list-page.ts";
 
-/** The server looks at so many of a page where they are kept. */
+/** Maximum number of rows per page for which the server reads details from their partitions. */
 const PAGE = 100;
 
-/** An object or workflow. */
+/** Identifies a virtual object or workflow instance. */
 export interface KeyName {
   readonly service: string;
   readonly key: string;
   readonly scope?: string | undefined;
 }
 
-/** The invocation for which others of a key wait. */
+/** The invocation that holds the lock of a key. */
 export interface Holder {
   readonly invocation_id: string;
   readonly target: string;
   readonly status: string;
 }
 
-/** What people read of an invocation. */
+/** The state of an invocation and the reason for it, for display. */
 export interface Explained {
-  /** A word of the console; JSON has the status of SQL as well. */
+  /** The state as the console names it. JSON output also has the SQL status. */
   readonly state: string;
   readonly reason: string;
 }
 
-/** Asks what they do or wait for; by id. */
+/** Returns what each invocation is doing or waiting for, by ID. */
 export async function explainAll(
   rows: readonly InvocationRow[],
   run: Pick<Run, "client" | "environment" | "note">,
@@ -54,14 +54,18 @@ export async function explainAll(
       const { state = stateOfStatus(status), reason = "" } = known.get(id) ?? {};
       const holder =
         status === "pending" ? holders.get(instanceOf({ service, key, scope })) : undefined;
-      // Commands take ids, and a sentence has names.
+      // The sentence names the holder by its target. Append its ID, which commands take as an
+      // argument.
       const end = holder && `: ${holder.invocation_id}`;
       return [id, { state, reason: end ? `${reason.replace(/\.$/, "")}${end}` : reason }];
     }),
   );
 }
 
-/** Asks for the states of some holders; of all others, their status has to tell. */
+/**
+ * Fetches the states of lock holders, and returns a lookup function. It falls back on a holder's
+ * SQL status.
+ */
 export async function findStates(
   run: Pick<Run, "client" | "environment" | "note">,
   holders: readonly Holder[],
@@ -71,20 +75,20 @@ export async function findStates(
   return ({ invocation_id: id, status }) => known.get(id)?.state ?? stateOfStatus(status);
 }
 
-/** The state of an invocation with a status of SQL, as far as that tells. */
+/** Maps a SQL status to a state. A status that covers several states is returned unchanged. */
 export function stateOfStatus(status: string): string {
   const [state = status, ...others] = STATE_WORDS.get(status) ?? [];
   return others.length === 0 ? state : status;
 }
 
-/** The state and the reason of each invocation that is still known, by id. */
+/** Returns the state and reason of each invocation that still exists, by ID. */
 export async function findExplained(
   ids: readonly string[],
   run: Pick<Run, "client" | "environment" | "note">,
 ): Promise<ReadonlyMap<string, Explained>> {
   const [id] = ids;
   if (id !== undefined && ids.length === 1) {
-    // It is there without the index as well.
+    // A single invocation can be read without waiting for the index.
     const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${id}`);
     if (view === undefined) return new Map();
     const { state, sentence } = view;
@@ -99,7 +103,7 @@ export async function findExplained(
   return found;
 }
 
-/** Finds who holds keys, by `instanceOf`; keys that are free are missing. */
+/** Returns the holders of keys, indexed by `instanceOf`. Keys that are not locked are left out. */
 export async function findHolders(
   keys: readonly KeyName[],
   client: AdminClient,

@@ -1,4 +1,4 @@
-/** `stet tail`: a line for each invocation that arrives or changes its state. */
+/** `stet tail`: prints a line for each invocation that arrives or changes its state. */
 
 import type { Command } from "commander";
 import { printJson } from "#base/json-text";
@@ -25,14 +25,20 @@ interface TailOptions {
   readonly payloads: boolean;
 }
 
-/** Between two looks: after news, and at most while there is none, or no answer. */
+/**
+ * Initial polling interval. `PAUSES_MS_MAX` caps the interval after a poll with updates, without
+ * updates, and after a failure.
+ */
 const LOOK_MS = 500;
 const PAUSES_MS_MAX = { news: LOOK_MS, quiet: 3_000, failed: 15_000 } as const;
 const FIRST_PAGE = 50;
 const PAGE = 500;
-/** Changes that one look prints; nobody reads more. */
+/** A poll stops fetching changes at this number, since more would be unreadable. */
 const LOOK_ROWS_MAX = 2_000;
-/** Partitions are not of one moment: a change may come after a later one. */
+/**
+ * Overlap between polls. Partitions are not synchronized, so a change can appear after a later
+ * change.
+ */
 const LATE_MS = 2_000;
 const PRINTED_MAX = 20_000;
 const STATE_WIDTH = "succeeded".length;
@@ -55,7 +61,8 @@ export function tailCommand(): Command {
       while ((await pause()) !== "interrupted") {
         const startMs = environment.monotonicMs();
         const longerMs = Math.min(2 * pauseMs, PAUSES_MS_MAX[await tail.look()]);
-        // A node that answers slowly gets as much time for other work.
+        // Wait at least as long as the poll took, so that a slow node has equal time for other
+        // work.
         pauseMs = Math.max(longerMs, environment.monotonicMs() - startMs);
       }
     } finally {
@@ -65,7 +72,10 @@ export function tailCommand(): Command {
   });
 }
 
-/** A first word that names a registered service is a target. */
+/**
+ * Builds the filter from the arguments. The first argument is a target if it names a registered
+ * service.
+ */
 async function filterOf(run: Run<ScopeOptions>): Promise<string> {
   const { client, parameters } = run;
   const [first = "", ...rest] = parameters;
@@ -81,14 +91,18 @@ async function filterOf(run: Run<ScopeOptions>): Promise<string> {
   return [filter.trim(), ...scopeWords(scopeChoiceOf(run))].join(" ").trim();
 }
 
+/**
+ * Polls the admin API for recently changed and failing invocations, and prints each invocation
+ * whose state differs from its last printed state.
+ */
 class Tail {
   readonly #run: Run<TailOptions>;
   readonly #filter: string;
-  /** What was last printed of each; the oldest first. */
+  /** The last printed state of each invocation, least recently seen first. */
   readonly #printed = new Map<string, string>();
-  /** Of the latest change that was seen. */
+  /** Time of the latest change seen so far. */
   #seenMs = 0;
-  /** Changes up to here were before the command began. */
+  /** Changes up to this time happened before the command started. */
   #beganMs = 0;
   #isCutOff = false;
 
@@ -108,7 +122,8 @@ class Tail {
   async look(): Promise<keyof typeof PAUSES_MS_MAX> {
     try {
       const [changed, failing] = [await this.#changed(), await this.#failing()];
-      // Not before both are there, or the next look would skip what this one could not print.
+      // Advance only after both requests have succeeded. Otherwise the next poll would skip changes
+      // that were never printed.
       this.#seenMs = Math.max(this.#seenMs, ...changed.map((row) => Date.parse(row.modified_at)));
       if (this.#isCutOff) this.#run.note("The node answers again");
       this.#isCutOff = false;
@@ -123,7 +138,7 @@ class Tail {
     }
   }
 
-  /** The latest first. */
+  /** Fetches the recently changed invocations, newest first. */
   async #changed(): Promise<readonly ListedInvocation[]> {
     const fromMs = Math.max(this.#beganMs + 1, this.#seenMs - LATE_MS);
     const rows: ListedInvocation[] = [];
@@ -141,7 +156,10 @@ class Tail {
     return rows;
   }
 
-  /** A failed attempt changes nothing that is stored, and so no time. */
+  /**
+   * Fetches failing invocations separately, since a failed attempt is not stored and does not
+   * change `modified_at`.
+   */
   async #failing(): Promise<readonly ListedInvocation[]> {
     const query = { show: `${this.#filter} failing`, sort: "changed", about: true, limit: PAGE };
     return (await listPage(this.#run, query)).invocations.toReversed();

@@ -1,4 +1,4 @@
-/** Where the time goes: of one invocation, and of a handler. */
+/** The `timing` commands, which show where an invocation or a handler spends its time. */
 
 import type { Command } from "commander";
 import { formatElapsed } from "#base/elapsed";

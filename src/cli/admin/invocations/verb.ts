@@ -1,17 +1,20 @@
 import type { OperationVerb } from "#core/api-types/bulk";
 
-/** What a command does to invocations. */
+/** An action that a command applies to invocations, such as cancel or purge. */
 export interface Verb {
   readonly name: OperationVerb;
   readonly alias?: string;
   readonly description: string;
-  /** Which of the stored statuses it is for, as a condition and as filter words. */
+  /**
+   * The SQL condition for the stored statuses that the action applies to. `words` is the equivalent
+   * filter.
+   */
   readonly statuses: string;
   readonly words: string;
   readonly done: string;
-  /** What may still happen then. */
+  /** A caveat to print after the action, about what may still happen. */
   readonly remark?: string;
-  /** What to do when nothing fits. */
+  /** Advice to print when no invocation matches. */
   readonly otherwise: string;
 }
 
@@ -70,12 +73,12 @@ export const VERBS: readonly Verb[] = [
   },
 ];
 
-/** `1 invocation`, `12 invocations` */
+/** Formats a count: `1 invocation`, `12 invocations`. */
 export function countOf(count: number): string {
   return count === 1 ? "1 invocation" : `${count} invocations`;
 }
 
-/** What the command of a verb asks before it begins. */
+/** Builds the confirmation prompt for an action. */
 export function questionOf({ name }: Verb, count: number): string {
   const words = name.replaceAll("-", " ");
   return `${words.slice(0, 1).toUpperCase()}${words.slice(1)} ${countOf(count)}?`;

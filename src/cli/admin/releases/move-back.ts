@@ -10,10 +10,10 @@ import { describeFailure, isTemporary, OperatorError } from "../../operator/oper
 import { countOf } from "../invocations/verb.ts";
 import { chooseRelease, DEPLOYMENT, pathOf } from "./read-releases.ts";
 
-/** A table shows no more; JSON has all. */
+/** Maximum number of rows in the table. JSON output has all rows. */
 const ROWS_MAX = 200;
 
-/** What became of invocations, and what an operator can do about it. */
+/** Describes each outcome of a move, with what an operator can do about it. */
 const OUTCOMES: Readonly<Record<MoveOutcome, string>> = {
   movable: "can move",
   moved: "moved",
@@ -51,7 +51,10 @@ function finish(run: Run, id: string, invocations: readonly InvocationMove[]): 0
   return left.length === 0 ? 0 : 1;
 }
 
-/** Ctrl-C lets the page end, so that the outcome of each paused invocation is known. */
+/**
+ * Requests the move page by page. Ctrl-C lets the current page finish, so that the outcome of each
+ * paused invocation is known.
+ */
 async function goThrough(run: Run, id: string, wish: MoveBackRequest) {
   const { client, terminal, environment } = run;
   const interruption = wish.dry_run ? undefined : environment.awaitInterrupt();
@@ -105,7 +108,7 @@ function printMoves(
   listed: readonly InvocationMove[],
 ): string {
   if (all.length === 0) return `No invocation is left on ${id}`;
-  // Those with a reason need attention.
+  // Rows with a reason need attention, so list them first.
   const rows = listed
     .toSorted((left, right) => Number(!left.reason) - Number(!right.reason))
     .slice(0, ROWS_MAX)

@@ -1,4 +1,4 @@
-/** Finds the release that a command is about. */
+/** Finds the gradual release that a command applies to. */
 import { urlPath } from "#base/url-path";
 import type { ReleaseList, ReleaseReply, ReleaseState } from "#core/api-types/releases";
 import type { Run } from "../../command.ts";
@@ -6,7 +6,7 @@ import { notFound, OperatorError, usageError } from "../../operator/operator-err
 
 const RELEASES = "/stet/releases";
 
-/** The argument of all commands that are about one release. */
+/** The argument of all commands that apply to a single release. */
 export const DEPLOYMENT = [
   "[deployment]",
   "id of the new deployment; may be left out if only one release fits",
@@ -16,7 +16,7 @@ export function pathOf(id: string): string {
   return RELEASES + urlPath`/${id}`;
 }
 
-/** Newest first. */
+/** Returns all releases, newest first. */
 export async function readReleases({ client }: Run): Promise<readonly ReleaseReply[]> {
   const list = await client.find<ReleaseList>(RELEASES);
   if (list !== undefined) return list.releases;
@@ -25,9 +25,8 @@ export async function readReleases({ client }: Run): Promise<readonly ReleaseRep
 }
 
 /**
- * The release that was named, or else the only one that fits.
- *
- * @param choices states that fit; a later choice counts only if no release fits an earlier one
+ * Returns the release that the argument names, or else the only release in a matching state.
+ * @param choices sets of states; a later set is tried only if no release matches an earlier set
  */
 export async function chooseRelease(
   run: Run,
@@ -50,7 +49,10 @@ export async function chooseRelease(
   throw notFound(`No release is ${wanted}`, undefined, "RELEASE_NOT_FOUND");
 }
 
-/** For commands that only look. */
+/**
+ * Selects a release for read-only commands: a running release if there is any, otherwise a finished
+ * release.
+ */
 export function chooseAnyRelease(run: Run): Promise<ReleaseReply> {
   return chooseRelease(run, ["running"], ["promoted", "rolled-back", "superseded"]);
 }

@@ -1,4 +1,4 @@
-/** The options that describe a gradual release, at its start and later. */
+/** The options that configure a gradual release, when it starts or while it runs. */
 import type { Command } from "commander";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount, splitList } from "../../operator/operator-values.ts";
@@ -31,7 +31,10 @@ export function withReleaseFlags(command: Command): Command {
     .option("--no-auto-rollback", "leave a rollback to an operator");
 }
 
-/** The release as the admin API takes it, which checks the rest; undefined without any option. */
+/**
+ * Converts the options to a release for the admin API, which validates the rest. Returns undefined
+ * if no option was given.
+ */
 export function releaseBodyOf(flags: ReleaseFlags) {
   const { share, steps, stepTime, minCalls, autoRollback, maxSlowdown } = flags;
   if (share !== undefined && steps !== undefined)
@@ -47,7 +50,9 @@ export function releaseBodyOf(flags: ReleaseFlags) {
   return Object.values(body).some((value) => value !== undefined) ? body : undefined;
 }
 
-/** As `releaseBodyOf`, for a command that starts the release and so needs its first share. */
+/**
+ * Converts the options of a command that starts a release, which requires `--share` or `--steps`.
+ */
 export function newReleaseOf(flags: ReleaseFlags) {
   const release = releaseBodyOf(flags);
   if (release !== undefined && (flags.share ?? flags.steps) === undefined)

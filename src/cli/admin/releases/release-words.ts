@@ -1,14 +1,14 @@
-/** What commands say about releases. */
+/** Texts that commands print about gradual releases. */
 import type { ReleaseChangeReply, ReleaseReply, ReleaseSummary } from "#core/api-types/releases";
 import type { Run } from "../../command.ts";
 import { formatNodes } from "../../operator/operator-values.ts";
 
-/** For a table: `running at 5%`, `rolled back`. */
+/** Formats the state for a table: `running at 5%`, `rolled back`. */
 export function summarize({ state, percent }: ReleaseSummary): string {
   return state === "running" ? `running at ${percent}%` : state.replace("-", " ");
 }
 
-/** Where new calls go, and what happens next. */
+/** Describes where new calls go, and what happens next. */
 export function describeState(release: ReleaseReply): string {
   const { state, percent, steps } = release;
   if (state === "promoted") return "all new calls go there";
@@ -22,14 +22,17 @@ export function describeState(release: ReleaseReply): string {
   return `${percent}% of new calls go there, ${plan}. ${guard}`;
 }
 
-/** Such as `rolled back by Stet: 30 of 30 calls had a failed attempt …`. */
+/** Describes a change, such as `rolled back by Stet: 30 of 30 calls had a failed attempt …`. */
 export function describeChange(change: ReleaseChangeReply): string {
   const { state, percent, by, reason } = change;
   const what = state === "running" ? `set to ${percent}%` : summarize(change);
   return `${what} by ${by === "stet" ? "Stet" : "an operator"}${reason ? `: ${reason}` : ""}`;
 }
 
-/** Also with `--quiet`: a change that some nodes do not follow is not complete. */
+/**
+ * Warns about nodes that did not respond. It does so even with `--quiet`, since a change is
+ * incomplete until all nodes apply it.
+ */
 export function warnOfSilence({ terminal }: Run, { silent_nodes: nodes }: ReleaseReply): void {
   if (nodes === undefined) return;
   terminal.note(

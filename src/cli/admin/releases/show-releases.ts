@@ -66,7 +66,10 @@ export function printRelease(run: Run, release: ReleaseReply): string {
     .join("\n\n");
 }
 
-/** Those of the present share; of an ended release, those on which Stet has decided. */
+/**
+ * Prints the statistics for the current share. For a finished release, prints the statistics that
+ * Stet based its decision on.
+ */
 export function printFigures(run: Run, { figures, history }: ReleaseReply): string {
   const all: readonly ReleaseFigures[] = figures ?? [history.at(-1)?.figures ?? []].flat();
   if (all.length === 0) return "";

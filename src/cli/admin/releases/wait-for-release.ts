@@ -10,11 +10,14 @@ import { describeChange, summarize, warnOfSilence } from "./release-words.ts";
 import { printFigures } from "./show-releases.ts";
 
 const LOOK_MS = 1_000;
-/** The log of a pipeline gets a line this often, which also keeps it from ending a silent job. */
+/**
+ * Without a terminal, a line is printed this often. That also keeps a CI system from ending the job
+ * as silent.
+ */
 const LINE_MS = 30_000;
-/** A line that wraps cannot be replaced. */
+/** Maximum width of the status line, which cannot be overwritten if it wraps. */
 const STATUS_WIDTH = 80;
-/** Neither a promotion nor a rollback: the release goes on. */
+/** Exit code for a release that is still running at the timeout. */
 const EXIT_STILL_RUNNING = 7;
 
 export function waitForReleaseCommand(): Command {
@@ -70,7 +73,10 @@ async function follow(run: Run, timeoutMs: number): Promise<ReleaseReply> {
   }
 }
 
-/** The deployment was registered again between two looks, so the release has ended. */
+/**
+ * Finds the previous release of a deployment that was registered again between two polls, which
+ * means that release has ended.
+ */
 async function findEnded(run: Run, { deployment_id: id, history }: ReleaseReply) {
   const ended = (await readReleases(run)).find(
     (each) => each.deployment_id === id && each.history[0]?.at === history[0]?.at,
@@ -79,7 +85,10 @@ async function findEnded(run: Run, { deployment_id: id, history }: ReleaseReply)
   throw new OperatorError("RELEASE_ENDED", `Another release of ${id} has begun`);
 }
 
-/** Writes a line when the state changes. In between, a terminal shows the details in place. */
+/**
+ * Returns a function that prints a line when the state changes. In between, a terminal shows the
+ * details in its status line.
+ */
 function progressOf({ terminal, environment, note, options }: Run) {
   let last = { state: "", atMs: 0 };
   return (state: string, details: string): void => {

@@ -1,4 +1,4 @@
-/** The options of `stet rules set` for what a rule limits besides its concurrency. */
+/** The options of `stet rules set` for limits other than concurrency. */
 import { type Command, Option } from "commander";
 import {
   FLOW_FIELDS,
@@ -102,7 +102,9 @@ export function withFlowFlags(command: Command): Command {
   );
 }
 
-/** A list that is given replaces the whole list of the rule. */
+/**
+ * Converts the options to changes of a rule. A repeatable option replaces the rule's whole list.
+ */
 export function readFlowFlags(options: { readonly unset?: readonly string[] }): FlowChanges {
   const changes = new Map<FlowField, unknown>();
   for (const field of FLOW_FIELDS) {
@@ -126,7 +128,7 @@ export function flagOf(field: FlowField): string {
   return `--${FLAGS[field].name}`;
 }
 
-/** In the words of the options: `rate 500/1m and 10/1s, weight 3`. */
+/** Describes limits by their option names: `rate 500/1m and 10/1s, weight 3`. */
 export function describeFlow(settings: FlowSettings): string {
   return FLOW_FIELDS.filter((field) => settings[field] !== undefined)
     .map((field) => `${FLAGS[field].name} ${[settings[field]].flat().join(" and ")}`)

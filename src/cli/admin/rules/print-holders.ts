@@ -1,7 +1,10 @@
 import type { SlotHolder } from "#core/api-types/limits";
 import type { Run } from "../../command.ts";
 
-/** Lines that follow other output: a table of who holds the slots of levels, or nothing. */
+/**
+ * Returns a blank line and a table of the holders of each level's slots, or nothing if there are no
+ * holders.
+ */
 export function printHolders(
   holders: readonly (readonly [level: string, holder: SlotHolder])[],
   { table, times }: Pick<Run, "table" | "times">,

@@ -4,10 +4,10 @@ import { OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { literal } from "../sql-text.ts";
 
-/** What users decide of a rule. */
+/** The fields of a rule that users set. */
 export interface WantedRule extends FlowSettings {
   readonly pattern: string;
-  /** Any number if undefined. */
+  /** Concurrency is unlimited if this is undefined. */
   readonly concurrency?: number | undefined;
   readonly description?: string | undefined;
   readonly disabled: boolean;
@@ -22,9 +22,8 @@ export interface RuleRow extends WantedRule {
 const COLUMNS = "pattern, concurrency, description, disabled, version, last_modified";
 
 /**
- * All rules, or the one with a pattern. Their patterns are as their authors wrote them.
- *
- * @returns also whether the server is of an earlier release, which ignores all but a concurrency
+ * Returns all rules, or the rule with a pattern. Patterns are returned as written, without hashing.
+ * @returns also whether the server is of an earlier version, which supports only concurrency limits
  */
 export async function readRules(
   client: AdminClient,
@@ -33,7 +32,7 @@ export async function readRules(
   const which =
     pattern === undefined ? "ORDER BY pattern" : `WHERE pattern = ${literal(hashPattern(pattern))}`;
   try {
-    // It names no columns, since servers of earlier releases lack `written`.
+    // Use `*`, since servers of earlier versions lack the column `written`.
     const sql = `SELECT * FROM sys_rule_limits ${which}`;
     const rows = await client.rows<RuleRow & { readonly written?: string }>(sql);
     const rules = rows.map(({ written, ...rule }) => ({
@@ -49,7 +48,7 @@ export async function readRules(
   }
 }
 
-/** The fields of a rule that limit calls, besides its concurrency. */
+/** Returns the limits of a rule other than its concurrency. */
 export function flowOf(rule: FlowSettings): FlowSettings {
   const fields = FLOW_FIELDS.filter((field) => rule[field] !== undefined);
   return Object.fromEntries(fields.map((field) => [field, rule[field]]));

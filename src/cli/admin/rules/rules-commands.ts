@@ -115,7 +115,10 @@ function setCommand(): Command {
   });
 }
 
-/** A new rule inherits nothing: a weight for one tenant would silently lift its budget. */
+/**
+ * Returns a warning if a new rule overrides a more general rule and drops its limits. Rules inherit
+ * nothing, so setting a weight for one tenant would silently lift that tenant's budget.
+ */
 async function findLoss({ client }: Run, rule: WantedRule): Promise<string | undefined> {
   const parts = hashPattern(rule.pattern).split("/");
   const covers = ({ pattern, disabled }: RuleRow): boolean => {
@@ -123,7 +126,7 @@ async function findLoss({ client }: Run, rule: WantedRule): Promise<string | und
     const fits = others.every((part, at) => part === "*" || part === parts[at]);
     return fits && others.length === parts.length && !disabled;
   };
-  // "*" sorts before every name, so the last is the most specific.
+  // "*" sorts before every name, so the last match is the most specific.
   const replaced = (await readRules(client)).rules.findLast(covers);
   if (replaced === undefined || rule.disabled) return undefined;
   const lost = Object.entries(flowOf(replaced)).filter(([field]) => !(field in rule));
@@ -183,7 +186,10 @@ async function put(
 
 type WrittenRules = readonly { readonly warnings?: readonly string[] }[];
 
-/** A dry run also works for a token that only reads, and with a server of an earlier release. */
+/**
+ * Requests the server's warnings for a dry run. Errors are only noted, so that a dry run also works
+ * with a read-only token or an earlier server version.
+ */
 async function tryRules(run: Run, body: object): Promise<WrittenRules> {
   try {
     const query = { dry_run: true };
@@ -195,12 +201,18 @@ async function tryRules(run: Run, body: object): Promise<WrittenRules> {
   }
 }
 
-/** Every server has Restate's route, which refuses a pattern that needs a hash. */
+/**
+ * Prefers Restate's route, which all server versions have. That route refuses patterns that need
+ * hashing.
+ */
 function routeOf(pattern: string): string {
   return hashPattern(pattern) === pattern ? "/limits/rules" : "/stet/rules";
 }
 
-/** The rule with its changes, checked as the server would, so that a dry run refuses the same. */
+/**
+ * Applies changes to a rule and validates it as the server would, so that a dry run refuses the
+ * same input.
+ */
 function withChanges(rule: WantedRule, old: RuleRow | undefined, changes: FlowChanges): WantedRule {
   try {
     const settings = changeFlowSettings(flowOf(old ?? {}), changes) ?? {};

@@ -1,4 +1,4 @@
-/** `stet schedules apply`: schedules as a file declares them. */
+/** `stet schedules apply`: makes a set of schedules match a file. */
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
@@ -17,9 +17,9 @@ import {
 type Options = ApplyOptions & { readonly force?: true };
 
 const SCHEDULES: SetKind = { noun: "schedule", key: "name", keeps: ["schedules", "*", "json"] };
-/** How far it is, in a line of the answer. */
+/** Matches a progress line of the response. */
 const PROGRESS = /\{"done":(\d+),"of":(\d+)\}/;
-/** Makes the server say how far it is; one that cannot answers in JSON. */
+/** Requests progress lines. A server that cannot stream them responds with plain JSON. */
 const LINES_TYPE = "application/x-ndjson, application/json";
 
 export function applyCommand(): Command {
@@ -56,7 +56,7 @@ async function apply(
   }
 }
 
-/** @throws OperatorError if the last line says that it failed, or is missing */
+/** @throws OperatorError if the last line reports a failure, or is missing */
 function changesOf(answer: string): readonly SetChange[] {
   const last = answer.trim().split("\n").at(-1) ?? "";
   const said = JSON.parse(last || "{}") as AppliedSet;

@@ -1,4 +1,4 @@
-/** Schedules as people read them. */
+/** Formats schedules for display. */
 import { layOutJson, printJson } from "#base/json-text";
 import type { ScheduleReply } from "#core/api-types/schedules";
 import type { Run } from "../../command.ts";
@@ -7,7 +7,7 @@ import { inScope } from "../scope-option.ts";
 
 type Printer = Pick<Run, "times" | "options">;
 
-/** A line for each schedule. */
+/** Renders a table with a row for each schedule. */
 export function listSchedules(schedules: readonly ScheduleReply[], { times }: Printer): string {
   return renderTable(
     ["NAME", "CALLS", "WHEN", "NEXT", "LAST", "STATE"],
@@ -17,13 +17,16 @@ export function listSchedules(schedules: readonly ScheduleReply[], { times }: Pr
       when,
       times.at(next ?? undefined),
       last && `${last.outcome} ${times.at(last.at)}`,
-      // Its next time has a column.
+      // Drop the next time from the sentence, since it has its own column.
       sentence.replace(/(^|, )next at \S+$/, "") || state,
     ]),
   );
 }
 
-/** What it does, and when: what there is to see after it was made or changed. */
+/**
+ * Returns the lines to print after a schedule is created or changed: what it does, and its next
+ * times.
+ */
 export function describeTimes({ name, sentence, upcoming = [], definition }: ScheduleReply) {
   const { zone = "UTC" } = definition;
   const lines = upcoming.map((time) => `  ${onClock(time, zone, true)}`);
@@ -67,7 +70,7 @@ export function describeSchedule(schedule: ScheduleReply, { options }: Printer):
   ].join("\n");
 }
 
-/** A time as clocks of the zone show it. */
+/** Formats a time as local time in a time zone. */
 function onClock(time: string, timeZone: string, hasWeekday = false): string {
   const date = new Date(time);
   const clock = date.toLocaleString("sv-SE", { timeZone });

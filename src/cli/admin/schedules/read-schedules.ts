@@ -1,11 +1,12 @@
 import type { ScheduleList, ScheduleReply } from "#core/api-types/schedules";
 import type { AdminClient, AdminRequest } from "../admin-client.ts";
 
-/** Of the admin API. */
 export const ROUTE = "/stet/schedules";
 const PAGE = 1_000;
 
-/** Asks for one schedule, or changes it. Its input stays as it was written. */
+/**
+ * Reads or changes one schedule. The schedule's input stays unparsed, so that it is not altered.
+ */
 export function callSchedule(
   client: AdminClient,
   path: string,
@@ -14,7 +15,7 @@ export function callSchedule(
   return client.call(path, { ...request, keeps: ["definition", "json"] });
 }
 
-/** All schedules, by name. */
+/** Returns all schedules, sorted by name. */
 export async function readSchedules(client: AdminClient): Promise<readonly ScheduleReply[]> {
   const schedules: ScheduleReply[] = [];
   for (let after: string | undefined; ; ) {

@@ -16,7 +16,7 @@ import { applyCommand } from "./apply-schedules.ts";
 import { describeSchedule, describeTimes, listSchedules } from "./describe-schedule.ts";
 import { callSchedule, ROUTE, readSchedules } from "./read-schedules.ts";
 
-/** Names that people read. */
+/** Maximum number of schedule names in a message. */
 const SHOWN_MAX = 10;
 
 const pathOf = (name: string) => ROUTE + urlPath`/${name}`;
@@ -46,7 +46,7 @@ interface Definition {
   readonly [field: string]: unknown;
 }
 
-/** Options that are fields of the API, by their names there. */
+/** Options that map directly to fields of the API, with each field's name. */
 const FIELDS: readonly (readonly [flag: string, description: string, field: string])[] = [
   ["--cron <expression>", "minute, hour, day, month, weekday; optionally seconds in front", "cron"],
   ["--zone <zone>", "time zone of all times, such as Europe/Berlin; by default UTC", "zone"],
@@ -123,14 +123,14 @@ function putCommand(name: "create" | "change"): Command {
   });
 }
 
-/** A file declares it as well, and is applied again some day. */
+/** Warns if a file declares the schedule, since applying that file again undoes the change. */
 function tellOfSet({ note }: Run, { definition }: ScheduleReply, done: string): void {
   const { set } = definition;
   if (set === undefined || done === "created") return;
   note(`It is declared in a file, of the set "${set}", which undoes this when it is applied`);
 }
 
-/** Fields of which a schedule has one: what is given takes the place of the others. */
+/** Groups of mutually exclusive fields. Setting a field removes the others in its group. */
 const EXCLUSIVE = [
   ["cron", "every", "at"],
   ["json", "body"],
@@ -145,7 +145,7 @@ async function change(
   const taken = Object.keys(asked).filter((field) => asked[field] === "");
   const { definition, revision } = await callSchedule(client, pathOf(name));
   const replaced = EXCLUSIVE.filter((fields) => fields.some((field) => field in asked)).flat();
-  // Of the interval that it moves, and of no other times.
+  // An offset applies only to `--every`, so drop it when the schedule changes to other times.
   if ("cron" in asked || "at" in asked) replaced.push("offset");
   const before = Object.entries(definition).filter(
     ([field]) => !taken.includes(field) && !replaced.includes(field),

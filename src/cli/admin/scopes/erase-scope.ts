@@ -1,4 +1,7 @@
-/** `stet scopes erase`: removes all that a scope has. It keeps no place, so it can be repeated. */
+/**
+ * `stet scopes erase`: removes all data of a scope. The command keeps no progress state, so it is
+ * safe to repeat.
+ */
 import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
@@ -17,12 +20,15 @@ import {
   schedulesOf,
 } from "./scope-data.ts";
 
-/** Calls that were on their way may add something; more rounds would chase a scope in use. */
+/**
+ * Calls in flight may add data, so erasing takes several rounds. More rounds would only chase a
+ * scope that is still in use.
+ */
 const ROUNDS_MAX = 3;
 const ROWS_AT_ONCE = 10_000;
 const BATCH = 500;
 const CONCURRENCY = 32;
-/** Different refusals that are told. */
+/** Maximum number of distinct refusals that are reported. */
 const REFUSALS_MAX = 10;
 
 const NOT_ERASED = [
@@ -94,6 +100,7 @@ function withRemainder(text: string): string {
   ].join("\n");
 }
 
+/** Removes the data of a scope through the admin API, and collects the server's refusals. */
 class Erasure {
   readonly refusals = new Set<string>();
   readonly #run: Run;
@@ -104,18 +111,23 @@ class Erasure {
     this.#scope = scope;
   }
 
-  /** Begins with what could write more: schedules, then invocations. */
+  /**
+   * Runs one round of removal. Schedules and invocations go first, since they could write more
+   * data.
+   */
   async remove(counts: ScopeCounts): Promise<void> {
     for await (const page of schedulesOf(this.#run.client, this.#scope)) {
       await forEachLimited(page, CONCURRENCY, ({ name }) =>
         this.#send(ROUTE + urlPath`/${name}`, { method: "DELETE" }),
       );
     }
-    // The newest first, or a queued call would start when the one before it is killed.
+    // Kill the newest first. Otherwise a queued call would start when the call ahead of it is
+    // killed.
     await this.#change("kill", "status <> 'completed' ORDER BY created_at DESC");
     await this.#change("purge", "status = 'completed'");
     await this.#clear("state", {});
-    // Purging a run takes its promises along; these are of workflows that have no run.
+    // Purging a workflow run removes its promises. The remaining promises belong to workflows
+    // without a run.
     await this.#clear("sys_promise", { clear_promises: true });
     if (counts.streams === 0) return;
     const query = `SELECT stream ${fromScope("sys_streams", this.#scope)}`;
@@ -148,7 +160,10 @@ class Erasure {
     );
   }
 
-  /** Removes the first rows of a query until it has none, or the same rows come again. */
+  /**
+   * Repeatedly removes the first rows of a query, until none are left or only rows that were
+   * already tried.
+   */
   async #drain<Row>(what: string, query: string, remove: (rows: Row[]) => Promise<void>) {
     let [tried, count] = [new Set<string>(), 0];
     for (;;) {
@@ -166,7 +181,10 @@ class Erasure {
     }
   }
 
-  /** The count in the end tells what has worked, so one refusal does not stop the others. */
+  /**
+   * Sends a removal request. Most refusals are only recorded, since the final count shows what is
+   * left.
+   */
   async #send(path: string, request: AdminRequest): Promise<void> {
     try {
       await this.#run.client.call(path, request);

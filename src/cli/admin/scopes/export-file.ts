@@ -10,17 +10,17 @@ import {
 import { errorMessage } from "#base/error-message";
 import { usageError } from "../../operator/operator-error.ts";
 
-/** Lines are written when they have so many bytes together. */
+/** Buffered lines are flushed when they reach this size. */
 const BUFFER_BYTES = 256 * 1024;
 const OWNER_ONLY = 0o600;
 const LINE_END = Buffer.from("}\n");
 
 /**
- * Lines of `{"kind":…,"row":…}`. The file gets its name only when it is whole. Writes block, so the
- * node sends no faster than the disk takes it.
+ * Writes an export as lines of `{"kind":…,"row":…}`. The file gets its final name only when it is
+ * complete. Writes are synchronous, so the node cannot send faster than the disk writes.
  */
 export class ExportFile {
-  /** Lines of each kind. */
+  /** Number of lines written, by kind. */
   readonly counts: Record<string, number> = {};
   readonly #path: string;
   readonly #partial: string;
@@ -48,7 +48,7 @@ export class ExportFile {
     if (this.#waitingBytes >= BUFFER_BYTES) this.#flush();
   }
 
-  /** Makes the file durable, and gives it its name. */
+  /** Syncs the file to disk, and renames it to its final name. */
   finish(): void {
     this.#flush();
     this.#attempt(() => {
@@ -58,7 +58,7 @@ export class ExportFile {
     });
   }
 
-  /** Removes what was written, unless it is finished. */
+  /** Deletes the partial file. Does nothing after `finish`. */
   discard(): void {
     this.#close();
     rmSync(this.#partial, { force: true });

@@ -1,4 +1,4 @@
-/** `stet scopes export`: all that a scope has, as lines of JSON. */
+/** `stet scopes export`: writes all data of a scope as JSON lines. */
 import type { Command } from "commander";
 import { layOutJson, printJson } from "#base/json-text";
 import type { PayloadPage } from "#core/api-types/views";
@@ -11,9 +11,9 @@ import { isOneOf, literal } from "../sql-text.ts";
 import { ExportFile } from "./export-file.ts";
 import { fromScope, hasLimitedToken, hasStreams, printCounts, schedulesOf } from "./scope-data.ts";
 
-/** As many as the admin API gives payloads for. */
+/** The admin API returns the payloads of at most this many invocations per request. */
 const INVOCATIONS_AT_ONCE = 100;
-/** Each query for ids may read all invocations of the scope. */
+/** This is large because each query for IDs may scan all invocations of the scope. */
 const IDS_AT_ONCE = 50_000;
 const JOURNAL_COLUMNS = "id, index, entry_type, name, appended_at, payload_utf8, entry_json";
 const PROGRESS_EVERY = 1_000;
@@ -26,7 +26,8 @@ export function exportScopeCommand(): Command {
   return runs<{ readonly force?: true }>(command, async (run) => {
     const [given = "", path = ""] = run.parameters;
     const scope = checkScope(given);
-    // The node refuses this to a role that would get rows without their payloads.
+    // Fail early: the node refuses this query for a role that would get rows without their
+    // payloads.
     await run.client.query("SELECT value FROM state LIMIT 0");
     const isLimited = await hasLimitedToken(run.client);
     const file = new ExportFile(path, run.options.force === true);
@@ -87,7 +88,7 @@ class ScopeExport {
     await this.#copy("invocation", `SELECT * FROM sys_invocation ${where} ORDER BY id`);
     await this.#copy("journal_entry", `SELECT ${JOURNAL_COLUMNS} FROM sys_journal ${where}`);
     await this.#copy("journal_event", `SELECT * FROM sys_journal_events ${where}`);
-    // A result may be kept for longer than its journal.
+    // Read payloads separately, since a result may be retained longer than its journal.
     for (let left: readonly string[] = ids; left.length > 0; ) {
       const page: PayloadPage = await this.#run.client.call("/stet/payloads", {
         query: { ids: left.join() },

@@ -1,4 +1,4 @@
-/** What a scope has in a cluster. */
+/** Queries the data that a scope has in a cluster. */
 import type { ScheduleList, ScheduleReply } from "#core/api-types/schedules";
 import type { Run } from "../../command.ts";
 import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
@@ -7,14 +7,14 @@ import { OPERATIONS_PATH } from "../invocations/follow-operation.ts";
 import { ROUTE } from "../schedules/read-schedules.ts";
 import { literal } from "../sql-text.ts";
 
-/** How much a scope has of each kind. */
+/** The number of items of each kind in a scope. */
 export type ScopeCounts = Readonly<
   Record<"schedules" | "invocations" | "state_values" | "promises" | "streams", number>
 >;
 
 const SCHEDULES_AT_ONCE = 1_000;
 
-/** Rows of a table that belong to a scope, as FROM and WHERE. */
+/** Returns the FROM and WHERE clauses that select a scope's rows in a table. */
 export function fromScope(table: string, scope: string): string {
   return `FROM ${table} WHERE scope = ${literal(scope)}`;
 }
@@ -45,7 +45,7 @@ export function printCounts({ table }: Run, counts: Readonly<Record<string, numb
   return table(["KIND", "COUNT"], rows);
 }
 
-/** Schedules whose calls have the scope, page by page. */
+/** Yields the schedules whose calls have the scope, page by page. */
 export async function* schedulesOf(
   client: AdminClient,
   scope: string,
@@ -61,7 +61,10 @@ export async function* schedulesOf(
   } while (after !== undefined);
 }
 
-/** False until the upgrade to a release with streams is finished. */
+/**
+ * Whether the cluster supports streams. Returns false until the upgrade to a version with streams
+ * has finished.
+ */
 export async function hasStreams(client: AdminClient, scope: string): Promise<boolean> {
   try {
     await client.call("/stet/streams", { query: { scope, limit: 1 } });
@@ -72,7 +75,10 @@ export async function hasStreams(client: AdminClient, scope: string): Promise<bo
   }
 }
 
-/** SQL silently leaves out what such a token may not see; the list of operations refuses it. */
+/**
+ * Whether the token has limits. SQL silently omits the rows that such a token may not see, so this
+ * probes the list of operations, which refuses it.
+ */
 export async function hasLimitedToken(client: AdminClient): Promise<boolean> {
   try {
     await client.call(OPERATIONS_PATH);

@@ -66,7 +66,7 @@ export function describeServiceCommand(): Command {
       const own = each.services.find(({ name }) => name === service.name);
       return own === undefined || each.id === deployment.id ? [] : [{ ...each, own }];
     });
-    // Only a release that has not been promoted has a higher revision than the service.
+    // A revision above the service's own can only belong to a release that was not promoted.
     const older = others.filter(({ own }) => own.revision <= service.revision);
     const newer = others.filter(({ own }) => own.revision > service.revision);
     const lists = { older_deployments: older, newer_deployments: newer };

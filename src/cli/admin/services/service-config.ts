@@ -13,7 +13,7 @@ import { editText } from "../editor.ts";
 import { readService } from "../registry.ts";
 import { foresee, noteLasting } from "./service-expiry.ts";
 
-/** Settings that only the deployment decides. */
+/** Read-only settings, which only the deployment sets. */
 const SHOWN_ONLY: readonly (readonly [name: string, description: string])[] = [
   ["enable_lazy_state", "whether state is read when a handler asks for it"],
   ["state_preload_policy", "which state is sent along with each call"],
@@ -113,7 +113,7 @@ async function applyChanges(
   run.show(run.table(["SETTING", "NOW", "THEN"], rows));
   await run.confirm(`${warning}Change ${service.name}?`);
   const changed = await run.client.call<ServiceReply>(path, { method: "PATCH", body });
-  // A server that knows such a setting shows it once it is set, even if it is empty.
+  // A server that supports a text setting returns it once it is set, even if it is empty.
   const ignored = SERVICE_SETTINGS.filter(
     ({ name, type }) => type === "text" && name in body && changed[name] === undefined,
   );
@@ -129,7 +129,10 @@ async function applyChanges(
   return 0;
 }
 
-/** A row for each handler's own debounce, batch or singleton that the changes put out of force. */
+/**
+ * Returns a row for each handler-level debounce, batch or singleton setting that the changes
+ * override.
+ */
 function replacedGroups({ handlers }: ServiceReply, changes: Readonly<Record<string, unknown>>) {
   const chosen = POLICY_FIELDS.find((field) => changes[field]);
   const fields = POLICY_FIELDS.filter((field) => chosen !== undefined || field in changes);
@@ -156,7 +159,7 @@ function readSettings(text: string): Readonly<Record<string, unknown>> {
   throw usageError(`There is no setting ${unknown.join(", ")}`);
 }
 
-/** One row, or one for each part of the setting. */
+/** Returns one row for a simple setting, or a row for each field of a nested setting. */
 function rowsOf(setting: string, value: unknown, what: string): (string | undefined)[][] {
   if (value === null || typeof value !== "object") return [[setting, printed(value), what]];
   const parts = Object.entries(value).filter(([, part]) => part !== null);

@@ -1,4 +1,4 @@
-/** What commands say about objects that expire. */
+/** Forecasts and notes that commands print about expiring objects. */
 import type { Command } from "commander";
 import { isSegment, urlPath } from "#base/url-path";
 import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
@@ -42,9 +42,9 @@ async function countOn({ client, terminal }: Run, first: ExpiryForecast): Promis
 }
 
 /**
- * Finishes and shows the forecasts of a dry run.
- *
- * @returns them, and the start of the question, which is empty unless state would go at once
+ * Completes and prints the expiry forecasts of a dry run.
+ * @returns the forecasts, and a warning to put before the prompt, which is empty unless state would
+ *   expire immediately
  */
 export async function foresee(run: Run, firstPages: readonly ExpiryForecast[] | undefined) {
   const forecasts: ExpiryForecast[] = [];
@@ -56,7 +56,10 @@ export async function foresee(run: Run, firstPages: readonly ExpiryForecast[] | 
   return { expiry: firstPages && forecasts, warning };
 }
 
-/** Says which settings hold in place of the metadata. A service shows only those of operators. */
+/**
+ * Prints a note for each setting that overrides the service's metadata. The service reports only
+ * those settings that an operator has set.
+ */
 export function noteLasting(run: Run, service: ServiceReply): void {
   for (const name of LASTING_SETTINGS) {
     if (typeof service[name] !== "string") continue;
@@ -67,17 +70,17 @@ export function noteLasting(run: Run, service: ServiceReply): void {
   }
 }
 
-/** Whether an operator or the metadata says anything about the expiry of its objects. */
+/** Whether a setting or the metadata configures expiry for the service's objects. */
 export function namesExpiry({ expires_after: set, metadata = {} }: ServiceReply): boolean {
   return set !== undefined || OBJECT_METADATA.expires_after in (metadata as object);
 }
 
-/** Says when an object expires, if its service has an expiry. */
+/** Prints when an object expires, if its service has expiry configured. */
 export async function noteExpiry(
   run: Run,
   { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
 ): Promise<void> {
-  // A key like `..` has no URL.
+  // A key such as `..` cannot be part of a URL path.
   if (!isSegment(key) || !namesExpiry(await readService(run.client, service))) return;
   const query = { preview: 0, ...(scope !== undefined && { scope }) };
   const path = urlPath`/stet/objects/${service}/${key}`;

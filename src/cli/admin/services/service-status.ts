@@ -66,7 +66,8 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
     held_by: holders.get(instanceOf({ scope: undefined, ...row })),
   }));
   const invocations = recent.map((row) => ({ ...row, ...explained.get(row.id) }));
-  // SQL calls an invocation running until it is suspended, also while it only waits.
+  // Use the summary for tables: SQL reports an invocation as running until it is suspended, even
+  // while it only waits.
   const summary = options.json === true ? undefined : await client.find<Summary>("/stet/summary");
   const stateOf = await findStates(run, summary === undefined ? [] : [...holders.values()]);
   run.report({ services: withCounts(services, counts), keys: held, invocations }, () => {
@@ -102,7 +103,7 @@ function countInvocations({ client }: Run, name: string | undefined) {
   );
 }
 
-/** Keys for which calls wait, the longest queue first. */
+/** Returns the keys that have queued calls, longest queue first. */
 function findBusyKeys({ client }: Run, name: string | undefined, max: number) {
   const filter = name === undefined ? "" : ` AND ${isOneOf("target_service_name", [name])}`;
   return client.rows<KeyRow>(

@@ -1,4 +1,4 @@
-/** `stet state list`. */
+/** `stet state list`: lists objects by their indexed values. */
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import {
@@ -53,7 +53,7 @@ export function listObjectsCommand(): Command {
       list = { ...list, ...page, objects, building, complete: list.complete && page.complete };
     } while (list.cursor !== null && objects.length < most);
     const { fields } = list;
-    // As JSON, so that the text "7" differs from the number.
+    // Print values as JSON, so that the string "7" differs from the number 7.
     const rows = objects.map(({ scope, key, values }) => [
       ...[scope ?? undefined, key],
       ...fields.map((name) => JSON.stringify(values[name] ?? null)),

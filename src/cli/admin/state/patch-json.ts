@@ -1,14 +1,16 @@
 import { applyPatch, type Operation, Pointer } from "rfc6902";
 import { splitList, splitObject } from "#base/json-text";
 
-/** A document, opened as far as a patch reaches into it. All else is JSON as it was written. */
+/**
+ * A JSON document that is parsed only as deep as a patch reaches. Everything else stays as unparsed
+ * JSON text.
+ */
 type Part = string | Part[] | { [name: string]: Part };
 
 /**
- * Applies a JSON Patch; what it does not name stays as it was written.
- *
- * @param patch a list of operations
- * @throws Error that says why an operation does not fit
+ * Applies a JSON Patch. Values that the patch does not touch keep their exact text.
+ * @param patch a JSON array of operations
+ * @throws Error that explains why an operation cannot be applied
  */
 export function patchJson(json: string, patch: string): string {
   const document = open(json);
@@ -35,10 +37,10 @@ function apply(document: Part, operation: Operation): void {
   if (failure !== null && failure !== undefined) throw failure;
 }
 
-/** The library leaves out these names of a path, and would change something else. */
+/** The patch library skips these names in a path, and would then change the wrong value. */
 const PASSED_OVER: ReadonlySet<string> = new Set(["__proto__", "constructor", "prototype"]);
 
-/** Opens what is around the place that a pointer names. */
+/** Parses the ancestors of the value that a JSON pointer refers to. */
 function openParents(document: Part, pointer: string): void {
   let at = document;
   const { tokens } = Pointer.fromJSON(pointer);
@@ -84,7 +86,9 @@ function requireSame(document: Part, path: string, expected: string | undefined)
   throw new Error(`test failed: ${path} is ${found ?? "not there"}, not ${expected}`);
 }
 
-/** Numbers are the same if they have the same value, and objects in whatever order. */
+/**
+ * Compares two JSON texts. Numbers compare by value, and the order of object members is ignored.
+ */
 function isSame(left: string, right: string): boolean {
   const kind = left[0];
   if (kind === "{" && right.startsWith("{")) {
@@ -106,7 +110,7 @@ function isSame(left: string, right: string): boolean {
 
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i;
 
-/** A number in the one form that all ways to write it share. */
+/** Converts a JSON number to a canonical form, without loss of precision. */
 function plainNumber(json: string): string {
   const [, sign = "", whole, fraction = "", exponent = "0"] = NUMBER.exec(json) ?? [];
   if (whole === undefined) return json;

@@ -1,4 +1,7 @@
-/** `stet state set`: changes one value, and leaves the others as calls have written them. */
+/**
+ * `stet state set`: changes one value, and preserves concurrent changes that calls make to other
+ * values.
+ */
 import type { Command } from "commander";
 import { layOutJson } from "#base/json-text";
 import { changingCommand, runs } from "../../command.ts";
@@ -17,7 +20,10 @@ import {
   writeState,
 } from "./stored-state.ts";
 
-/** The admin API writes whole states, and refuses if a call has changed any value meanwhile. */
+/**
+ * Maximum number of write attempts. The admin API replaces the whole state, and refuses the write
+ * if a call has changed any value meanwhile.
+ */
 const TRIES_MAX = 10;
 
 interface SetOptions extends ScopeOptions {

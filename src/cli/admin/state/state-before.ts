@@ -6,7 +6,7 @@ import { findInvocation, SUBJECT } from "../invocations/describe-invocation.ts";
 import { listPage } from "../invocations/list-page.ts";
 import { withScope } from "../scope-option.ts";
 
-/** Of each value, for tables and for JSON. */
+/** Maximum bytes shown of each value, in tables and in JSON output. */
 const PREVIEW_BYTES = { table: 1_000, json: 1024 * 1024 } as const;
 const SOURCES: Readonly<Record<PastValue["source"], string>> = {
   read: "read by it",
@@ -23,7 +23,7 @@ export function stateBeforeCommand(): Command {
   ).argument("<id>", SUBJECT);
   return runs(withScope(command), async (run) => {
     const { id } = await findInvocation(run);
-    // The index names the other invocations of the key.
+    // Wait for the SQL index, which the server needs to find the key's other invocations.
     await listPage(run, { limit: 1 });
     const query = { preview: PREVIEW_BYTES[run.options.json === true ? "json" : "table"] };
     const history = await run.client.call<StateHistory>(urlPath`/stet/invocations/${id}/state`, {

@@ -39,11 +39,11 @@ interface StateOptions extends ValueFormat, ScopeOptions {
   readonly patch?: string;
 }
 
-/** Keys whose state is changed at a time: some may wait for a call. */
+/** Number of keys written concurrently, since some writes have to wait for a running call. */
 const WRITTEN_TOGETHER = 32;
-/** Keys after which a long change says how far it is; a multiple of the number above. */
+/** Progress is printed after this many keys. It must be a multiple of `WRITTEN_TOGETHER`. */
 const PROGRESS_EVERY = 1_024;
-/** Keys that are named in the end; more are counted. */
+/** Maximum number of keys that the final message lists. Above that, it gives only the count. */
 const NAMED_MAX = 20;
 
 export function stateCommands(): Command {
@@ -78,7 +78,7 @@ function getCommand(): Command {
       const state = toJson(stored, options);
       return void run.report(state, () => layOutJson(printJson(state)));
     }
-    // One value that is no JSON does not hide the others.
+    // Format each value separately, so that a value that is not JSON does not hide the rest.
     const rows = [...stored].flatMap(([name, value]) => {
       const bytes = Buffer.from(value);
       const isShown = options.binary === true || isJson(bytes.toString());
@@ -189,14 +189,14 @@ function clearCommand(): Command {
   });
 }
 
-/** Changes the state of many keys; returns those of which it is not written. */
+/** Changes the state of many keys, and returns the keys whose write failed. */
 async function writeMany(run: Run, changes: readonly StateChange[]): Promise<ReadonlySet<string>> {
   const kept = new Set<string>();
   for (let i = 0; i < changes.length; i += WRITTEN_TOGETHER) {
     const together = changes.slice(i, i + WRITTEN_TOGETHER);
     const written = together.map((change) =>
       writeState(run.client, change).catch((error: unknown) => {
-        // One key tells its reason as the failure of the command.
+        // With a single key, its error becomes the command's error.
         if (changes.length === 1) throw error;
         kept.add(change.key);
         run.note(`${nameOf(change)}: ${describeFailure(error).message}`);

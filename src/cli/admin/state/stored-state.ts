@@ -1,4 +1,4 @@
-/** State of objects and workflows, as commands read and write it. */
+/** Reads and writes the state of objects and workflows for commands. */
 
 import { isUtf8 } from "node:buffer";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -26,11 +26,14 @@ export type StoredState = ReadonlyMap<string, Uint8Array>;
 interface StateRow {
   readonly service_key: string;
   readonly key: string;
-  /** In hexadecimal digits; nothing for an empty one. */
+  /** The value in hexadecimal. Missing if the value is empty. */
   readonly value?: string;
 }
 
-/** The objects of a service in one scope, or outside all scopes; with a key, one of them. */
+/**
+ * Selects the objects of a service in one scope, or outside all scopes. `key` narrows that to one
+ * object.
+ */
 interface Owners {
   readonly service: string;
   readonly key?: string | undefined;
@@ -42,17 +45,20 @@ function conditionOf({ service, key }: Owners): string {
   return `service_name = ${literal(service)}${ofKey}`;
 }
 
-/** The first scopes in which the service or the key has state. */
+/** Returns the first few scopes in which the service or key has state. */
 export function findScopesWithState(client: AdminClient, owners: Owners) {
   return findScopes(client, "state", conditionOf(owners));
 }
 
-/** `Basket/7`, or `Basket/7 in the scope acme` */
+/** Formats an object's name: `Basket/7`, or `Basket/7 in the scope acme`. */
 export function nameOf({ service, key, scope }: Owners): string {
   return inScope(key === undefined ? service : `${service}/${key}`, scope);
 }
 
-/** Reads the state of a service, or of one key of it; by key, without keys that have none. */
+/**
+ * Reads the state of a service's objects, or of one object, by key. Keys without state are left
+ * out.
+ */
 export async function readStates(
   client: AdminClient,
   owners: Owners,
@@ -70,7 +76,7 @@ export async function readStates(
   return states;
 }
 
-/** Refuses services that have no state, or are not there. */
+/** Throws if the service does not exist, or is of a type that has no state. */
 async function requireState(client: AdminClient, name: string): Promise<void> {
   const { ty } = await readService(client, name);
   if (ty !== "Service") return;
@@ -79,7 +85,10 @@ async function requireState(client: AdminClient, name: string): Promise<void> {
 
 type StateRun = Pick<Run<ScopeOptions>, "client" | "parameters" | "options">;
 
-/** As two words, or as one, which is how objects are shown. */
+/**
+ * Parses the object from the arguments: either `Service key`, or `Service/key` as commands print
+ * it.
+ */
 export function targetOf(run: StateRun) {
   const [first = "", second] = run.parameters;
   const scope = scopeChoiceOf(run) || undefined;
@@ -96,9 +105,8 @@ export async function readOne(run: StateRun): Promise<StoredState> {
 }
 
 /**
- * The same before a change.
- *
- * @throws OperatorError if no scope is given, and only scopes have state for this key
+ * Reads the state of an object that the command is about to change.
+ * @throws OperatorError if no scope is given, and the key has state only inside scopes
  */
 export async function readToChange(run: StateRun): Promise<StoredState> {
   const state = await readOne(run);
@@ -112,13 +120,16 @@ export async function readToChange(run: StateRun): Promise<StoredState> {
   });
 }
 
-/** How values are shown and typed. */
+/** The format in which values are printed and entered. */
 export interface ValueFormat {
-  /** In base64, whatever they are. */
+  /** Uses base64 for all values, instead of JSON. */
   readonly binary?: true;
 }
 
-/** State as JSON, with values as they are stored. @throws OperatorError if a value is none */
+/**
+ * Converts state to a JSON object whose values keep their stored text.
+ * @throws OperatorError if a value is not JSON and `binary` is not set
+ */
 export function toJson(state: StoredState, { binary }: ValueFormat): Record<string, unknown> {
   const entries = [...state].sort(([left], [right]) => (left < right ? -1 : 1));
   return Object.fromEntries(
@@ -139,9 +150,8 @@ function parse(name: string, bytes: Uint8Array): JsonText {
 }
 
 /**
- * What `toJson` gave, after changes.
- *
- * @param before values that are still the same keep their bytes
+ * Parses an edited result of `toJson` back into state.
+ * @param before the previous state; unchanged values keep their bytes from it
  */
 export function fromJson(json: string, before: StoredState, { binary }: ValueFormat): StoredState {
   if (!json.startsWith("{")) {
@@ -158,7 +168,7 @@ export function fromJson(json: string, before: StoredState, { binary }: ValueFor
 function fromBase64(name: string, json: string): Uint8Array {
   const value: unknown = JSON.parse(json);
   if (typeof value === "string") {
-    // `Buffer.from` skips what is not base64, and drops a last digit that stands alone.
+    // Check the input, since `Buffer.from` skips invalid characters and drops a lone last digit.
     const bytes = Buffer.from(value, "base64");
     const digits = value.replace(/\s/g, "").replace(/={1,2}$/, "");
     const isWhole = digits.length === bytes.toString("base64url").length;
@@ -173,30 +183,32 @@ function bytesOf(json: string, before: Uint8Array | undefined): Uint8Array {
   return isSame ? before : Buffer.from(text);
 }
 
-/** What a key's state becomes. */
+/** A change to the state of one key. */
 export interface StateChange {
   readonly service: string;
   readonly key: string;
   readonly scope: string | undefined;
   readonly before: StoredState;
   readonly after: StoredState;
-  /** Also if a call has changed it since it was read. */
+  /** Writes even if a call has changed the state since it was read. */
   readonly force: boolean;
 }
 
 export const WHEN = "Stet changes it as soon as no call runs for the key.";
-/** A byte takes up to four characters in a list, so larger values are sent as text. */
+/**
+ * Larger UTF-8 values are sent as a string, since each byte takes up to four characters in a JSON
+ * array.
+ */
 const LISTED_BYTES_MAX = 64 * 1024;
 const WAIT_MS_MAX = 60_000;
-/** What is left of the time of a request for the answer to arrive. */
+/** The part of the request timeout that is reserved for the response to arrive. */
 const ANSWER_MS = 1_000;
 const LOOKS = 3;
 const LOOK_MS = 100;
 
 /**
- * Changes the state of a key as soon as no call runs for it.
- *
- * @throws OperatorError when it is not written, or not yet
+ * Changes the state of a key as soon as no call is running for it.
+ * @throws OperatorError if the write fails, or is still waiting for a running call
  */
 export async function writeState(client: AdminClient, change: StateChange): Promise<void> {
   const { service, key, scope, before, after, force } = change;
@@ -221,7 +233,10 @@ function sent(value: Uint8Array): string | number[] {
   return isText ? Buffer.from(value).toString() : [...value];
 }
 
-/** A leader that takes over, and a server of an earlier version, say only that they accept it. */
+/**
+ * Polls whether the change was applied. A new leader, or a server of an earlier version, confirms
+ * only that it accepted the change.
+ */
 async function isWritten(client: AdminClient, change: StateChange): Promise<boolean> {
   const { key, after } = change;
   for (let look = 0; look < LOOKS; look++) {

@@ -1,4 +1,4 @@
-/** `stet streams share`: a token with which a browser reads streams, or appends to them. */
+/** `stet streams share`: creates a token that lets a browser read streams or append to them. */
 import type { Command } from "commander";
 import type { SharedStream } from "#core/api-types/access";
 import { adminCommand, runs } from "../../command.ts";

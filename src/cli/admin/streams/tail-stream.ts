@@ -1,4 +1,4 @@
-/** `stet streams tail`: a line for each message, until the stream is closed. */
+/** `stet streams tail`: prints a line for each message, until the stream is closed. */
 import { type Command, Option } from "commander";
 import { plural } from "#base/plural";
 import type { ShownMessage, StreamMessagePage } from "#core/api-types/streams";
@@ -14,9 +14,12 @@ interface TailOptions {
   readonly follow: boolean;
 }
 
-/** How long the node waits for a message before it answers without one. */
+/** Long-poll timeout: how long the node waits for a message before it returns an empty page. */
 const WAIT_MS = 20_000;
-/** Messages gather meanwhile, so that a fast stream does not cost a request for each. */
+/**
+ * Delay between requests. Messages accumulate meanwhile, so that a fast stream does not cost a
+ * request per message.
+ */
 const PAUSE_MS = 100;
 const RETRY_MS = { first: 250, most: 5_000 } as const;
 
@@ -34,7 +37,7 @@ export function tailStreamCommand(): Command {
       throw usageError("Give --offset or --last, and not both");
     }
     const count = last === undefined ? undefined : parseCount(last, { min: 0, name: "count" });
-    // The first answer does not wait, so a wrong name or address fails at once.
+    // The first request does not long-poll, so that a wrong name or address fails immediately.
     const first = await readPage(run, { offset, last: count });
     const interruption = run.environment.awaitInterrupt();
     const stop = new AbortController();
@@ -67,7 +70,10 @@ async function follow(run: Run<TailOptions>, first: StreamMessagePage, stop: Sto
   run.note(`To continue from here: --offset ${offset}`);
 }
 
-/** Asks until a node answers; undefined after Ctrl-C. */
+/**
+ * Fetches the next page, and retries temporary failures while following. Returns undefined after
+ * Ctrl-C.
+ */
 async function nextPage(run: Run<TailOptions>, offset: string, { signal, happened }: Stop) {
   for (let failures = 0; !signal.aborted; failures++) {
     try {
@@ -102,7 +108,10 @@ function printAsJson(message: ShownMessage, isJson: boolean): string {
   return (isJson ? message.text : undefined) ?? JSON.stringify(message);
 }
 
-/** No message of a JSON stream can look like the line of a reset, and other streams have none. */
+/**
+ * Formats a message or a reset. The reset line is unambiguous: it is not valid JSON, and only JSON
+ * streams have resets.
+ */
 function printForPeople({ text, base64, drop }: ShownMessage): string {
   if (drop === undefined) return text?.replace(/\r?\n$/, "") ?? `base64:${base64}`;
   return `--- reset: forget the last ${drop} ${plural(drop, "message")} ---`;

@@ -54,13 +54,13 @@ export function healthCommand(): Command {
     run.report({ health, ...forScripts(problems), ...more, counts }, () =>
       [health, ...renderProblems([...outages, ...weaknesses])].join("\n"),
     );
-    // Scripts compare the output with "healthy".
+    // Notices go to stderr, because scripts compare stdout with "healthy".
     for (const { message, action } of notices) run.note(`${message}. ${action}`);
     return health === "healthy" ? 0 : 1;
   });
 }
 
-/** The whole status, for people. */
+/** Renders the full cluster status as text. */
 function renderStatus(status: ClusterView, isExtra: boolean): string {
   const { clusterName, clusterFingerprint, nodes, metadata, partitions, notices } = status;
   const alive = nodes.filter(({ isAlive }) => isAlive).length;
@@ -99,7 +99,7 @@ function renderBackups({ backups, restoredFrom }: ClusterView): string[] {
   ];
 }
 
-/** Says that an upgrade can be finished, once every node runs the newer build. */
+/** Renders a hint that the upgrade can be finished, once every node runs the newer version. */
 function renderUpgrade({ nodes, format }: StatusReply): string[] {
   if (format === undefined) return [];
   const known = nodes
@@ -112,7 +112,7 @@ function renderUpgrade({ nodes, format }: StatusReply): string[] {
   ];
 }
 
-/** The sentences alone, and beside them everything that is known. */
+/** Returns the JSON form of the problems: their messages by severity, and the full details. */
 function forScripts({ outages, weaknesses }: ClusterProblems) {
   return {
     outages: outages.map(({ message }) => message),
@@ -121,10 +121,10 @@ function forScripts({ outages, weaknesses }: ClusterProblems) {
   };
 }
 
-/** Status of a node that nothing is to be said about. */
+/** The status of a healthy node. */
 const WELL = "Alive";
 
-/** A node's liveness and what operators want of it, in a word. */
+/** Summarizes a node's liveness and the states that operators set for it in one label. */
 export function nodeStatus(node: {
   readonly isAlive: boolean;
   readonly workerState: string;
@@ -137,7 +137,10 @@ export function nodeStatus(node: {
   return node.storageState === "read-write" ? WELL : `${WELL} (${node.storageState})`;
 }
 
-/** Every node that does not vote is one: their ids say little where there are many. */
+/**
+ * Lists the learners, or only counts them if there are many. Every node that does not vote is a
+ * learner.
+ */
 function describeLearners(nodeIds: readonly number[]): string {
   if (nodeIds.length === 0) return "";
   return nodeIds.length > NAMED_MAX
@@ -148,7 +151,10 @@ function describeLearners(nodeIds: readonly number[]): string {
 const NAMED_MAX = 8;
 const REPLICA_HEADERS = ["LEADER", "FOLLOWER", "LEARNER"];
 
-/** All nodes; where machines have several, these, and below them the nodes that are not well. */
+/**
+ * Renders the table of nodes. If a machine runs several nodes, it renders the machines and then
+ * only the unhealthy nodes, unless `isExtra` is set.
+ */
 function renderNodes(nodes: readonly StatusNodeReply[], isExtra: boolean): string[] {
   const facts = byMachine(nodes.map(factsOf));
   const machines = renderMachines(facts, REPLICA_HEADERS);

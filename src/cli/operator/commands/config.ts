@@ -64,7 +64,6 @@ function checkPartitions(given: string | undefined, { partitionCount }: ConfigRe
   );
 }
 
-/** The settings, for people. */
 function renderConfig({ partitionCount, replication, weakness }: ConfigReply): string {
   const table = renderTable(
     ["SETTING", "VALUE"],

@@ -53,7 +53,10 @@ async function finish(run: Run): Promise<undefined> {
   );
 }
 
-/** Undefined if the node cannot say, as one of 0.4.0: the command has to work there as before. */
+/**
+ * Returns the services whose stored metadata will begin to apply. Returns undefined if the node
+ * cannot list them (as in version 0.4.0), since the command must still work there.
+ */
 async function findServices(run: Run): Promise<readonly UpgradedService[] | undefined> {
   try {
     return (await run.cluster.call<UpgradePlan>("cluster.upgradePlan")).services;
@@ -80,7 +83,10 @@ function nothingToDo(format: number): string {
   return `The nodes write the newest format already, ${format}: nothing to do.`;
 }
 
-/** A node that is not upgraded yet takes its own format for the newest. */
+/**
+ * Throws if another node supports a newer format. A node that is not upgraded yet believes that its
+ * own format is the newest.
+ */
 function refuseEarlierBuild({ nodes, answeredBy }: StatusReply, format: number): void {
   if (nodes.every(({ report }) => (report?.format ?? format) <= format)) return;
   const text = `The upgrade is not finished: node ${formatNode(answeredBy)} runs an earlier build`;

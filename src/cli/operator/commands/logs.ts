@@ -16,7 +16,7 @@ export function logsCommands(): Command {
   ]);
 }
 
-/** One line per log, as its leader has it. */
+/** Renders one row per log, with the leader's figures. */
 function renderLogs(partitions: readonly PartitionReply[]): string {
   return renderTable(
     ["ID", "LEADER", "TERM", "FIRST", "LAST", "COMMIT", "APPLIED", "LSN-LAG", "NODES"],

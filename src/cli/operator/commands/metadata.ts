@@ -17,7 +17,7 @@ export function metadataCommands(): Command {
   );
 }
 
-/** The contents of a document: as the node decoded it, as JSON or text, or as they are. */
+/** Returns a document's contents as the node decoded them, else parsed as JSON, else as base64. */
 function readableContents({ value, base64 }: DocumentReply): unknown {
   if (value !== undefined) return value;
   const bytes = Buffer.from(base64 ?? "", "base64");
@@ -29,7 +29,7 @@ function readableContents({ value, base64 }: DocumentReply): unknown {
   }
 }
 
-/** The members of the metadata group, one line each. */
+/** Renders the members of the metadata group, one row each. */
 function renderMetadataMembers({ nodes, metadata }: StatusReply): string {
   const members = formatNodes([...(metadata?.voters ?? []), ...(metadata?.learners ?? [])]);
   return renderTable(

@@ -33,7 +33,7 @@ function listNodesCommand(): Command {
   });
 }
 
-/** One line per node; above them one per machine, if any has several. */
+/** Renders one row per node, preceded by a table of machines if any machine runs several nodes. */
 function renderNodes(listed: readonly ListedNodeReply[], isExtra: boolean): string {
   const nodes = byMachine(
     listed.map((node) => ({
@@ -80,7 +80,7 @@ function nodesCommand(name: string, description: string): Command {
     .addOption(new Option("--nodes <nodes...>", "the same, as an option").hideHelp());
 }
 
-/** The nodes that a command is about, each once. */
+/** Resolves the nodes that the command names, without duplicates. */
 async function namedNodes(run: Run<Pick<StateOptions, "nodes">>): Promise<ListedNodeReply[]> {
   const references = [...run.parameters, ...(run.options.nodes ?? [])];
   if (references.length === 0) throw usageError("Which nodes? Name them by id or by name");
@@ -166,7 +166,7 @@ async function setState(
   run.report({ nodes: changed, ...state }, `${describe(nodes)}: ${Object.values(state)} now`);
 }
 
-/** Nodes with their names, for sentences. */
+/** Formats nodes with their names, for use in a sentence. */
 function describe(nodes: readonly ListedNodeReply[]): string {
   const nodeIds = nodes.map(({ nodeId }) => nodeId);
   return describeNodes(nodes, nodeIds);

@@ -13,11 +13,14 @@ import {
 import { renderTable } from "../table.ts";
 import { namedPartitions, partitionsCommand } from "./partitions.ts";
 
-/** A hand-over takes an election at most; twice that, and it has been refused. */
+/**
+ * Timeout for a leadership transfer. A transfer takes at most one election timeout, so after twice
+ * that it has been refused.
+ */
 const HAND_OVER_MS = 5_000;
 const LOOK_MS = 50;
 
-/** Commands that change only what is stored of a partition. */
+/** Commands that only change a partition's stored leadership settings. */
 const CHANGES = [
   ["unpin", "let partitions be led by any of their nodes", { nodeId: null }, "not pinned"],
   [
@@ -40,7 +43,7 @@ export function leadershipCommands(): Command {
   ]);
 }
 
-/** One line per partition: who leads and why. */
+/** Renders one row per partition, with its leader and the settings that affect the choice. */
 function renderLeadership(partitions: readonly PartitionReply[]): string {
   return renderTable(
     ["ID", "LEADER", "TERM", "PINNED", "FROZEN", "NODES"],

@@ -16,7 +16,7 @@ export function placementCommands(): Command {
   ]);
 }
 
-/** One line per partition: who holds it, who is to go. */
+/** Renders one row per partition, with the nodes that hold it and those that it is leaving. */
 function renderPlacement(partitions: readonly PartitionReply[]): string {
   return renderTable(
     ["ID", "NODES", "LEAVING", "FROZEN", "UNDER-REPLICATED", "QUORUM"],

@@ -9,7 +9,7 @@ import { formatNodes, parsePartitionIds } from "../operator-values.ts";
 import { PARTITION_ORDERS, type PartitionOrder, renderPartitions } from "../partition-rows.ts";
 import { renderTable } from "../table.ts";
 
-/** A command that may be about some partitions. */
+/** Creates a command that takes an optional list of partition ids. */
 export function partitionsCommand(name: string, description: string): Command {
   return operatorCommand(name, description).argument(
     "[ids...]",
@@ -17,7 +17,7 @@ export function partitionsCommand(name: string, description: string): Command {
   );
 }
 
-/** The partitions that a command is about, and the names of the nodes. */
+/** Fetches the partitions that the command names (all by default), and the names of the nodes. */
 export async function namedPartitions(run: Run): Promise<PartitionsReply> {
   const ids = parsePartitionIds(run.parameters);
   const reply = await run.cluster.call("partitions.list");
@@ -38,7 +38,7 @@ export function listPartitionsCommand(): Command {
   });
 }
 
-/** All rows of all replicas are read, slowly. */
+/** Verification reads every row of every replica, which is slow. */
 const VERIFY_TIMEOUT = "10m";
 
 export function verifyPartitionsCommand(): Command {
@@ -56,7 +56,9 @@ export function verifyPartitionsCommand(): Command {
   });
 }
 
-/** Has every leader compare the replicas of its partitions; of all partitions if none is named. */
+/**
+ * Makes each leader compare the replicas of its partitions. An empty `ids` means all partitions.
+ */
 export async function verifyPartitions(
   cluster: ClusterClient,
   ids: readonly number[],

@@ -17,7 +17,7 @@ interface ProvisionOptions {
   readonly dryRun?: true;
 }
 
-/** A cluster that starts with snapshots fetches them first. */
+/** The timeout is long because a cluster that starts from snapshots downloads them first. */
 const CREATE_TIMEOUT = "10m";
 
 export function provisionCommand(): Command {
@@ -59,7 +59,10 @@ async function provision(run: Run<ProvisionOptions>): Promise<ExitCode> {
   return 0;
 }
 
-/** Provisioning twice is no failure, unless something else was asked for than what is there. */
+/**
+ * Reports the existing cluster. Provisioning again succeeds unless the requested settings differ
+ * from the existing ones.
+ */
 async function reportExisting(
   run: Run<ProvisionOptions>,
   request: ReturnType<typeof requestOf>,

@@ -9,9 +9,9 @@ import { readPresent } from "../../backup/moments.ts";
 import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
 import type { OperatorError } from "../operator-error.ts";
 
-/** Invocations that are named; a list has them all. */
+/** Maximum number of invocation ids in the output. `stet invocations list` shows all of them. */
 const NAMED_MAX = 3;
-/** Between two looks at a search that goes on. */
+/** Interval for polling the search for lost calls. */
 const PAUSE_MS = 500;
 
 const EXPLANATION = `
@@ -65,7 +65,10 @@ async function release(run: Run): Promise<ReleaseReply> {
   return cluster.call<ReleaseReply>("cluster.releaseServices", { services });
 }
 
-/** Earlier versions cannot say. */
+/**
+ * Fetches which services are still paused. Returns an empty reply if the server's version cannot
+ * report that.
+ */
 function findHeld({ cluster }: Run): Promise<ReleaseReply> {
   return cluster.call<ReleaseReply>("cluster.held").catch((error: OperatorError) => {
     if (error.code !== "NOT_SUPPORTED") throw error;
@@ -73,7 +76,10 @@ function findHeld({ cluster }: Run): Promise<ReleaseReply> {
   });
 }
 
-/** Waits until the search is over; undefined where that cannot be had: the release counts. */
+/**
+ * Waits until the search for lost calls has finished. If the search fails, this only warns and
+ * returns undefined, so that the command still succeeds.
+ */
 async function findLost(run: Run): Promise<RestoreReply | undefined> {
   const { cluster, terminal, environment } = run;
   try {

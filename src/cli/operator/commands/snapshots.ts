@@ -12,7 +12,10 @@ import { parseCount, parsePartitionIds } from "../operator-values.ts";
 import { renderTable } from "../table.ts";
 import { partitionsCommand } from "./partitions.ts";
 
-/** Each partition is written to the object store before there is an answer. */
+/**
+ * The timeout is long because the node responds only after it has written each partition to the
+ * object store.
+ */
 const EXPORT_TIMEOUT = "10m";
 
 export function snapshotsCommands(): Command {
@@ -46,7 +49,10 @@ function listCommand(): Command {
   return runs(command, (run) => callStore(run, "snapshots.list"));
 }
 
-/** Nothing that a running cluster could do: it says how, for those who look for it here. */
+/**
+ * A running cluster cannot restore snapshots. This command only explains the procedure to users who
+ * look for it here.
+ */
 function restoreCommand(): Command {
   const command = operatorCommand("restore", "show how to restore a cluster from snapshots");
   return runs(command, async () => {
@@ -65,7 +71,10 @@ function restoreCommand(): Command {
   });
 }
 
-/** Nodes without an object store do not answer these services. */
+/**
+ * Calls a snapshot service and prints the result. Nodes without an object store do not have these
+ * services.
+ */
 async function callStore(run: Run, service: string, request = {}): Promise<undefined> {
   const ids = parsePartitionIds(run.parameters);
   const partitionIds = ids.length === 0 ? undefined : ids;

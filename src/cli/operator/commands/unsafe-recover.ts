@@ -63,7 +63,7 @@ async function recover(run: Run<RecoverOptions>): Promise<ExitCode> {
   const { nodes, metadata, partitions } = await cluster.call("cluster.status");
   const lost = lostNodes(nodes, options);
   if (metadata === undefined) throw withoutMetadata(nodes, lost);
-  // Of named survivors of one partition, the cluster says itself whether they are all.
+  // With `--survivors` for a single partition, the cluster itself checks that the list is complete.
   const plan =
     id !== undefined && options.survivors !== undefined
       ? [{ partitionId: id, survivors: survivorsOf(nodes, options), lost }]
@@ -83,7 +83,7 @@ async function recover(run: Run<RecoverOptions>): Promise<ExitCode> {
   return carryOut(run, open, { nodes, isPartial: open.length < plan.length });
 }
 
-/** One after the other; what was done is said even when the next one fails. */
+/** Recovers the partitions one by one, and reports those that succeeded even if another fails. */
 async function carryOut(
   run: Run<RecoverOptions>,
   plan: readonly Recovery[],
@@ -124,7 +124,8 @@ function checkUsage(options: RecoverOptions, id: number | undefined): void {
   if ((survivors === undefined) === (lost === undefined)) {
     throw usageError("Name the nodes that are lost for good with --lost");
   }
-  // An operator who names the lost nodes sees the consequences, and has to confirm.
+  // With `--lost` and no `--yes`, the operator sees the consequences and confirms them, so
+  // `--accept-data-loss` is not required.
   if (acceptDataLoss !== true && (survivors !== undefined || yes === true)) {
     throw usageError(ACCEPTANCE);
   }
@@ -151,7 +152,10 @@ function choose(
     : choosePartitions(partitions, [id]);
 }
 
-/** The table of partitions cannot be changed either, so the metadata comes first. */
+/**
+ * Creates the error for metadata without a leader. It must be recovered first, since recovering a
+ * partition changes the partition table.
+ */
 function withoutMetadata(nodes: readonly NodeReply[], lost: readonly number[]): OperatorError {
   return new OperatorError("METADATA_LOST", "The metadata has no leader, and comes first", {
     advice:
