@@ -1,4 +1,4 @@
-/** The change feed, as the ports of a node use it. */
+/** The change feed's entry point for the admin API and the ingress. */
 
 import { Semaphore } from "#async/semaphore";
 import type { Random } from "#base/random";
@@ -32,7 +32,7 @@ import {
 } from "./settings.ts";
 
 const READERS_MAX = 64;
-/** A request to export answers after the file that takes it past this time. */
+/** An export request responds after the first file that takes it past this duration. */
 const EXPORT_SLICE_MS = 3_000;
 const FEED_ID_BYTES = 6;
 
@@ -43,9 +43,14 @@ export interface ChangeFeedOptions extends FeedPartitionsOptions, FeedKeeperOpti
   openStore(destination: string): Promise<ObjectStore>;
 }
 
+/**
+ * Gives other systems the state changes and completed invocations that the partitions record. The
+ * admin API and the ingress use it to change the settings, open readers and run exports. The
+ * settings are a metadata document, which each partition's leader copies into its log.
+ */
 export class ChangeFeed {
   readonly partitions: FeedPartitions;
-  /** As this node knows it. */
+  /** This node's cached copy of the settings. */
   document: SettingsDocument = SETTINGS_FORMAT.empty;
   readonly #options: ChangeFeedOptions;
   readonly #stored: VersionedDocument<SettingsDocument>;
@@ -78,7 +83,7 @@ export class ChangeFeed {
     return this.#closing.signal;
   }
 
-  /** Turns the feed on, or changes it. Resolves when every partition follows the new settings. */
+  /** Turns the feed on, or changes its settings. Resolves when every partition has applied them. */
   async enable(choices: Partial<FeedChoices>): Promise<void> {
     const { format, random, producer } = this.#options;
     if (!allows(format(), "change-feed")) {
@@ -135,7 +140,7 @@ export class ChangeFeed {
   }
 
   /**
-   * The present settings; while the metadata has no leader, those that this node knows.
+   * Returns the current settings, or this node's cached copy while the metadata has no leader.
    *
    * @throws ServerError `CHANGE_FEED_OFF`
    */
@@ -148,7 +153,10 @@ export class ChangeFeed {
     return settings;
   }
 
-  /** Exports the changes up to a cursor, or up to now, for a few seconds. */
+  /**
+   * Exports the changes up to a cursor, or up to now. Stops after a few seconds, and then returns
+   * the cursor to pass to the next call.
+   */
   async export(untilCursor: string | undefined): Promise<ExportProgress> {
     const { clock } = this.#options;
     const { feedId } = await this.settings();
@@ -171,7 +179,9 @@ export class ChangeFeed {
     return { files, until: null };
   }
 
-  /** Writes the next file of a partition, and adds it to `files`; false if nothing is left. */
+  /**
+   * Writes the next file of a partition, and adds it to `files`. Returns false if nothing is left.
+   */
   exportNext(id: number, until: ExportTask["until"], files: ExportedFile[] = []): Promise<boolean> {
     return this.#exports.run(async () => {
       const { feedId = 0, export: to } = this.document.settings ?? {};
@@ -193,7 +203,10 @@ export class ChangeFeed {
     });
   }
 
-  /** Lets destinations that have lost changes go on; returns how many they skip. */
+  /**
+   * Moves destinations past the changes that retention removed before delivery. Returns how many
+   * changes they skip.
+   */
   async skipLost(): Promise<number> {
     const settings = await this.settings();
     const names = Object.values(sinkNames(settings)).filter((name) => name !== undefined);
@@ -204,7 +217,7 @@ export class ChangeFeed {
       for (const sink of names.map((name) => sinkOf(head, name))) {
         const lost = head.start.number - sink.position.number;
         if (lost <= 0) continue;
-        // A planned file may exist: none of its changes may go into another one.
+        // A planned file may already exist, so its changes must not go into another file.
         const to = await this.#positionAfter(id, settings.feedId, head.start, sink.plannedUpTo);
         if (await partitions.move(id, settings.feedId, sink, sinkAt(sink.name, to))) {
           skipped += to.number - sink.position.number;
@@ -214,16 +227,17 @@ export class ChangeFeed {
     return skipped;
   }
 
-  /** Gives a partition the present settings. */
+  /** Applies the current settings to a partition. */
   async converge(partitionId: number): Promise<void> {
     const { revision } = this.document;
     if (await this.partitions.configure(partitionId, this.document)) return;
-    // A restore can bring back a document that is older than what the partition has.
+    // A restore can bring back a document that is older than the partition's settings. Writing it
+    // again raises its revision.
     if ((await this.latest()).revision === revision) await this.#change((settings) => settings);
     await this.partitions.configure(partitionId, this.document);
   }
 
-  /** With what other nodes have just changed. */
+  /** Reads the settings again, to include what other nodes have just changed. */
   async latest(): Promise<SettingsDocument> {
     await this.#stored.refresh();
     return this.document;
@@ -260,7 +274,10 @@ export class ChangeFeed {
     });
   }
 
-  /** Finds a wrong destination before the night. Readers of Parquet skip names with `_`. */
+  /**
+   * Writes a test file, so that a bad destination is found before the nightly export. Parquet
+   * readers skip names that begin with `_`.
+   */
   async #tryWriting(destination: string): Promise<void> {
     try {
       await this.#withStore(destination, (store) =>

@@ -8,7 +8,7 @@ const FORMAT = 1;
 
 export interface Cursor {
   readonly feedId: number;
-  /** In the order of the partition table. */
+  /** One position per partition, in the order of the partition table. */
   readonly positions: readonly ChangePosition[];
 }
 

@@ -11,7 +11,9 @@ import type { ObjectStore } from "#platform/object-store/object-store";
 import { type FeedPartitions, sinkAt, sinkOf, WAIT_MS } from "./feed-partitions.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
-/** A file ends with the page that reaches one of these; the node holds it in memory. */
+/**
+ * A file ends with the page that reaches either limit, because the node holds the file in memory.
+ */
 const FILE_ROWS = 100_000;
 const FILE_BYTES = 32 * 1024 * 1024;
 
@@ -26,9 +28,10 @@ export interface ExportTask {
 
 /**
  * Writes the next file. The partition first stores where the file ends, so that a node that takes
- * over after a crash, or works at the same time, writes the same changes under the same name.
+ * over after a crash, or runs concurrently, writes the same changes under the same name.
  *
- * @returns `done` if nothing is left, and `again` if this step has left no file to report
+ * @returns the file, `done` if nothing is left, or `again` if another node moved the position and
+ *   the caller should try again
  */
 export async function exportFile(
   partitionId: number,
@@ -49,7 +52,8 @@ export async function exportFile(
 
   const events = rows.flatMap((row) => partitions.open(partitionId, row) ?? []);
   const day = new Date(first.timeMs).toISOString().slice(0, 10);
-  // The last mark covers all changes: a restored cluster cannot replace a file by a different one.
+  // The last change's mark is a hash over the history so far, so a restored cluster cannot
+  // overwrite a file with different contents.
   const name = [partitionId, `${first.number}`.padStart(12, "0"), last.mark.toString(16)];
   const path = `date=${day}/${name.join("-")}.parquet`;
   const { parquetOf } = await import("./parquet-file.ts");
@@ -59,7 +63,10 @@ export async function exportFile(
   return isMoved ? { path, changes: events.length, bytes: bytes.length } : "again";
 }
 
-/** The changes of a planned file; without a plan, those of one day, as many as fit. */
+/**
+ * Reads the changes of the planned file. Without a plan, reads as many changes of one day as fit
+ * into a file.
+ */
 async function readFileRows(
   partitionId: number,
   { partitions, feedId, until }: ExportTask,
@@ -86,13 +93,16 @@ function dayOf({ timeMs }: ChangeRow): number {
   return Math.floor(timeMs / DAY_MS);
 }
 
-/** The latest time, up to now, at which the clock in UTC showed `at`. */
+/** Returns the most recent time, not after `nowMs`, at which the UTC time of day was `at`. */
 export function lastDueMs(at: string, nowMs: number): number {
   const offsetMs = Date.parse(`1970-01-01T${at}:00Z`);
   return Math.floor((nowMs - offsetMs) / DAY_MS) * DAY_MS + offsetMs;
 }
 
-/** Whether waiting changes have used half of the retention: they cannot wait for the night. */
+/**
+ * Returns whether unexported changes have used half of the retention's time or bytes, and so cannot
+ * wait for the nightly export.
+ */
 export function isUrgent(head: ChangeLogHead, sinkName: string, nowMs: number): boolean {
   const { settings, segments } = head;
   const { position } = sinkOf(head, sinkName);

@@ -1,11 +1,11 @@
-/** A change as readers get it: opened, with its names apart, and as JSON. */
+/** A change as readers receive it: decrypted, with service, scope and key as separate fields. */
 import { isUtf8 } from "node:buffer";
 import { type Failure, splitInstance } from "#core/model/index";
 import type { Change, ChangeRow } from "#core/state-machine/index";
 import type { Encryption } from "#security/encryption/index";
 
 export interface FeedEvent {
-  /** Unique, and the same each time this change is delivered. */
+  /** A unique id, which is the same on every delivery of this change. */
   readonly id: string;
   readonly partition: number;
   readonly number: number;
@@ -16,7 +16,7 @@ export interface FeedEvent {
   readonly key: string | undefined;
   readonly invocationId: string | undefined;
   readonly cause: string | undefined;
-  /** Of the state entry. */
+  /** The name of the state entry. */
   readonly name: string | undefined;
   readonly handler: string | undefined;
   readonly createdAtMs: number | undefined;
@@ -27,7 +27,10 @@ export interface FeedEvent {
   readonly omittedBytes?: number;
 }
 
-/** Undefined if the key of its scope was destroyed: nothing of such a scope is shown. */
+/**
+ * Decrypts a stored change. Returns undefined if its scope's key was destroyed, since nothing of
+ * such a scope may be shown.
+ */
 export function eventOf(
   partitionId: number,
   row: ChangeRow,
@@ -43,7 +46,7 @@ export function eventOf(
   const result = ended && (encryption?.decryptor.result(ended.result) ?? ended.result);
   const set =
     change.kind === "set" ? (encryption?.decryptor.value(change.value) ?? change.value) : undefined;
-  // One literal for all types: spreading takes several times as long.
+  // A single literal serves all types, because spreading is several times slower.
   return {
     id: `${partition}-${number}-${mark.toString(16).padStart(8, "0")}`,
     partition,
@@ -63,7 +66,10 @@ export function eventOf(
   };
 }
 
-/** One line of JSON. A value keeps its own text, so that large numbers keep their digits. */
+/**
+ * Encodes an event as one line of JSON. The value's text is copied unparsed, so that large numbers
+ * keep their digits.
+ */
 export function printEvent(event: FeedEvent): string {
   const { createdAtMs, failure, value } = event;
   const text = JSON.stringify({
@@ -92,7 +98,8 @@ export function printEvent(event: FeedEvent): string {
 
 function printValue(value: Uint8Array): string {
   const json = jsonTextOf(value);
-  // Line breaks and spaces at the ends would not survive as part of a line.
+  // Line breaks and outer spaces are lost in a one-line form, so such a value is also sent as
+  // base64.
   const line = json?.replace(/[\r\n]/g, " ").trim();
   if (line !== undefined && line === json) return `"value":${line}`;
   const exact = `"value_base64":"${asBuffer(value).toString("base64")}"`;

@@ -1,4 +1,7 @@
-/** What the leader of a partition does for the feed: settings, retention, Kafka, nightly export. */
+/**
+ * The change feed's background jobs on a partition's leader: settings, retention, Kafka and the
+ * nightly export.
+ */
 
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
@@ -14,7 +17,7 @@ import { publishPage } from "./publish-to-kafka.ts";
 import { type FeedSettings, type SettingsDocument, sinkNames } from "./settings.ts";
 
 const TICK_MS = 1_000;
-/** After a failure. An export reads a whole file again, so it waits longer. */
+/** Delay before a failed job is retried. An export reads a whole file again, so it waits longer. */
 const RETRY_MS = { settings: 1_000, kafka: 2_000, export: 30_000 } as const;
 
 type Job = keyof typeof RETRY_MS;
@@ -26,25 +29,25 @@ export interface FeedKeeperOptions {
   readonly conditions: Conditions;
   readonly metrics: FeedMetrics;
   readonly producer: KafkaSender;
-  /** A restored cluster sends nothing until it is released. */
+  /** A restored cluster sends nothing until it is resumed. */
   isPaused(): boolean;
 }
 
-/** What the keeper uses of the feed. */
+/** The part of `ChangeFeed` that the controller uses. */
 interface KeptFeed {
   readonly partitions: FeedPartitions;
   readonly closing: AbortSignal;
   readonly document: SettingsDocument;
   converge(partitionId: number): Promise<void>;
-  /** Writes the next file; false if nothing is left. */
+  /** Writes the next file. Returns false if nothing is left. */
   exportNext(partitionId: number, until: ExportTask["until"]): Promise<boolean>;
 }
 
-/** Looks at the partitions that this node leads every second, and starts what is due. */
+/** Checks the partitions that this node leads once a second, and starts the jobs that are due. */
 export class FeedKeeper {
   readonly #options: FeedKeeperOptions;
   readonly #feed: KeptFeed;
-  /** By job and partition. */
+  /** The running jobs, as "job partition". */
   readonly #running = new Set<string>();
   readonly #failures = new Map<string, { job: Job; partition: number; detail: string }>();
   /** By partition: the destination and due time of its last nightly export. */
@@ -117,7 +120,7 @@ export class FeedKeeper {
     return !this.#feed.closing.aborted && this.#feed.partitions.leads(id);
   }
 
-  /** Runs a job unless it is running, or has failed a moment ago. */
+  /** Runs a job, unless it is already running or is waiting to be retried. */
   async #start(job: Job, partition: number, work: () => Promise<void>): Promise<void> {
     const name = `${job} ${partition}`;
     if (this.#running.has(name)) return;

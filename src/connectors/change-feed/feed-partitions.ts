@@ -1,4 +1,4 @@
-/** The changes of all partitions, wherever they are led. */
+/** Reads and configures the change logs of all partitions, on whichever node leads them. */
 import type { Scheduler } from "#base/clock";
 import { decode, encode } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
@@ -21,12 +21,15 @@ import {
 } from "./read-partition.ts";
 import { type FeedChoices, type SettingsDocument, sinkNames } from "./settings.ts";
 
-/** How long a leader holds a question while there is no change. */
+/** Maximum time for which a leader holds a long poll while there is no change. */
 export const WAIT_MS = 3_000;
 
 export interface FeedPartitionsOptions {
   readonly host: PartitionHost;
-  /** Any key of each partition, by its id, in the order of the partition table. */
+  /**
+   * Maps each partition id to one of its keys, for routing. The order is that of the partition
+   * table.
+   */
   readonly partitionKeys: ReadonlyMap<number, bigint>;
   readonly scheduler: Scheduler;
   encryption(): Encryption | undefined;
@@ -36,7 +39,7 @@ export interface Page {
   readonly head: ChangeLogHead;
   readonly readableUpTo: number;
   readonly rows: readonly ChangeRow[];
-  /** Of the rows as they are stored. */
+  /** The stored size of the rows. */
   readonly bytes: number;
 }
 
@@ -45,7 +48,7 @@ export class FeedPartitions {
   readonly #options: FeedPartitionsOptions;
   readonly #latest: () => Promise<SettingsDocument>;
 
-  /** @param latest reads the settings from the leader of the metadata */
+  /** @param latest reads the settings from the metadata leader */
   constructor(options: FeedPartitionsOptions, latest: () => Promise<SettingsDocument>) {
     const { host, partitionKeys, scheduler } = options;
     this.#options = options;
@@ -61,7 +64,7 @@ export class FeedPartitions {
     });
   }
 
-  /** The partitions that this node leads, with their heads. */
+  /** Returns the partitions that this node leads, with the heads of their change logs. */
   led(): readonly (readonly [partitionId: number, head: ChangeLogHead | undefined])[] {
     return this.ids.flatMap((id) => {
       const processor = this.#options.host.processor(id);
@@ -73,11 +76,13 @@ export class FeedPartitions {
     return this.#options.host.processor(partitionId)?.isLeader === true;
   }
 
-  /** @throws ServerError `CURSOR_EXPIRED`, `CURSOR_FOREIGN`, `CHANGE_FEED_OFF`, or of routing */
+  /**
+   * @throws ServerError `CURSOR_EXPIRED`, `CURSOR_FOREIGN`, `CHANGE_FEED_OFF`, or a routing error
+   */
   async read(partitionId: number, question: ReadQuestion): Promise<Page> {
     let answer = await this.#ask(partitionId, question);
     if (answer.problem === "other-feed") {
-      // Either the question or the partition is behind the settings.
+      // Either the request or the partition has outdated settings.
       const document = await this.#latest();
       if (document.settings === undefined) throw feedIsOff();
       if (document.settings.feedId !== question.feedId) throw otherFeed();
@@ -94,12 +99,15 @@ export class FeedPartitions {
     return await Promise.all(this.ids.map(async (id) => (await this.read(id, { feedId })).head));
   }
 
-  /** Opens a change; undefined if it may not be shown. */
+  /** Decrypts a change. Returns undefined if it may not be shown. */
   open(partitionId: number, row: ChangeRow): FeedEvent | undefined {
     return eventOf(partitionId, row, this.#options.encryption());
   }
 
-  /** Gives a partition the settings, and lets it trim; false if it has later ones. */
+  /**
+   * Applies the settings to a partition, which also removes expired changes. Returns false if the
+   * partition has newer settings.
+   */
   async configure(partitionId: number, { revision, settings }: SettingsDocument): Promise<boolean> {
     const isTaken = await this.#request(partitionId, {
       kind: "configure-changes",
@@ -112,7 +120,8 @@ export class FeedPartitions {
       },
     });
     if (!isTaken || settings === undefined) return isTaken;
-    // A new destination gets its position now: otherwise, what it loses would go unnoticed.
+    // Store a position for each new destination now, so that changes that expire before its first
+    // delivery are noticed as lost.
     const { feedId } = settings;
     const { head } = await this.#ask(partitionId, { feedId });
     for (const sink of head === undefined ? [] : newSinks(head, settings)) {
@@ -121,7 +130,9 @@ export class FeedPartitions {
     return true;
   }
 
-  /** Stores how far a destination is; false if another node has moved it meanwhile. */
+  /**
+   * Stores a destination's position. Returns false if another node has moved it in the meantime.
+   */
   move(partitionId: number, feedId: number, from: ChangeSink, to: ChangeSink): Promise<boolean> {
     return this.#request(partitionId, { kind: "move-change-sink", feedId, from, to });
   }
@@ -138,7 +149,7 @@ export class FeedPartitions {
   }
 }
 
-/** Where a destination is; a new one begins with the oldest change. */
+/** Returns a destination's position. A new destination starts at the oldest change. */
 export function sinkOf({ sinks, start }: ChangeLogHead, name: string): ChangeSink {
   return (
     sinks.find((sink) => sink.name === name) ?? { name, position: start, plannedUpTo: undefined }
@@ -151,7 +162,7 @@ export function newSinks(head: ChangeLogHead, choices: FeedChoices): readonly Ch
   return names.map((name) => sinkOf(head, name)).filter((sink) => !head.sinks.includes(sink));
 }
 
-/** A destination that has got everything up to a position. */
+/** Returns the state of a destination that has received everything up to a position. */
 export function sinkAt(name: string, { number, mark }: ChangeSink["position"]): ChangeSink {
   return { name, position: { number, mark }, plannedUpTo: undefined };
 }

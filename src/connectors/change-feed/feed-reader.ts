@@ -1,4 +1,4 @@
-/** One client's stream: the changes of all partitions, from a cursor on. */
+/** Streams the changes of all partitions to one client, starting at a cursor. */
 
 import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
@@ -15,11 +15,11 @@ const RETRY_MS = 500;
 export interface FollowRequest {
   /** A cursor, `oldest` or `now`. */
   readonly cursor: string;
-  /** Undefined: all that the feed has. */
+  /** The services to include. Undefined means all services in the feed. */
   readonly services: readonly string[] | undefined;
-  /** Of the client's token. */
+  /** The restrictions of the client's token. */
   readonly limits: TokenRestrictions | undefined;
-  /** Must abort when the client has left or has its answer. */
+  /** Must abort when the client disconnects or its response is complete. */
   readonly signal: AbortSignal;
 }
 
@@ -31,14 +31,15 @@ interface ReaderParts {
 }
 
 /**
- * Holds one page at a time, and reads the next one only when the client asks for it. Partitions
- * with changes take turns; the others are watched by a question that their leader holds.
+ * Reads the feed for one client. It holds one page at a time, and reads the next only when the
+ * client wants it. Partitions with changes are read round-robin, and idle partitions are watched
+ * with a long poll to their leader.
  */
 export class FeedReader {
   readonly #parts: ReaderParts;
   readonly #request: FollowRequest;
   readonly #positions: ChangePosition[];
-  /** Where the partitions ended when the reader was opened. */
+  /** Each partition's last change number at the time the reader was opened. */
   readonly #ends: readonly number[];
   /** Indexes of the partitions that have something to read. */
   readonly #ready: number[] = [];
@@ -80,24 +81,25 @@ export class FeedReader {
     request.signal.addEventListener("abort", () => this.#wake?.abort(), { once: true });
   }
 
-  /** The place after the change that was taken last. */
+  /** The cursor after the last change that was consumed. */
   get cursor(): string {
     return printCursor({ feedId: this.#parts.feedId, positions: this.#positions });
   }
 
-  /** Whether it has passed all changes that were there when it was opened. */
+  /** Whether the reader has passed all changes that existed when it was opened. */
   get isCurrent(): boolean {
     return this.#positions.every(({ number }, index) => number >= (this.#ends[index] ?? 0));
   }
 
-  /** True once the client has left, or the node stops. */
+  /** True once the client has disconnected or the node is stopping. */
   get isOver(): boolean {
     return this.#request.signal.aborted;
   }
 
   /**
-   * The next changes of one partition; none if nothing happens for `waitMs`, or if the client
-   * sees none of them. The cursor moves as they are taken; take all before you ask again.
+   * Returns the next changes of one partition. The result is empty if nothing happens for `waitMs`,
+   * or if all changes are filtered out for this client. The cursor advances during iteration, so
+   * consume the whole result before the next call.
    *
    * @throws ServerError if the stream cannot continue without a gap
    */
@@ -136,7 +138,10 @@ export class FeedReader {
     else void this.#watch(index);
   }
 
-  /** Makes a partition ready when it has changes, or an error that the client has to get. */
+  /**
+   * Polls a partition, and marks it ready when it has changes or an error that must reach the
+   * client.
+   */
   async #watch(index: number): Promise<void> {
     const { partitions, feedId, scheduler } = this.#parts;
     const { id, after } = this.#place(index);
@@ -159,7 +164,10 @@ export class FeedReader {
   }
 }
 
-/** No leader, or a node that is gone: the stream waits for the next one. */
+/**
+ * Returns whether an error is retryable, such as a missing leader or a failed node. The stream then
+ * waits for the next leader.
+ */
 function isTemporary(error: unknown): boolean {
   return findErrorDefinition(String((error as { code?: unknown }).code))?.retryable === true;
 }

@@ -1,4 +1,4 @@
-/** What the heads of the partitions say about the feed as a whole. */
+/** Computes the status of the whole feed from the heads of the partitions' change logs. */
 import { formatDuration } from "#base/duration";
 import type { Counter, Gauge } from "#base/metric";
 import type { DestinationStatus, FeedStatus } from "#core/api-types/change-feed";

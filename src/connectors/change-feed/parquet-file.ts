@@ -1,4 +1,4 @@
-/** Has DuckDB turn changes into a Parquet file. Loaded with the first export. */
+/** Uses DuckDB to encode changes as a Parquet file. The first export loads this module. */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { type DuckDBAppender, DuckDBInstance } from "@duckdb/node-api";
 import { type FeedEvent, jsonTextOf } from "./feed-event.ts";
 
-/** Rows that are appended before other work gets a turn. */
+/** Number of rows to append before yielding to the event loop. */
 const ROWS_PER_TURN = 250;
 
 type Cell = string | number | Uint8Array | undefined;

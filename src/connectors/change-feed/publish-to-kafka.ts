@@ -14,7 +14,9 @@ export interface Publication {
   readonly to: KafkaDestination;
 }
 
-/** Waits a while for changes, sends one page, and stores the position; returns how many it sent. */
+/**
+ * Waits for changes, sends one page, and stores the position. Returns the number of changes sent.
+ */
 export async function publishPage(partitionId: number, publication: Publication): Promise<number> {
   const { partitions, feedId, sinkName } = publication;
   const sink = sinkOf((await partitions.read(partitionId, { feedId })).head, sinkName);
@@ -28,7 +30,10 @@ export async function publishPage(partitionId: number, publication: Publication)
   return events.length;
 }
 
-/** A change that is too large for the topic goes without its contents, and holds up no other. */
+/**
+ * Sends events, and halves the batch if Kafka refuses it. A change that is too large for the topic
+ * is sent without its contents, so that it does not block the others.
+ */
 async function send(events: readonly FeedEvent[], publication: Publication): Promise<void> {
   const { producer, to } = publication;
   try {

@@ -11,11 +11,11 @@ export const READ_INSPECTOR = "change-feed.read";
 
 export interface ReadQuestion {
   readonly feedId: number;
-  /** Left out, the answer has only the head. */
+  /** The position to read after. Without it, the response has only the head. */
   readonly after?: ChangePosition;
-  /** How long to wait if no change follows yet. */
+  /** Maximum time to wait if there is no change after the position yet. */
   readonly waitMs?: number;
-  /** Checks the position and waits, but sends no changes. */
+  /** If true, the leader checks the position and waits, but returns no changes. */
   readonly isPeek?: boolean;
 }
 
@@ -24,7 +24,7 @@ export interface ReadAnswer {
   readonly problem: "other-feed" | "expired" | "foreign" | undefined;
   /** Changes up to this number can be read. */
   readonly readableUpTo: number;
-  /** As stored. */
+  /** The rows in their stored encoding. */
   readonly rows: readonly Uint8Array[];
 }
 
@@ -35,7 +35,10 @@ export const readAnswerCodec = message<ReadAnswer>({
   rows: repeated(4, bytes),
 });
 
-/** Never forces a write of the store: a change becomes readable with the next regular one. */
+/**
+ * Serves a read on the partition's leader. It never forces a flush of the store: a change becomes
+ * readable with the next regular write.
+ */
 export async function readPartition(
   table: ChangeRows,
   question: ReadQuestion,
@@ -48,7 +51,7 @@ export async function readPartition(
     if (table.writtenUpTo > after.number)
       rows = await table.page(after.number, isPeek ? 1 : undefined);
   }
-  // Records may have been applied meanwhile.
+  // Read the head again, since records may have been applied during the wait.
   const { head, writtenUpTo: readableUpTo } = table;
   const isOtherHistory = rows[0] && decode(changeRowCodec, rows[0]).previousMark !== after?.mark;
   const problem = findProblem(head, question) ?? (isOtherHistory ? "foreign" : undefined);

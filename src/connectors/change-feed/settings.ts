@@ -1,17 +1,17 @@
-/** The settings of the change feed: a metadata document, which the partitions follow. */
+/** The settings of the change feed. They are a metadata document, which each partition copies. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { DocumentFormat } from "#platform/documents/versioned-document";
 
 export const SETTINGS_DOCUMENT = "schema/change-feed";
 
-/** What an operator chooses. */
+/** The settings that an operator can choose. */
 export interface FeedChoices {
-  /** Undefined: all services. */
+  /** The services to include. Undefined means all services. */
   readonly services?: readonly string[] | undefined;
   readonly retentionMs: number;
-  /** For all partitions together. */
+  /** The size limit for all partitions together. */
   readonly bytesMax: number;
-  /** An ingress that asks for no tokens serves the feed, too. */
+  /** If true, an ingress that requires no tokens also serves the feed. */
   readonly isIngressOpen: boolean;
   readonly kafka?: KafkaDestination | undefined;
   readonly export?: ExportDestination | undefined;
@@ -30,15 +30,18 @@ export interface ExportDestination {
 }
 
 export interface FeedSettings extends FeedChoices {
-  /** Random, and new each time the feed is turned on. */
+  /** A random id, which is new each time the feed is turned on. */
   readonly feedId: number;
 }
 
 export interface SettingsDocument {
   readonly version: 1;
-  /** Grows with each change. It follows the clock, so that it also grows across a restore. */
+  /**
+   * Increases with each change. It is derived from the clock, so that it also increases across a
+   * restore.
+   */
   readonly revision: number;
-  /** Undefined: the feed is off. */
+  /** Undefined while the feed is off. */
   readonly settings?: FeedSettings | undefined;
 }
 
@@ -56,7 +59,7 @@ export const DEFAULT_CHOICES: FeedChoices = {
   isIngressOpen: false,
 };
 
-/** The names under which partitions remember how far the destinations are. */
+/** Returns the names under which partitions store the destinations' positions. */
 export function sinkNames({ kafka, export: files }: FeedChoices) {
   return {
     kafka: kafka && `kafka://${kafka.cluster}/${kafka.topic}`,

@@ -1,12 +1,18 @@
-/** A destination as the registry and the invoker see it: a deployment with one private object. */
+/**
+ * Presents an event destination to the registry and the invoker as a deployment with one private
+ * virtual object.
+ */
 import { deploymentIdFromUlid, EVENT_HANDLER, eventServiceOf, sha256 } from "#core/model/index";
 import type { StoredDeployment } from "#runtime/schema/index";
 import type { Destination } from "./event-book.ts";
 
-/** Spoken in the process; no connection leads there. */
+/** The version of the service protocol that is used in process, without a connection. */
 export const EVENTS_PROTOCOL_VERSION = 6;
 
-/** The id follows from the name, so events still find a destination that was created again. */
+/**
+ * Builds a destination's deployment. Its id is derived from the name, so pending events still find
+ * a destination that was deleted and created again.
+ */
 export function deploymentOf({ name, retentionMs }: Destination): StoredDeployment {
   const service = eventServiceOf(name);
   const options = {

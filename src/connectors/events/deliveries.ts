@@ -1,4 +1,7 @@
-/** Attempts to deliver events: to which receiver, with which secrets, and what follows. */
+/**
+ * Makes delivery attempts for events: selects the receiver and secrets, and decides between a retry
+ * and a dead letter.
+ */
 
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
@@ -20,7 +23,7 @@ import type { OutgoingEvent, Refusal } from "./outgoing-event.ts";
 import { nextDelayMs, type Progress } from "./retry.ts";
 import { postWebhook } from "./webhook.ts";
 
-/** What became of an attempt, for metrics. */
+/** The outcome of one delivery attempt, for metrics. */
 export interface AttemptReport {
   readonly destination: string;
   readonly outcome: Outcome["kind"];
@@ -33,7 +36,7 @@ export interface DeliveryOptions {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly kafka: KafkaSender;
-  /** Connections that obey the allowed addresses, proxies and trust anchors of the node. */
+  /** Opens a connection pool that obeys the node's allowed addresses, proxies and trust anchors. */
   connect(origin: string): Transport;
   onAttempt(report: AttemptReport): void;
 }
@@ -41,7 +44,9 @@ export interface DeliveryOptions {
 export class Deliveries {
   readonly #options: DeliveryOptions;
   readonly #book: () => EventBook;
-  /** By destination, so that one cannot use up the connections of another. */
+  /**
+   * One connection pool per destination, so that no destination can use up another's connections.
+   */
   readonly #pools = new Map<string, { readonly url: Secret; readonly transport: Transport }>();
 
   constructor(options: DeliveryOptions, book: () => EventBook) {
@@ -49,7 +54,7 @@ export class Deliveries {
     this.#book = book;
   }
 
-  /** What the invoker runs the events of a destination through. */
+  /** Returns the transport through which the invoker delivers a destination's events. */
   transportTo(name: string): Transport {
     return deliveryTransport((event, progress, signal) =>
       this.#attempt(findDestination(this.#book(), name), event, { progress, signal }),
@@ -83,7 +88,8 @@ export class Deliveries {
     if (refusal !== undefined) {
       const failure = failureOf(refusal.code, `Not delivered to '${name}': ${refusal.message}`);
       const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
-      // The metadata of a failure is in the journal, which needs the right to read payloads.
+      // The receiver's response goes into the failure's metadata. Only the journal shows that, and
+      // reading it requires the right to read payloads.
       const metadata = refusal.answer ? [[ANSWER_METADATA, refusal.answer] as const] : undefined;
       outcome =
         delayMs === undefined

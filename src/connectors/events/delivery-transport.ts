@@ -1,4 +1,7 @@
-/** Serves the built-in objects to the invoker: the service protocol, without a connection. */
+/**
+ * Serves the built-in event objects to the invoker, by implementing the service protocol in
+ * process.
+ */
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { utf8Length } from "#base/utf8";
@@ -26,13 +29,13 @@ import { EVENTS_PROTOCOL_VERSION } from "./built-in-deployment.ts";
 import { eventOf, type OutgoingEvent } from "./outgoing-event.ts";
 import type { Progress } from "./retry.ts";
 
-/** How an attempt has ended. */
+/** The result of one delivery attempt. */
 export type Outcome =
   | { readonly kind: "delivered" }
   | { readonly kind: "retried"; readonly failure: Failure; readonly delayMs: number }
   | { readonly kind: "dead_letter"; readonly failure: Failure };
 
-/** Makes one attempt; the signal says that the invoker has abandoned it. */
+/** Makes one delivery attempt. The signal aborts when the invoker abandons the attempt. */
 export type Deliver = (
   event: OutgoingEvent,
   progress: Progress,
@@ -41,10 +44,10 @@ export type Deliver = (
 
 const HEAD = new Map([["content-type", invocationContentType(EVENTS_PROTOCOL_VERSION)]]);
 const END = encodeFrame(CONTROL_TYPES.end, new Uint8Array(0));
-/** An Output whose value is empty. */
+/** An Output command with an empty value. */
 const DELIVERED = encodeFrame(COMMAND_TYPES.output, Uint8Array.of(0x72, 0));
 
-/** The transport of one destination. */
+/** Creates the in-process transport for one destination. */
 export function deliveryTransport(deliver: Deliver): Transport {
   const running = new Set<AbortController>();
   return {
@@ -69,7 +72,10 @@ interface StreamParts {
   readonly running: Set<AbortController>;
 }
 
-/** The invoker writes the journal and ends the request; the answer follows the attempt. */
+/**
+ * Opens a request-response stream. The invoker writes the journal and ends the request, and the
+ * response is sent when the delivery attempt has finished.
+ */
 function openStream({ request, handlers, deliver, running }: StreamParts): RequestStream {
   const attempt = new AbortController();
   const { signal } = attempt;
@@ -100,7 +106,7 @@ function openStream({ request, handlers, deliver, running }: StreamParts): Reque
       if (frames[0]?.type === CONTROL_TYPES.start && !signal.aborted) void respond();
     },
     reset: () => attempt.abort(),
-    // Answers are a few bytes.
+    // Responses are only a few bytes, so they need no backpressure.
     pauseReading: () => undefined,
     resumeReading: () => undefined,
   };
@@ -111,7 +117,7 @@ async function answerTo(
   context: Pick<StreamParts, "request" | "deliver"> & { readonly signal: AbortSignal },
 ): Promise<readonly Uint8Array[]> {
   const [start, input] = frames as readonly [Frame, Frame];
-  // It was paused when its attempt had ended already.
+  // The journal already has an output: the invocation was paused after its delivery had finished.
   if (frames.some(({ type }) => type === COMMAND_TYPES.output)) return [END];
   if (frames.some(isCancel)) return [failedOutput(CANCELED), END];
   const { id, key, ...progress } = readStart(start.body);
@@ -137,7 +143,7 @@ function readStart(body: Uint8Array): Pick<OutgoingEvent, "id" | "key"> & Progre
     if (tag === 0x12) start.id = reader.readString();
     else if (tag === 0x32) start.key = reader.readString();
     else if (tag === 0x38) start.retryCount = reader.readUint32();
-    // Since the last entry, which is the input.
+    // This field is the time since the last journal entry, which here is the input.
     else if (tag === 0x40) start.ageMs = reader.readUint64();
     else reader.skip(tag);
   }

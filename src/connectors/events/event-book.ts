@@ -1,4 +1,4 @@
-/** The document with destinations and rules, and what changes do to it. */
+/** The metadata document with event destinations and rules, and the functions that change it. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Secret, SecretHeader } from "#base/secret";
 import { ServerError } from "#core/errors/index";
@@ -6,21 +6,21 @@ import type { EventRule } from "#core/state-machine/index";
 
 const DESTINATIONS_MAX = 256;
 const RULES_MAX = 64;
-/** Each one adds a signature to every request. */
+/** The number is limited because each old secret adds a signature to every request. */
 const OLD_SECRETS_MAX = 4;
 
 export interface SigningSecret {
   readonly text: Secret;
-  /** Undefined for the current one. */
+  /** Undefined for the current secret. */
   readonly expiresAtMs?: number | undefined;
 }
 
 export interface Webhook {
   readonly type: "webhook";
-  /** Many contain a token. */
+  /** The URL is a secret because many webhook URLs contain a token. */
   readonly url: Secret;
   readonly headers: readonly SecretHeader[];
-  /** The current one first. */
+  /** The signing secrets, with the current one first. */
   readonly secrets: readonly SigningSecret[];
 }
 
@@ -30,16 +30,16 @@ export interface KafkaTopic {
   readonly topic: string;
 }
 
-/** How events are delivered to a destination. */
+/** The timeout, concurrency, retry and retention settings of a destination. */
 export interface DeliverySettings {
   readonly timeoutMs: number;
-  /** Deliveries that one node runs at a time. */
+  /** Maximum number of concurrent deliveries on each node. */
   readonly concurrency: number;
   readonly retryInitialMs: number;
   readonly retryMaxMs: number;
-  /** Age from which an event that fails becomes a dead letter. */
+  /** An event that is at least this old becomes a dead letter when it fails. */
   readonly retryForMs: number;
-  /** How long delivered events and dead letters are kept. */
+  /** The time for which delivered events and dead letters are kept. */
   readonly retentionMs: number;
 }
 
@@ -58,12 +58,15 @@ export interface Destination extends DeliverySettings {
 }
 
 export interface StoredRule extends Omit<EventRule, "kind" | "retentionMs"> {
-  /** The keeper of releases sends these events; partitions do not know of them. */
+  /**
+   * The controller of gradual releases sends the events for these two triggers. Partitions never
+   * see them.
+   */
   readonly onPromoted?: boolean | undefined;
   readonly onRolledBack?: boolean | undefined;
 }
 
-/** Never changed in place. */
+/** All destinations and rules. The object is immutable: each change makes a copy. */
 export interface EventBook {
   readonly destinations: readonly Destination[];
   readonly rules: readonly StoredRule[];
@@ -74,7 +77,7 @@ export const EVENT_BOOK_FORMAT = {
   bytesMax: 4 * 1024 * 1024,
 };
 
-/** The book with each secret of its webhooks changed. */
+/** Returns a copy of the document with `change` applied to every webhook secret. */
 export function changeSecrets(book: EventBook, change: (secret: Secret) => Secret): EventBook {
   const destinations = book.destinations.map((destination): Destination => {
     const { receiver } = destination;
@@ -127,7 +130,10 @@ export function withoutRule(book: EventBook, name: string): EventBook {
   throw new ServerError("EVENT_RULE_NOT_FOUND", `There is no event rule '${name}'`);
 }
 
-/** Puts a new secret first. No earlier one signs for longer than the overlap. */
+/**
+ * Returns the secrets with a new one in front. All earlier secrets expire by the end of the
+ * overlap.
+ */
 export function rotated(
   secrets: readonly SigningSecret[],
   text: Secret,
@@ -141,11 +147,11 @@ export function rotated(
 }
 
 /**
- * The document of a restored moment, whose webhooks have the address, headers and secrets of the
- * newest version: the receivers have not gone back with the cluster.
+ * Returns the restored document with each webhook's URL, headers and secrets taken from the newest
+ * version, because the receivers were not rolled back with the cluster.
  */
 export function withNewestWebhooks(restored: Uint8Array, newest: Uint8Array): Uint8Array {
-  // Secrets move as they are stored.
+  // Secrets are copied in their stored form, without decryption.
   const decode = decodeJson<EventBook>;
   const [book, { destinations: later }] = [decode(restored), decode(newest)];
   const destinations = book.destinations.map((destination) => {
@@ -156,12 +162,12 @@ export function withNewestWebhooks(restored: Uint8Array, newest: Uint8Array): Ui
   return encodeJson({ ...book, destinations });
 }
 
-/** The secrets that sign now. */
+/** Returns the signing secrets that have not expired. */
 export function validSecrets({ secrets }: Webhook, nowMs: number): readonly SigningSecret[] {
   return secrets.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
 }
 
-/** The rules as partitions follow them. */
+/** Returns the rules in the form that partitions apply. */
 export function partitionRulesOf(book: EventBook): readonly EventRule[] {
   return book.rules.map(({ onPromoted, onRolledBack, ...rule }) => {
     const { retentionMs } = findDestination(book, rule.destination);

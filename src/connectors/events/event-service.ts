@@ -1,4 +1,7 @@
-/** Destinations and rules on a node: follows their document, and changes it for the admin API. */
+/**
+ * Manages event destinations and rules on a node: watches their document, and changes it for the
+ * admin API.
+ */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { Secret, type SecretHeader } from "#base/secret";
@@ -37,17 +40,19 @@ export interface EventServiceOptions extends DeliveryOptions {
   readonly documents: DocumentStore;
   readonly documentName: DocumentName;
   readonly logger: Logger;
-  /** Format that the cluster has released. */
+  /** Returns the format version that the cluster has enabled. */
   format(): number;
   readonly secrets: SecretKeeper;
   /** Whether a registered deployment has a service of this name. */
   isRegistered(service: string): boolean;
   onChange(deployments: readonly StoredDeployment[], rules: readonly EventRule[]): void;
-  /** Resolves when every partition follows the rules that this node knows. */
+  /** Resolves when every partition applies this node's current rules. */
   whenRulesApply(): Promise<void>;
 }
 
-/** What to change of a destination; the rest stays. Secrets are in plain text. */
+/**
+ * A partial update of a destination. Omitted fields keep their values. Secrets are in plain text.
+ */
 export interface DestinationChange {
   readonly url?: string | undefined;
   readonly headers?: readonly Header[] | undefined;
@@ -59,7 +64,7 @@ export interface DestinationChange {
 export interface ChangedDestination {
   readonly destination: Destination;
   readonly isNew: boolean;
-  /** A secret that the change has made: the only time that it is shown. */
+  /** The secret, if this change generated one. It is never shown again. */
   readonly generatedSecret: string | undefined;
 }
 
@@ -89,7 +94,7 @@ export class EventService {
     });
   }
 
-  /** Follows the document from now on. */
+  /** Loads the document and starts watching it. */
   async open(): Promise<void> {
     await this.#document.open();
   }
@@ -99,7 +104,7 @@ export class EventService {
     await this.#deliveries.retain([]);
   }
 
-  /** The latest version. */
+  /** Reads the latest version of the document. */
   async read(): Promise<EventBook> {
     await this.#document.refresh();
     return this.#book;
@@ -110,22 +115,25 @@ export class EventService {
     return findDestination(await this.read(), name);
   }
 
-  /** The address of a webhook without path and query, which may contain a token. */
+  /** Returns a webhook's URL without its path and query, which may contain a token. */
   originOf({ url }: Webhook): string {
     return new URL(url.reveal()).origin;
   }
 
-  /** For a deployment that `onChange` has named. */
+  /** Returns the transport for one of the deployments that were passed to `onChange`. */
   transportTo(uri: string): Transport {
     return this.#deliveries.transportTo(new URL(uri).pathname.slice(1));
   }
 
-  /** Attempts of a service that may run on this node at a time; undefined for no destination. */
+  /**
+   * Returns how many attempts of a service may run concurrently on this node, or undefined if the
+   * service is not an event destination.
+   */
   concurrencyOf(service: string): number | undefined {
     return this.#byService.get(service)?.concurrency;
   }
 
-  /** Creates a destination, or changes it. Events that wait are delivered with the new settings. */
+  /** Creates or changes a destination. Pending events are delivered with the new settings. */
   async setDestination(name: string, change: DestinationChange): Promise<ChangedDestination> {
     const { format, isRegistered, kafka, random } = this.#options;
     if (!allows(format(), "outgoing-events")) {
@@ -151,7 +159,10 @@ export class EventService {
     });
   }
 
-  /** Signs with a new secret, and during the overlap with the earlier ones as well. */
+  /**
+   * Adds a new signing secret. During the overlap, requests are also signed with the earlier
+   * secrets.
+   */
   rotateSecret(
     name: string,
     { secret, overlapMs }: { readonly secret: string | undefined; readonly overlapMs: number },
@@ -174,7 +185,7 @@ export class EventService {
     return this.#change((book) => withoutDestination(book, name));
   }
 
-  /** Resolves when the rule holds for every invocation that ends from now on. */
+  /** Stores a rule. Resolves once the rule applies to every invocation that ends afterwards. */
   async setRule(rule: StoredRule): Promise<void> {
     const isRecent = rule.onPaused || rule.onPromoted || rule.onRolledBack;
     if (isRecent && !allows(this.#options.format(), "releases")) {

@@ -1,4 +1,6 @@
-/** What is delivered: the payload of a handler as it is, or the notice of a rule as JSON. */
+/**
+ * Builds the event to deliver: either a handler's payload unchanged, or a rule's notice as JSON.
+ */
 import { isUtf8 } from "node:buffer";
 import {
   END_ERROR_HEADER,
@@ -8,23 +10,26 @@ import {
 } from "#core/model/index";
 
 export interface OutgoingEvent {
-  /** The same for every attempt, and when a dead letter is sent again. */
+  /** The id is the same for every attempt, and when a dead letter is sent again. */
   readonly id: string;
   readonly key: string;
-  /** By name in lower case; always with `content-type`. */
+  /** Header names are in lower case. `content-type` is always present. */
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Uint8Array;
 }
 
-/** Why an attempt did not deliver an event. */
+/** The reason why an attempt failed to deliver an event. */
 export interface Refusal {
   /** An HTTP status. */
   readonly code: number;
-  /** Every role can read it, so it never quotes the receiver. */
+  /** Every role can read this message, so it never quotes the receiver. */
   readonly message: string;
-  /** The start of what the receiver has said. It may repeat the event, so it is a payload. */
+  /**
+   * The start of the receiver's response body. It may echo the event, so it is protected as a
+   * payload.
+   */
   readonly answer?: string;
-  /** Another attempt cannot help. */
+  /** True if a retry cannot succeed. */
   readonly isFinal?: boolean;
   readonly retryAfterMs?: number | undefined;
 }
@@ -38,7 +43,10 @@ const RESERVED: ReadonlySet<string> = new Set([
 const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e]*$/;
 
-/** Why users cannot set this header; undefined if they can. Its value may be a secret. */
+/**
+ * Returns why users cannot set this header, or undefined if they can. The text never contains the
+ * value, which may be a secret.
+ */
 export function findHeaderProblem(name: string, value: string): string | undefined {
   const lowerName = name.toLowerCase();
   if (!HEADER_NAME.test(lowerName)) return "the name of a header is not valid";
@@ -48,7 +56,10 @@ export function findHeaderProblem(name: string, value: string): string | undefin
   return HEADER_VALUE.test(value) ? undefined : `the header '${name}' is not printable ASCII`;
 }
 
-/** The event that a call of a destination stands for; headers that cannot be sent are left out. */
+/**
+ * Builds the event from the input of a call to a destination. Headers that cannot be sent are
+ * dropped.
+ */
 export function eventOf(
   identity: Pick<OutgoingEvent, "id" | "key">,
   input: { readonly headers: readonly Header[]; readonly payload: Uint8Array },
@@ -62,7 +73,8 @@ export function eventOf(
   if (notice === undefined) return { ...identity, headers, body: input.payload };
   const ended: EndNotice = JSON.parse(notice);
   const body = describeEnd(ended, input.payload, given.get(END_ERROR_HEADER));
-  // An event of a plain service may be stored under the lineage of its invocation.
+  // Prefer the notice's key: an event of a service without keys may be stored under its
+  // invocation's lineage.
   const key = ended.key ?? ended.invocationId ?? identity.key;
   return { id: identity.id, key, headers, body: Buffer.from(body) };
 }
@@ -88,7 +100,10 @@ function describeEnd(notice: EndNotice, result: Uint8Array, message: string | un
   return `${facts.slice(0, -2)},${resultMember(result)}}}`;
 }
 
-/** JSON stays the text that the handler wrote, so that large numbers keep their digits. */
+/**
+ * Returns the `result` member of the body. A JSON result is copied unparsed, so that large numbers
+ * keep their digits.
+ */
 function resultMember(result: Uint8Array): string {
   if (result.length === 0) return '"result":null';
   const bytes = Buffer.from(result.buffer, result.byteOffset, result.length);

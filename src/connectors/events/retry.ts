@@ -1,23 +1,26 @@
-/** When an event is tried again, and when it becomes a dead letter. */
+/** Decides when an event is retried, and when it becomes a dead letter. */
 
 import { backoffMs, withJitter } from "#async/backoff";
 import type { Random } from "#base/random";
 import type { DeliverySettings } from "./event-book.ts";
 import type { Refusal } from "./outgoing-event.ts";
 
-/** Also for an event that is older than its retries may last when its turn comes. */
+/**
+ * Every event gets at least this many attempts, even if its retry period ran out while it was
+ * queued.
+ */
 const ATTEMPTS_MIN = 3;
 const JITTER_PERCENT_MAX = 20;
 
-/** How long an event has been tried. */
+/** The retry count and the age of an event. */
 export interface Progress {
-  /** Failed attempts before this one, since the partition got its leader. */
+  /** Number of failed attempts before this one. A new leader of the partition counts from 0. */
   readonly retryCount: number;
-  /** Since the event was sent. */
+  /** Time since the event was sent. */
   readonly ageMs: number;
 }
 
-/** The delay before the next attempt; undefined if there is none. */
+/** Returns the delay before the next attempt, or undefined if the event becomes a dead letter. */
 export function nextDelayMs(
   { isFinal, retryAfterMs = 0 }: Refusal,
   { retryCount, ageMs }: Progress,
@@ -28,6 +31,7 @@ export function nextDelayMs(
   if (isFinal === true || (leftMs <= 0 && retryCount + 1 >= ATTEMPTS_MIN)) return undefined;
   const delayMs = backoffMs({ firstMs: retryInitialMs, maxMs: retryMaxMs }, retryCount);
   const jitteredMs = withJitter(delayMs, JITTER_PERCENT_MAX, random);
-  // A receiver cannot keep an event, and those behind it, beyond the end of its retries.
+  // Cap the delay, so that `Retry-After` cannot hold an event, and those queued behind it, beyond
+  // the retry period.
   return Math.ceil(Math.min(Math.max(jitteredMs, retryAfterMs), Math.max(leftMs, retryInitialMs)));
 }

@@ -1,4 +1,4 @@
-/** One attempt to deliver an event as a request that is signed as Standard Webhooks specifies. */
+/** Delivers an event as one HTTP request, signed as Standard Webhooks specifies. */
 import { createHmac } from "node:crypto";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
@@ -9,15 +9,17 @@ import type { OutgoingEvent, Refusal } from "./outgoing-event.ts";
 
 const SECRET_PREFIX = "whsec_";
 const SECRET_BYTES = { min: 24, generated: 32, max: 64 };
-/** What is read of an answer; a longer one costs its connection. */
+/** Maximum bytes to read of a response. For a longer response the connection is dropped. */
 const ANSWER_BYTES_MAX = 16 * 1024;
 const QUOTED_LENGTH_MAX = 200;
-/** Shorter texts are no tokens, and hiding them would garble an answer. */
+/** Shorter strings are not treated as tokens, because masking them would garble the response. */
 const TOKEN_LENGTH_MIN = 8;
-/** Gone, too large, unprocessable: the receiver will refuse this event again. */
+/**
+ * Gone, Content Too Large and Unprocessable Content: the receiver would refuse this event again.
+ */
 const FINAL_STATUSES: ReadonlySet<number> = new Set([410, 413, 422]);
 
-/** A webhook with its secrets in plain text. */
+/** The parameters of one webhook request, with its secrets in plain text. */
 export interface WebhookAttempt {
   readonly transport: Transport;
   readonly url: URL;
@@ -31,7 +33,7 @@ export function generateSecret(random: Random): string {
   return SECRET_PREFIX + Buffer.from(random.nextBytes(SECRET_BYTES.generated)).toString("base64");
 }
 
-/** Why a text is no secret; undefined if it is one. */
+/** Returns why a text is not a valid secret, or undefined if it is valid. */
 export function findSecretProblem(secret: string): string | undefined {
   const key = keyOf(secret);
   const { min, max } = SECRET_BYTES;
@@ -63,8 +65,8 @@ function headersOf(event: OutgoingEvent, attempt: WebhookAttempt, nowMs: number)
 }
 
 /**
- * Resolves with undefined if the receiver has accepted the event. The status decides, however the
- * rest of the answer ends. Never rejects.
+ * Sends the event, and resolves with undefined if the receiver accepted it. Only the status counts,
+ * even if the response body breaks off. Never rejects.
  */
 export function postWebhook(
   event: OutgoingEvent,
@@ -125,7 +127,10 @@ function refusalOf(
   };
 }
 
-/** The start of an answer. Many error pages repeat the request, with its tokens. */
+/**
+ * Returns the start of a response body with tokens masked, because many error pages echo the
+ * request.
+ */
 function quote(answer: Buffer, { url, headers }: WebhookAttempt): string {
   const given = [url.pathname, url.search, ...headers.map(([, value]) => value)];
   const tokens = given

@@ -17,14 +17,14 @@ const DOCUMENT_BYTES_MAX = 1024 * 1024;
 
 export interface KafkaCluster {
   readonly name: string;
-  /** With their secrets. */
+  /** The properties, with secrets in plain text. */
   readonly properties: Properties;
   readonly createdAtMs: number;
-  /** From the configuration of this node, so the API cannot change it. */
+  /** True if the cluster comes from this node's configuration, so that the API cannot change it. */
   readonly isConfigured?: true;
 }
 
-/** A cluster as a node keeps and lists it. */
+/** A Kafka cluster with its secrets wrapped, as the node stores and lists it. */
 export interface GuardedCluster extends Omit<KafkaCluster, "properties"> {
   readonly properties: GuardedOptions;
 }
@@ -36,13 +36,13 @@ interface Content {
 export interface KafkaClustersOptions {
   readonly documents: DocumentStore;
   readonly configured: readonly Pick<GuardedCluster, "name" | "properties">[];
-  /** Without it, secrets are stored as they are. */
+  /** If this is omitted, secrets are stored unencrypted. */
   readonly secrets?: SecretKeeper;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** The Kafka clusters that have a name: those of the configuration, and those of the API. */
+/** The registry of named Kafka clusters, from the node's configuration and from the admin API. */
 export class KafkaClusters {
   readonly #options: KafkaClustersOptions;
   readonly #configured: readonly GuardedCluster[];
@@ -80,14 +80,16 @@ export class KafkaClusters {
     });
   }
 
-  /** Reads the clusters, and follows every change from then on. */
+  /** Loads the clusters, and watches for changes. */
   static async open(options: KafkaClustersOptions): Promise<KafkaClusters> {
     const clusters = new KafkaClusters(options);
     await clusters.#document.open();
     return clusters;
   }
 
-  /** Learns of changes made through other nodes, unless the metadata has no leader. */
+  /**
+   * Fetches changes made through other nodes. Keeps the cached list if the metadata has no leader.
+   */
   async refresh(): Promise<void> {
     await this.#document.refresh().catch(() => undefined);
   }
@@ -97,7 +99,7 @@ export class KafkaClusters {
     return [...names].sort().flatMap((name) => this.#find(name) ?? []);
   }
 
-  /** For a client, with its secrets revealed. */
+  /** Returns a cluster with its secrets revealed, for creating a Kafka client. */
   find(name: string): KafkaCluster | undefined {
     const found = this.#find(name);
     return found && { ...found, properties: revealOptions(found.properties) };
@@ -128,9 +130,10 @@ export class KafkaClusters {
   }
 
   /**
-   * Replaces all properties; a masked secret keeps its value.
+   * Replaces all properties. A masked secret keeps its stored value.
    *
-   * @throws ServerError `KAFKA_CLUSTER_NOT_FOUND`, and as `create`
+   * @throws ServerError `KAFKA_CLUSTER_NOT_FOUND`, `KAFKA_CLUSTER_CONFLICT`,
+   *   `KAFKA_PROPERTIES_INVALID`
    */
   update(name: string, properties: Properties): Promise<KafkaCluster> {
     return this.#change(name, (present) => {
@@ -169,7 +172,7 @@ export class KafkaClusters {
     });
   }
 
-  /** The stored form of new properties. */
+  /** Validates new properties, and returns the form to store. */
   #keep(name: string, given: Properties, stored: GuardedOptions = {}): GuardedOptions {
     if (textOf(given, "bootstrap.servers") === undefined) {
       throw new ServerError(

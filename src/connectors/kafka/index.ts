@@ -1,4 +1,4 @@
-/** Kafka clusters by name. `client/` and `consumer/` are loaded with their first use. */
+/** Named Kafka clusters. `client/` and `consumer/` are loaded on first use. */
 export type { KafkaWorld } from "./client/wire.ts";
 export { type GuardedCluster, type KafkaCluster, KafkaClusters } from "./cluster-registry.ts";
 export { findIneffective, type Properties } from "./properties.ts";

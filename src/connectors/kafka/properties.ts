@@ -1,4 +1,6 @@
-/** The properties of Kafka clients, by the names of librdkafka: which count, and what they take. */
+/**
+ * The Kafka client properties that Stet supports, under librdkafka's names, and their valid values.
+ */
 import { HIDDEN } from "#base/secret";
 import { mapSecrets } from "#base/secret-options";
 import { ServerError } from "#core/errors/index";
@@ -71,7 +73,7 @@ const KNOWN: ReadonlySet<string> = new Set([
   ...Object.values(OTHER_NAMES),
 ]);
 
-/** Why properties that people often bring have no effect. */
+/** Explanations for commonly used properties that have no effect in Stet. */
 const REASONS: readonly (readonly [names: RegExp, reason: string])[] = [
   [/^(enable\.auto\.|auto\.commit\.)/, "Stet commits an offset once its call is durable"],
   [/^(acks|request\.required\.acks)$/, "Stet always waits for all in-sync replicas"],
@@ -84,7 +86,11 @@ export function textOf(properties: Properties, name: Name): string | undefined {
   return properties[name] ?? (other === undefined ? undefined : properties[other]);
 }
 
-/** In small letters; the first choice when unset. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
+/**
+ * Returns a property's value in lower case, or its first choice if it is unset.
+ *
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID`
+ */
 export function choiceOf<Key extends keyof typeof CHOICES>(
   properties: Properties,
   name: Key,
@@ -107,13 +113,19 @@ export function numberOf(properties: Properties, name: keyof typeof NUMBERS): nu
   throw invalidProperty(name, `is '${given}'; it takes a whole number from ${min} to ${max}`);
 }
 
-/** A `name=value` in `sasl.oauthbearer.config`; the last one counts. */
+/**
+ * Returns the value of a `name=value` pair in `sasl.oauthbearer.config`. The last occurrence wins.
+ */
 export function oauthSettingOf(properties: Properties, name: string): string | undefined {
   const pairs = (properties["sasl.oauthbearer.config"] ?? "").matchAll(/(\w+)\s*=\s*([^\s,]+)/g);
   return [...pairs].findLast((pair) => pair[1] === name)?.[2];
 }
 
-/** The brokers to ask first. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
+/**
+ * Parses the bootstrap brokers.
+ *
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID`
+ */
 export function bootstrapOf(properties: Properties): { host: string; port: number }[] {
   const listed = (textOf(properties, "bootstrap.servers") ?? "").split(/[\s,]+/).filter(Boolean);
   if (listed.length === 0) throw invalidProperty("bootstrap.servers", "names no broker");
@@ -124,7 +136,7 @@ export function bootstrapOf(properties: Properties): { host: string; port: numbe
     if (host !== undefined && Number(port) > 0 && Number(port) < 65_536) {
       return { host, port: Number(port) };
     }
-    // It may be an address with a password in it.
+    // The address may contain a password, which must not appear in the error.
     const shown = text.replace(/[^/]*@/, "");
     throw invalidProperty("bootstrap.servers", `has '${shown}', which is not host:port`);
   });
@@ -141,14 +153,14 @@ export function checkProperties(properties: Properties): void {
   for (const name of Object.keys(NUMBERS)) numberOf(properties, name as keyof typeof NUMBERS);
 }
 
-/** Both together; of a property that both have, under any of its names, the upper one counts. */
+/** Merges two sets of properties. If both have a property, under any of its names, `upper` wins. */
 export function overlay(lower: Properties, upper: Properties): Properties {
   const hidden = Object.entries(OTHER_NAMES).filter(([, other]) => other in upper);
   const kept = Object.entries(lower).filter(([name]) => !hidden.some(([own]) => own === name));
   return { ...Object.fromEntries(kept), ...upper };
 }
 
-/** A sentence for each property that has no effect. */
+/** Returns a warning for each property that has no effect. */
 export function findIneffective(properties: Properties): string[] {
   const protocol = (properties["security.protocol"] ?? "plaintext").toLowerCase();
   return Object.keys(properties).flatMap((name) => {
@@ -163,9 +175,9 @@ export function findIneffective(properties: Properties): string[] {
 }
 
 /**
- * Puts the stored secrets back where an edit has only their mask.
+ * Replaces masked secrets in edited properties with the stored values.
  *
- * @throws ServerError `KAFKA_PROPERTIES_INVALID` for a mask that stands for nothing
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID` if a masked property has no stored value
  */
 export function unmaskSecrets(edited: Properties, stored: Properties): Properties {
   return mapSecrets(edited, (value, name) => {

@@ -1,7 +1,7 @@
-/** How the rest of a node writes to Kafka. */
+/** The interface through which the rest of a node writes to Kafka. */
 
 export interface KafkaMessage {
-  /** Messages with the same key go to the same partition as those of the Java client. */
+  /** The key selects the partition in the same way as in Kafka's Java client. */
   readonly key?: Uint8Array | string | undefined;
   /** Null is a tombstone. */
   readonly value: Uint8Array | string | null;

@@ -1,4 +1,4 @@
-/** Holds a server to `channel_binding` and `require_auth`, which `pg` does not enforce. */
+/** Enforces `channel_binding` and `require_auth`, which `pg` does not. */
 import pg from "pg";
 import { invalidSubscription } from "#connectors/subscriptions/sink";
 
@@ -6,7 +6,7 @@ const SCRAM = "scram-sha-256";
 const METHODS = ["none", "password", "md5", SCRAM, "gss", "sspi", "oauth"];
 
 export interface AuthenticationRules {
-  /** By their names in `require_auth`. */
+  /** The allowed methods, by their names in `require_auth`. */
   readonly methods: readonly string[];
   readonly needsBinding: boolean;
 }
@@ -24,7 +24,10 @@ export function readMethods(requireAuth = ""): readonly string[] {
   );
 }
 
-/** A client that sends no password to a server that breaks the rules, and no statement. */
+/**
+ * Returns a client class that sends neither a password nor a statement to a server that breaks the
+ * rules.
+ */
 export function strictClient(rules: AuthenticationRules, usesTls: boolean): typeof pg.Client {
   const refusalOf = (method: string, isBound = false): Error | undefined => {
     const asked = method === "none" ? "asks for no password" : `asks for the method ${method}`;
@@ -39,10 +42,10 @@ export function strictClient(rules: AuthenticationRules, usesTls: boolean): type
     /** A pool always passes a callback. */
     override connect(done?: (error: never, client: never) => void): never {
       const { connection } = this;
-      // What is wrong if the server ends the exchange now.
+      // The error to report if the server ends authentication at this point.
       let unfinished = refusalOf("none");
       let refusal: Error | undefined;
-      // These listeners run before those of `pg`, which answer.
+      // These listeners run before the listeners of `pg`, which send the password.
       const begin = (method: string, isBound = false) => {
         refusal ??= refusalOf(method, isBound);
         if (refusal !== undefined) connection.stream.destroy(refusal);

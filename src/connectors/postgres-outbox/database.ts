@@ -6,13 +6,19 @@ import { errorMessage } from "#base/error-message";
 import { strictClient } from "./authentication.ts";
 import type { OutboxSettings, Server } from "./outbox-settings.ts";
 
-/** Longer than the database gives a statement: this is for a database that has gone silent. */
+/**
+ * Longer than the statement timeout on the server, so it applies only to a database that has
+ * stopped responding.
+ */
 const QUERY_TIMEOUT_MS = 40_000;
 const KEEP_ALIVE_MS = 10_000;
-/** One hands over rows, one counts those that wait. */
+/** One connection delivers rows, and the other counts the waiting rows. */
 const CONNECTIONS_MAX = 2;
 
-/** Whether the first try to connect uses TLS, and the second if there is one. */
+/**
+ * For each `sslmode`, whether the first connection attempt uses TLS, and whether the second does,
+ * if there is one.
+ */
 const USES_TLS: Readonly<Record<OutboxSettings["sslMode"], readonly boolean[]>> = {
   disable: [false],
   allow: [false, true],
@@ -22,19 +28,23 @@ const USES_TLS: Readonly<Record<OutboxSettings["sslMode"], readonly boolean[]>> 
   "verify-full": [true],
 };
 
-/** How this node reaches other machines. */
+/** The node's rules and trust anchors for outbound connections. */
 export interface Network {
-  /** Checks a host against the configuration, and says how to look it up. @throws Error */
+  /**
+   * Checks a host against the node's address rules, and returns the DNS lookup to use for it.
+   *
+   * @throws Error
+   */
   guard(host: string): { readonly lookup?: LookupFunction };
   trustSystem(): void;
 }
 
 /**
- * Runs statements without any state of a session, so that a pooler may stand in between. A
- * connection that fails is dropped, and the next one looks up the host again.
+ * Runs statements without any session state, so that a connection pooler can sit in between. A
+ * connection that fails is dropped, and the next one resolves the host again.
  */
 export class Database {
-  /** With TLS and without, in the order in which `sslmode` tries them. */
+  /** The pools with and without TLS, in the order in which `sslmode` tries them. */
   readonly #pools: readonly pg.Pool[];
   readonly #sockets = new Set<Socket>();
   #chosen: Promise<pg.Pool> | undefined;
@@ -46,7 +56,8 @@ export class Database {
     const guard = network.guard(host);
     if (sslMode !== "disable") network.trustSystem();
     this.#pools = USES_TLS[sslMode].map((usesTls) => {
-      // All is given, so that the node's environment adds nothing, least of all a password.
+      // Set every option explicitly, so that `pg` takes nothing from the node's environment, least
+      // of all a password.
       const pool = new pg.Pool({
         ...{ host, port, user, database },
         password: () => options["password"] ?? "",
@@ -62,26 +73,32 @@ export class Database {
         keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
         stream: () => this.#socket({ host, port, ...guard }),
       });
-      // An idle connection has ended; the next statement opens another, or fails.
+      // Ignore errors of idle connections. The next statement opens a new connection, or fails.
       return pool.on("error", () => undefined);
     });
   }
 
-  /** Without values, several statements run as one transaction; the last one gives the rows. */
+  /**
+   * Runs SQL and returns the rows of its last statement. Without `values`, it may contain several
+   * statements, which run as one transaction.
+   */
   async query<Result>(sql: string, values?: readonly unknown[]): Promise<readonly Result[]> {
     this.#chosen ??= this.#choose();
     const answer = await (await this.#chosen).query(sql, values && [...values]);
     return ([answer].flat().at(-1)?.rows ?? []) as Result[];
   }
 
-  /** Also ends statements that run. */
+  /** Closes all connections, which also aborts running statements. */
   async close(): Promise<void> {
     this.#ended ??= Promise.all(this.#pools.map((pool) => pool.end()));
     for (const socket of this.#sockets) socket.destroy();
     await this.#ended;
   }
 
-  /** The first way that the server accepts. Callers open another `Database` after a failure. */
+  /**
+   * Returns the first pool whose TLS mode the server accepts. After a failure, callers open a new
+   * `Database`.
+   */
   async #choose(): Promise<pg.Pool> {
     const reasons = new Set<string>();
     for (const pool of this.#pools) {
@@ -96,7 +113,10 @@ export class Database {
     throw new Error([...reasons].join("; "));
   }
 
-  /** `pg` connects by host and port alone, which leaves no place for a lookup. */
+  /**
+   * Creates a socket that uses the given DNS lookup. `pg` connects by host and port only, and has
+   * no option for a lookup.
+   */
   #socket(target: { host: string; port: number; lookup?: LookupFunction }): Socket {
     const socket = new Socket();
     socket.connect = () => Socket.prototype.connect.call(socket, target as never);
@@ -111,7 +131,8 @@ export class Database {
 
 function tlsOf({ sslMode, options }: OutboxSettings, host: string): ConnectionOptions {
   const { sslrootcert: ca, sslcert: cert, sslkey: key, sslpassword: passphrase } = options;
-  // A public authority vouches only for a name. Earlier releases stored `verify-ca` without `ca`.
+  // A public CA vouches only for a name, so check the name if no CA is given. Earlier versions
+  // stored `verify-ca` without a CA.
   const checksName = sslMode === "verify-full" || (sslMode === "verify-ca" && ca === undefined);
   return {
     ...(ca && { ca }),
@@ -120,14 +141,17 @@ function tlsOf({ sslMode, options }: OutboxSettings, host: string): ConnectionOp
     ...(passphrase && { passphrase }),
     // Node refuses versions before 1.2 in any case.
     ...(options["ssl_min_protocol_version"] === "TLSv1.3" && { minVersion: "TLSv1.3" }),
-    // As in libpq, a given authority counts in every mode.
+    // As in libpq, a configured CA is verified in every mode.
     rejectUnauthorized: checksName || ca !== undefined,
     checkServerIdentity: (_name, certificate) =>
       checksName ? checkName(host, certificate) : undefined,
   };
 }
 
-/** libpq also finds an IP address among the DNS names, or else as the common name. */
+/**
+ * Checks a certificate's name as libpq does, which also accepts an IP address among the DNS names
+ * or as the common name.
+ */
 function checkName(host: string, certificate: PeerCertificate): Error | undefined {
   const names = certificate.subjectaltname?.split(", ") ?? [];
   const hasAddresses = names.some((name) => name.startsWith("IP Address:"));
@@ -136,7 +160,10 @@ function checkName(host: string, certificate: PeerCertificate): Error | undefine
   return isIP(host) !== 0 && isNamed ? undefined : checkServerIdentity(host, certificate);
 }
 
-/** What went wrong, for operators; a host with several addresses fails with an error for each. */
+/**
+ * Returns an error's message for operators. A host with several addresses fails with one error per
+ * address, and the first is used.
+ */
 export function reasonOf(error: unknown): string {
   const [first = error] = error instanceof AggregateError ? error.errors : [];
   return errorMessage(first);

@@ -9,7 +9,7 @@ import { OutboxTable } from "./outbox-table.ts";
 import { LATER_OPTIONS } from "./parameters.ts";
 import { findPrimary } from "./primary.ts";
 
-/** Tables in PostgreSQL whose rows are calls. */
+/** Creates the source kind for outboxes: PostgreSQL tables whose rows become calls. */
 export function outboxKind(options: OutboxOptions): SourceKind {
   const count = async (settings: OutboxSettings) => {
     const primary = await findPrimary(settings, options.network);

@@ -13,17 +13,23 @@ import type { OutboxSettings } from "./outbox-settings.ts";
 import { type Look, OutboxTable } from "./outbox-table.ts";
 import { findPrimary, type Primary } from "./primary.ts";
 
-/** The one stream of an outbox. */
+/** The name of an outbox's only stream. */
 export const STREAM = "outbox";
 const RETRY_MS = 1_000;
-/** Counting takes at most a twentieth of the time, however long the table is. */
+/**
+ * Minimum interval between row counts. With `COUNT_REST_FACTOR`, counting takes at most a twentieth
+ * of the time, however large the table is.
+ */
 const COUNT_EVERY_MS = 1_000;
 const COUNT_REST_FACTOR = 20;
-/** A former primary may go on taking writes, so that only a new connection shows a switchover. */
+/**
+ * The interval for checking which server is the primary. A former primary may still accept writes,
+ * so only a new connection reveals a switchover.
+ */
 const FIND_PRIMARY_EVERY = { polls: 100, msMax: 10_000 };
 /**
- * While an old transaction is open, each look reads all rows that were deleted since it began.
- * From `pagesMin` on, the reader rests in proportion.
+ * While an old transaction is open, each poll reads all rows that were deleted since it began. Once
+ * a poll reads `pagesMin` pages, the reader waits in proportion to the pages.
  */
 const SLOW_LOOKS = { pagesMin: 1_000, msPerPage: 0.5, msMax: 10_000 };
 
@@ -34,29 +40,36 @@ export interface OutboxOptions {
   readonly rowBytesMax: number;
 }
 
-/** Turns the rows of one table into calls, and deletes them. */
+/**
+ * Turns the rows of one outbox table into calls, and deletes them. It runs three loops: one polls,
+ * claims, delivers and deletes rows, one counts the waiting rows for the lag, and one watches for a
+ * change of the primary.
+ */
 export class OutboxReader implements RunningSource {
   readonly #settings: OutboxSettings;
   readonly #intake: Intake;
   readonly #options: OutboxOptions;
   readonly #ended: Promise<unknown>;
-  /** Undefined until the database answers, and after each failure. */
+  /** Undefined until the database responds, and after each failure. */
   #primary: Primary | undefined;
   #table: OutboxTable | undefined;
-  /** A primary to which new connections no longer lead. */
+  /** A former primary: new connections lead to a different server. */
   #left: Primary | undefined;
-  /** Why new connections find no primary, while the open one still works. */
+  /** The reason why new connections find no primary, although the open connection still works. */
   #doubt: string | undefined;
-  /** Why the table may have rows that cannot be seen. */
+  /** The reason why row-level security may hide rows of the table. */
   #hiding: string | undefined;
-  /** The rest between two looks while they are expensive; else 0. */
+  /** The delay between polls while they are expensive, and otherwise 0. */
   #slowMs = 0;
   /** The last offset that was deleted. */
   #removedOffset = 0;
   /** The first offset that could not be read in the last batch. */
   #unreadableOffset: number | undefined;
   #status: StreamStatus = { stream: STREAM, offset: undefined, lag: undefined };
-  /** The highest offset that a partition may know; undefined until they were asked. */
+  /**
+   * The highest offset that any partition may have seen. Undefined until the partitions were
+   * queried.
+   */
   #highestOffset: number | undefined;
 
   constructor(settings: OutboxSettings, intake: Intake, options: OutboxOptions) {
@@ -102,7 +115,10 @@ export class OutboxReader implements RunningSource {
     return OutboxTable.open(this.#primary, this.#settings);
   }
 
-  /** An open connection would stay with its server, wherever the name leads by now. */
+  /**
+   * Closes the connections, which would otherwise stay with their server even if its name now
+   * resolves to another.
+   */
   async #disconnect(): Promise<void> {
     const primary = this.#primary;
     this.#primary = undefined;
@@ -112,7 +128,7 @@ export class OutboxReader implements RunningSource {
     await primary?.database.close();
   }
 
-  /** Makes the reader connect again when the hosts have another primary. */
+  /** Makes the reader reconnect when another server has become the primary. */
   async #followPrimary(): Promise<void> {
     const { scheduler, network } = this.#options;
     const { signal } = this.#intake;
@@ -129,17 +145,18 @@ export class OutboxReader implements RunningSource {
     }
   }
 
-  /** Also sets the pace. */
+  /** Polls the table, and adjusts the delay between polls to the cost of this one. */
   async #look(table: OutboxTable): Promise<Look> {
     const { pagesMin, msPerPage, msMax } = SLOW_LOOKS;
     let look = await table.look();
-    // The first look after a batch reads its rows once more, and marks them as gone if they are.
+    // The first poll after a batch reads the deleted rows once more and marks them as dead if
+    // possible, so measure again before slowing down.
     if (look.pages >= pagesMin && this.#slowMs === 0) look = await table.look();
     this.#slowMs = look.pages < pagesMin ? 0 : Math.min(look.pages * msPerPage, msMax);
     return look;
   }
 
-  /** Resolves with the time to rest afterwards. */
+  /** Delivers and deletes the next batch of rows. Resolves with the delay before the next poll. */
   async #handOverNext(table: OutboxTable): Promise<number> {
     const { isPrimary, hasRowSecurity, hasRows } = await this.#look(table);
     const idleMs = Math.max(this.#settings.pollMs, this.#slowMs);
@@ -174,7 +191,8 @@ export class OutboxReader implements RunningSource {
     while (records.length > 0) {
       const first = await this.#intake.deliver(STREAM, records);
       if (first === undefined) return;
-      // A wrong name comes in thousands of rows, and the good ones wait behind them.
+      // Set aside all other bad rows in one step: a wrong name may occur in thousands of rows, and
+      // good rows wait behind them.
       const later = records.filter(({ offset }) => offset > first.offset);
       const others = await this.#intake.findPoison(STREAM, later);
       await this.#refuse(table, [first, ...others]);
@@ -183,20 +201,26 @@ export class OutboxReader implements RunningSource {
     }
   }
 
-  /** Before any later row is handed over, which would make the partitions drop these. */
+  /**
+   * Marks rows as refused. This must happen before any later row is delivered, after which the
+   * partitions would drop these rows as duplicates.
+   */
   async #refuse(table: OutboxTable, poison: readonly Poison[]): Promise<void> {
     if (poison.length === 0) return;
     await table.refuse(poison);
     for (const _row of poison) this.#intake.skipped(STREAM);
   }
 
-  /** Goes on while rows wait for the partitions, which is when the lag matters. */
+  /**
+   * Counts the waiting rows in a separate loop, so that the lag stays current while delivery is
+   * blocked.
+   */
   async #keepCounting(): Promise<void> {
     const { clock, scheduler } = this.#options;
     const { signal } = this.#intake;
     while (!signal.aborted) {
       const startMs = clock.monotonicMs();
-      // The reader reports what is wrong with the database.
+      // Ignore the error: the reading loop reports problems with the database.
       const counts = await this.#table?.count().catch(() => undefined);
       if (counts !== undefined) this.#status = { ...this.#status, ...counts };
       const tookMs = counts === undefined ? 0 : clock.monotonicMs() - startMs;

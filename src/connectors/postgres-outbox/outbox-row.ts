@@ -1,23 +1,23 @@
-/** A row of the outbox as a record of its stream. */
+/** Converts a row of the outbox table into a stream record. */
 
 import type { Poison, StreamRecord } from "#connectors/subscriptions/source";
 import { shortenText } from "#core/model/index";
 
-/** As the database sends it. */
+/** A row as the database returns it. */
 export interface OutboxRow {
   readonly offset: string;
   readonly call_id: string;
-  /** Of payload and texts together. */
+  /** The total size of the payload and the text columns. */
   readonly bytes: number;
   readonly created_s: string;
-  /** With months of 30 days. */
+  /** The delay in seconds, counting a month as 30 days. */
   readonly delay_s: string | null;
   /** `created_at + delay`; null if either is missing or thousands of years away. */
   readonly due_s: string | null;
   readonly payload: Uint8Array | null;
   readonly target: string | null;
   readonly key: string | null;
-  /** JSON */
+  /** The headers as JSON text. */
   readonly headers: string | null;
   readonly idempotency_key: string | null;
   readonly scope: string | null;
@@ -64,13 +64,13 @@ export function recordOfRow(row: OutboxRow, rowBytesMax: number): StreamRecord |
   };
 }
 
-/** Undefined for at once. */
+/** Returns the time at which the call starts, or undefined if it starts immediately. */
 function startOf({ created_s, delay_s, due_s }: OutboxRow): number | undefined {
   if (due_s === null) return Number(delay_s) > 0 ? Number.POSITIVE_INFINITY : undefined;
   return Number(due_s) > Number(created_s) ? Math.ceil(Number(due_s) * 1_000) : undefined;
 }
 
-/** Undefined if they are not an object of strings. */
+/** Parses the headers. Returns undefined if they are not a JSON object of strings. */
 function headersOf(json: string | null): StreamRecord["headers"] | undefined {
   let headers: unknown;
   try {

@@ -14,23 +14,23 @@ const CHOICES = {
   channel_binding: ["disable", "prefer", "require"],
   ssl_min_protocol_version: ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"],
 };
-/** As `sslrootcert`: the authorities that the system trusts. */
+/** The value of `sslrootcert` that selects the system's trusted CAs. */
 const SYSTEM = "system";
 const POLL_MS = { usual: 100, min: 10, max: 60_000 };
 const CONNECT_S = { usual: 5, max: 60 };
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/;
 
 export interface OutboxSettings {
-  /** Without secrets and options. */
+  /** The source URL, without secrets and options. */
   readonly source: string;
   readonly options: Options;
-  /** About what was given, and is in neither of them. */
+  /** Messages for the user about parameters that were dropped because they have no effect. */
   readonly notes: readonly string[];
-  /** One of them has to be the primary. */
+  /** One of these servers has to be the primary. */
   readonly servers: readonly Server[];
   readonly user: string;
   readonly database: string;
-  /** As the user wrote it, and as SQL. */
+  /** The table's name as the user wrote it. `table` is the same name, quoted for SQL. */
   readonly tableName: string;
   readonly table: string;
   readonly sslMode: (typeof SSL_MODES)[number];
@@ -40,9 +40,10 @@ export interface OutboxSettings {
 }
 
 /**
- * Options may also stand in the URL, as in any connection string; they are moved out of it.
+ * Parses and validates a subscription's settings. Options may also appear in the URL, as in any
+ * connection string, and are moved from there into `options`.
  *
- * @throws ServerError `SUBSCRIPTION_INVALID`, which repeats no value that may be a secret
+ * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no value that may be a secret
  */
 export function readSettings(wanted: Pick<NewSubscription, "source" | "options">): OutboxSettings {
   const { address, parameters, ...place } = parseSource(
@@ -86,7 +87,7 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
 
 function readConnectSeconds(text = `${CONNECT_S.usual}`): number {
   if (!/^-?\d+$/.test(text)) throw invalidSubscription("connect_timeout must be whole seconds");
-  // For psql, 0 and less mean no limit.
+  // For psql, 0 and less mean no limit. Stet uses its maximum instead.
   return Number(text) > 0 ? Math.min(Number(text), CONNECT_S.max) : CONNECT_S.max;
 }
 
@@ -104,7 +105,7 @@ function checkValues(options: Options): void {
       throw invalidSubscription(`${name} must be one of ${choices.join(", ")}`);
     }
   }
-  // It would end the text in the first message to the server, and begin another setting.
+  // A NUL would end the value in the startup message, and so inject another setting.
   if (`${options["options"]}${options["application_name"]}`.includes("\0")) {
     throw invalidSubscription("options and application_name cannot contain the character zero");
   }

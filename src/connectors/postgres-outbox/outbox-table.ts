@@ -4,37 +4,46 @@ import type { OutboxRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
 import { IS_WRITABLE, type Primary, SERVER_ID } from "./primary.ts";
 
-/** Rows that are claimed and handed over at once, and the bytes that are read of them. */
+/** Maximum number of rows in one claim and delivery, and maximum bytes to read of them. */
 const ROWS_MAX = 2_000;
 const BYTES_MAX = 16 * 1024 * 1024;
-/** Rows that are counted for the lag. */
+/** Maximum number of rows that are counted for the lag. */
 const COUNTED_MAX = 1_000_000;
-/** First key of the advisory lock; the table is the second. */
+/** The first key of the advisory lock. The table's OID is the second. */
 const LOCK_CLASS = 0x53746574;
-/** What a row says besides its payload. */
+/** The text columns of a row, apart from its payload. */
 const TEXTS = ["target", "key", "headers", "idempotency_key", "scope", "limit_key"];
 
-/** A transaction that waits for no lock for long, and is durable whatever the server's default. */
+/**
+ * Sets up a transaction that has statement and lock timeouts, and that commits durably whatever the
+ * server's default is.
+ */
 const BOUNDED = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
   SET LOCAL statement_timeout = '30s'; SET LOCAL lock_timeout = '5s';
   SELECT set_config('synchronous_commit', 'on', true)
     WHERE current_setting('synchronous_commit') = 'off';`;
 
-/** A sum out of range would fail the statement for all rows. PostgreSQL adds part by part. */
+/**
+ * SQL for `created_at + delay`, guarded because an overflow in one row would fail the whole
+ * statement. Each part of the interval is checked, since PostgreSQL adds them separately.
+ */
 const DUE = `CASE WHEN created_at BETWEEN '1500-01-01' AND '10000-01-01'
     AND extract(year FROM delay) BETWEEN -2000 AND 10000
     AND extract(day FROM delay) / 366 BETWEEN -2000 AND 10000
     AND extract(hour FROM delay) / 8784 BETWEEN -2000 AND 10000
   THEN created_at + delay END`;
 
-/** The classes of SQLSTATE that the content of one row can cause: bad data, and too much of it. */
+/**
+ * The SQLSTATE classes that a single row's contents can cause: invalid data (22) and exceeded
+ * limits (54).
+ */
 const OF_A_ROW = /^(22|54)...$/;
 
 export interface Batch {
   readonly rows: readonly OutboxRow[];
   /** Rows that the database cannot send. If there are any, `rows` is empty. */
   readonly unreadable: readonly Poison[];
-  /** Whether more rows may wait than it could take. */
+  /** True if the batch reached its limit, so that more rows may be waiting. */
   readonly isFull: boolean;
 }
 
@@ -45,30 +54,36 @@ interface TableFacts {
 }
 
 export interface Look {
-  /** False after a switchover, and after a restart. */
+  /** False after a switchover or a restart of the server. */
   readonly isPrimary: boolean;
   readonly hasRowSecurity: boolean;
-  /** Whether any committed row waits. */
+  /** Whether any committed row is waiting. */
   readonly hasRows: boolean;
-  /** Of the table, that the database has read to tell. */
+  /** Number of the table's pages that the database read for this poll. */
   readonly pages: number;
 }
 
 /**
- * The statements on an outbox table.
+ * Runs the SQL statements on an outbox table.
  *
- * Ids are not in the order of commits, so they cannot be offsets. Instead, committed rows are
- * claimed: under a lock they get offsets above all earlier ones. Rows with an offset are a stream
- * that every reader sees alike, whose front is deleted once it has become calls.
+ * Row ids are not in commit order, so they cannot serve as offsets. Instead, committed rows are
+ * claimed: under a lock, they get offsets above all earlier ones. The claimed rows form a stream
+ * that is the same for every reader. Rows are deleted from its front once they have become calls.
  */
 export class OutboxTable {
   readonly #database: Database;
   readonly #table: string;
-  /** In SQL: whether the connection still leads to the server on which the table was opened. */
+  /**
+   * An SQL condition that holds while the connection leads to the server on which the table was
+   * opened.
+   */
   readonly #isSameServer: string;
-  /** The payload as bytes, in SQL. */
+  /** An SQL expression for the payload as bytes. */
   readonly #payload: string;
-  /** Lower while rows are large, since the database has to look at each to know its size. */
+  /**
+   * The row limit of a read. It shrinks while rows are large, since the database has to read each
+   * row to find its size.
+   */
   #rowsMax = ROWS_MAX;
 
   private constructor({ database, id }: Primary, table: string, isBinary: boolean) {
@@ -78,7 +93,7 @@ export class OutboxTable {
     this.#payload = isBinary ? "payload" : "convert_to(payload::text, 'UTF8')";
   }
 
-  /** @throws Error that says what is wrong with the table, or with the rights to it */
+  /** @throws Error that says what is wrong with the table or with the user's privileges */
   static async open(primary: Primary, settings: OutboxSettings): Promise<OutboxTable> {
     const { database } = primary;
     const { table, tableName, user } = settings;
@@ -106,12 +121,12 @@ export class OutboxTable {
       );
     }
     const opened = new OutboxTable(primary, table, facts.payload_type === "bytea");
-    // Fails if a column is missing.
+    // This query fails if a column is missing.
     await database.query(opened.#select(0, 0));
     return opened;
   }
 
-  /** Writes nothing. */
+  /** Polls the table for waiting rows, without writing anything. */
   async look(): Promise<Look> {
     const pages = `pg_stat_get_xact_blocks_fetched('${this.#table}'::regclass)::float8`;
     const [look] = await this.#database.query<Look & { before: number; after: number }>(
@@ -125,8 +140,9 @@ export class OutboxTable {
   }
 
   /**
-   * Why row-level security may hide rows from the user; undefined if it cannot. It cannot if, for
-   * each command, a policy permits all rows and no restrictive one takes any away.
+   * Returns a message if row-level security may hide rows from the user, and otherwise undefined.
+   * No row is hidden if, for each command, a policy permits all rows and no restrictive policy
+   * removes any.
    */
   async findHiding({ tableName, user }: OutboxSettings): Promise<string | undefined> {
     const hiding = await this.#database.query(
@@ -152,11 +168,12 @@ export class OutboxTable {
   }
 
   /**
-   * Gives offsets to the oldest committed rows, unless claimed ones still wait. It is one message,
-   * so a node that freezes or dies holds no lock.
+   * Assigns offsets to the oldest committed rows, unless claimed rows are still waiting. The
+   * transaction is sent as one message, so a node that freezes or dies holds no lock.
    *
-   * @param above the highest offset that partitions know. A restore or a failover may have set the
-   *   sequence back below it, and the clock covers what an earlier reader still has under way.
+   * @param above the highest offset that the partitions have seen. A restore or a failover may have
+   *   rolled the sequence back below it. New offsets also exceed the clock in microseconds, which
+   *   covers offsets that an earlier reader still has in flight.
    */
   async claim(above: number): Promise<void> {
     const table = this.#table;
@@ -176,7 +193,10 @@ export class OutboxTable {
       WHERE outbox.id = oldest.id AND error IS NULL AND ${this.#isSameServer}`);
   }
 
-  /** The first claimed rows, in order. Of a row above `rowBytesMax`, only the size is read. */
+  /**
+   * Reads the first claimed rows, in order. For a row larger than `rowBytesMax`, it reads only the
+   * size.
+   */
   async read(rowBytesMax: number): Promise<Batch> {
     const sql = `${BOUNDED} ${this.#select(this.#rowsMax, rowBytesMax)}`;
     let rows: readonly OutboxRow[];
@@ -194,7 +214,10 @@ export class OutboxTable {
     return { rows, unreadable: [], isFull };
   }
 
-  /** Has the database try the claimed rows one by one, since its error does not name the row. */
+  /**
+   * Finds the unreadable rows by making the database try each claimed row, since its error does not
+   * name the row.
+   */
   async #findUnreadable(): Promise<readonly Poison[]> {
     const texts = TEXTS.map((name) => `convert_to(${name}::text, 'UTF8')`);
     const claimed = `FROM ${this.#table} WHERE error IS NULL AND stet_offset`;
@@ -226,11 +249,12 @@ export class OutboxTable {
   }
 
   /**
-   * Takes rows out of the stream, durably: one that came back with its offset would count as seen.
-   * Without its error, a row is claimed again like a new one.
+   * Removes rows from the stream and stores their errors. The update must be durable, because a row
+   * that reappeared with its old offset would be dropped as a duplicate. Once its error is cleared,
+   * a row is claimed again like a new one.
    */
   async refuse(rows: readonly Poison[]): Promise<void> {
-    // Any encoding of a database has these characters.
+    // Use only printable ASCII, which every database encoding supports.
     const reasons = rows.map(({ code, message }) => `${code}: ${message}`.replace(/[^ -~]/g, "?"));
     await this.#database.query(
       `UPDATE ${this.#table} AS outbox SET stet_offset = NULL, error = refused.reason

@@ -4,7 +4,10 @@ import type { Options } from "#connectors/subscriptions/source";
 import { DEFAULT_TABLE } from "./table-definition.ts";
 
 export const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
-/** A node of a format before `outbox-parameters` reads no subscription that has one of these. */
+/**
+ * Options that need the format `outbox-parameters`. Nodes of an earlier format cannot read a
+ * subscription that has any of them.
+ */
 export const LATER_OPTIONS = [
   ...["sslpassword", "ssl_min_protocol_version", "channel_binding", "require_auth"],
   ...["connect_timeout", "application_name", "options"],
@@ -14,7 +17,7 @@ const OPTIONS = [
   ...LATER_OPTIONS,
 ];
 
-/** The names of JDBC and Go, and ours for them. */
+/** Maps the parameter names of JDBC and Go to Stet's names. */
 const ALIASES: ReadonlyMap<string, string> = new Map([
   ["currentSchema", "schema"],
   ["search_path", "schema"],
@@ -24,7 +27,10 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
   ["targetServerType", "target_session_attrs"],
 ]);
 
-/** They tune other clients, or tell a provider who connects. */
+/**
+ * Parameters that Stet ignores. They tune other clients, or identify the client to a hosting
+ * provider.
+ */
 const WITHOUT_EFFECT = new Set(
   `client_encoding fallback_application_name keepalives keepalives_idle keepalives_interval
   keepalives_count tcp_user_timeout load_balance_hosts sslcompression sslsni sslnegotiation
@@ -40,7 +46,7 @@ const ONE_SCHEMA = "the source may name only one schema. Give table=<schema>.<ta
 const NO_FILES = "Stet reads no files for a subscription";
 const NO_REVOCATION = "Stet checks no lists of revoked certificates";
 
-/** Why Stet cannot do what a parameter asks for, and the values that are harmless. */
+/** Unsupported parameters, each with the reason and with the values that are harmless. */
 const REFUSED: ReadonlyMap<string, readonly [reason: string, ...harmless: string[]]> = new Map([
   ["gssencmode", ["Stet has no GSSAPI. Use sslmode=verify-full", "disable", "prefer"]],
   ["sslcertmode", ["Stet sends sslcert whenever the server asks for it", "allow"]],
@@ -58,7 +64,7 @@ const REFUSED: ReadonlyMap<string, readonly [reason: string, ...harmless: string
   ],
 ]);
 
-/** What Stet does in any case. */
+/** Parameter values that only request what Stet does anyway. */
 const USUAL = /^(target_session_attrs=(primary|read-write|master)|channel_binding=disable)$/;
 
 /** Other ways to write `sslmode`. */
@@ -74,15 +80,17 @@ const SSL_MODES: ReadonlyMap<string, string> = new Map([
 ]);
 
 export interface SortedParameters {
-  /** Only those of an outbox, under their usual names. */
+  /** The parameters that an outbox supports, under their standard names. */
   readonly options: Options;
-  /** The names of those that were left out. */
+  /** The names of the parameters that were ignored. */
   readonly withoutEffect: readonly string[];
 }
 
 /**
- * @param isJdbc where `ssl=true` also checks the certificate
- * @throws ServerError `SUBSCRIPTION_INVALID`, which repeats no value
+ * Separates supported parameters from those without effect, and refuses all others.
+ *
+ * @param isJdbc true for a JDBC URL, where `ssl=true` also verifies the certificate
+ * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no value
  */
 export function sortParameters(parameters: Options, isJdbc: boolean): SortedParameters {
   const options: Record<string, string> = {};
@@ -111,7 +119,7 @@ export function sortParameters(parameters: Options, isJdbc: boolean): SortedPara
   return { options: { ...rest, ...(sslmode !== undefined && { sslmode }) }, withoutEffect };
 }
 
-/** The strictest of all that a URL says about TLS. */
+/** Returns the strictest of the TLS modes that a URL specifies. */
 function chooseMode(given: string | undefined, others: readonly string[]): string | undefined {
   const all = given === undefined ? others : [given, ...others];
   const order = ["verify-full", "verify-ca", "require", "prefer", "allow", "disable"];
@@ -125,7 +133,8 @@ function unknown(name: string, value: string): string {
   if (["ssl", "requiressl", "sslaccept"].includes(name)) {
     return `cannot use this value of ${name}. Give sslmode instead`;
   }
-  // Anything else may be the end of a password that is not percent-encoded.
+  // Quote the name only if it looks like one: anything else may be the end of a password that is
+  // not percent-encoded.
   const isName = /^[\w.-]+$/.test(name) && /^[^@]+$/.test(value);
   const known = `only ${OPTIONS.join(", ")}`;
   if (isName) return `an outbox has no option '${name}', ${known}`;

@@ -1,23 +1,27 @@
-/** Finds the server of an outbox that takes writes. */
+/** Finds the server of an outbox that accepts writes. */
 import { Database, type Network, reasonOf } from "./database.ts";
 import type { OutboxSettings, Server } from "./outbox-settings.ts";
 
-/** In SQL. The setting is also on in every standby. */
+/**
+ * An SQL condition that holds on a writable server. `transaction_read_only` is also on in every
+ * standby.
+ */
 export const IS_WRITABLE = "current_setting('transaction_read_only') = 'off'";
-/** In SQL: tells servers apart, also behind a proxy or a pooler. */
+/** An SQL expression that identifies a server, even behind a proxy or a pooler. */
 export const SERVER_ID = "(extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint";
 
 export interface Primary {
-  /** The caller closes it. */
+  /** The caller must close this database. */
   readonly database: Database;
-  /** Its `SERVER_ID`. */
+  /** The server's `SERVER_ID`. */
   readonly id: bigint;
 }
 
 /**
- * Asks every host on a new connection, since a name or a proxy may lead elsewhere by now.
+ * Queries every host on a new connection, since a name or a proxy may now lead to a different
+ * server.
  *
- * @throws Error unless exactly one server takes writes
+ * @throws Error unless exactly one server accepts writes
  */
 export async function findPrimary(
   settings: OutboxSettings,

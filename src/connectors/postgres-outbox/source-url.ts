@@ -5,7 +5,10 @@ import type { Options } from "#connectors/subscriptions/source";
 const FORM = "postgres://<user>@<host>:<port>/<database>?table=<table>";
 const DEFAULT_PORT = 5432;
 const SERVERS_MAX = 8;
-/** User with password, hosts, database, parameters. A `?` without `name=` is part of a password. */
+/**
+ * Captures user with password, hosts, database and parameters. A `?` without `name=` is part of a
+ * password.
+ */
 const PARTS = /^[^/]*\/\/(?:((?:[^/?]|\?(?![\w.]+=))*)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s;
 
 export interface Server {
@@ -16,32 +19,32 @@ export interface Server {
 }
 
 export interface SourceUrl {
-  /** With user, hosts and database, and nothing else. */
+  /** The URL with only user, hosts and database. */
   readonly address: string;
-  /** One of them has to be the primary. */
+  /** One of these servers has to be the primary. */
   readonly servers: readonly Server[];
   readonly user: string;
   readonly database: string;
-  /** The password, and all parameters that are no part of the address. */
+  /** The password, and all parameters that are not part of the address. */
   readonly parameters: Options;
 }
 
 /**
- * @param options win over the parameters of the URL, which win over its other parts
- * @throws ServerError `SUBSCRIPTION_INVALID`, which repeats no part of the URL
+ * @param options override the URL's parameters, which in turn override its other parts
+ * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no part of the URL
  */
 export function parseSource(source: string, options: Options): SourceUrl {
   const [, login = "", hosts = "", path = "", query = ""] = PARTS.exec(source.trim()) ?? [];
-  // An unescaped "/" in a password moves the rest of it to other parts.
+  // An unescaped "/" in a password would move the rest of the password into the path.
   if (/[/@#]/.test(path)) throw malformed();
-  // Without its "?", a parameter would count as the name of the database, which errors repeat.
+  // Without its "?", a password parameter would become the database name, which appears in errors.
   if (/password=/i.test(path)) throw malformed();
   const [name = "", ...rest] = login.split(":");
   const password = decode(rest.join(":"));
-  // A plus sign is a space only for Java.
+  // A plus sign means a space only in JDBC URLs.
   const search = source.startsWith("jdbc:") ? query : query.replaceAll("+", "%2B");
   const written = [...new URLSearchParams(search)];
-  // Such as the "%ab" in a password: it stands for no character.
+  // Refuse escapes that are not valid UTF-8, such as a literal "%ab" in a password.
   if (written.some(([, value]) => value.includes("\uFFFD"))) throw malformed();
   const { user, dbname, host, port, ...parameters }: Options = {
     ...(password && { password }),
@@ -59,7 +62,10 @@ export function parseSource(source: string, options: Options): SourceUrl {
   return { address, servers, user: decode(url.username), database, parameters };
 }
 
-/** @param hosts and `ports` are the parameters of these names: lists with commas */
+/**
+ * Parses the hosts and ports of a URL. `hosts` and `ports` are the comma-separated `host` and
+ * `port` parameters, which override the authority.
+ */
 function readServers(authority: string, hosts = "", ports = ""): Server[] {
   const written = authority.split(",").map((each) => /^(.*?)(?::(\d*))?$/s.exec(each) ?? []);
   const names = hosts === "" ? written.map(([, name = ""]) => name) : hosts.split(",");
@@ -88,7 +94,7 @@ function decode(part: string): string {
   try {
     if (!/\0|%00/.test(part)) return decodeURIComponent(part);
   } catch {
-    // Refused below.
+    // The error is thrown below.
   }
   throw malformed();
 }

@@ -2,20 +2,23 @@
 
 export const DEFAULT_TABLE = "stet_outbox";
 
-/** Short enough for the names that are derived from it. */
+/** A valid table name. It is short enough for the names that are derived from it. */
 const NAME = /^(?:[A-Za-z_][A-Za-z0-9_]{0,62}\.)?[A-Za-z_][A-Za-z0-9_]{0,53}$/;
 
 export const TABLE_NAME_RULE =
   "the name of a table has up to 54 letters, digits and underscores, " +
   "and may follow a schema and a dot";
 
-/** The name as SQL, with its case kept; undefined if it breaks `TABLE_NAME_RULE`. */
+/**
+ * Quotes a table name for SQL, keeping its case. Returns undefined if the name breaks
+ * `TABLE_NAME_RULE`.
+ */
 export function quoteTable(name: string, suffix = ""): string | undefined {
   if (!NAME.test(name)) return undefined;
   return `"${name.replace(".", '"."')}${suffix}"`;
 }
 
-/** The statements that create the table; undefined for a name that is not allowed. */
+/** Returns the statements that create the table, or undefined if the name is not allowed. */
 export function defineTable(name: string): string | undefined {
   const table = quoteTable(name);
   if (table === undefined) return undefined;

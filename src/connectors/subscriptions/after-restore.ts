@@ -1,4 +1,7 @@
-/** What becomes of subscriptions in a restored cluster, whose original may still read them. */
+/**
+ * Adapts subscriptions in a restored cluster, since the cluster that was backed up may still be
+ * reading their sources.
+ */
 import type { Subscription } from "./source.ts";
 
 export const GROUP = "group.id";
@@ -10,9 +13,9 @@ const SHARED_SOURCE =
   "get only some of the new rows. Resume the subscription once the original has stopped";
 
 /**
- * A subscription as the cluster with this fingerprint inherits it. One that reads as a consumer
- * group gets a group of its own. Any other takes records out of its source for good, so it waits
- * for an operator.
+ * Returns a subscription as the restored cluster with this fingerprint inherits it. A subscription
+ * that reads in a consumer group gets a separate group. Any other subscription deletes records from
+ * its source, so it is paused until an operator resumes it.
  */
 export function inherit<Stored extends Subscription>(stored: Stored, fingerprint: string): Stored {
   const { [GROUP]: group } = stored.options;
@@ -22,7 +25,7 @@ export function inherit<Stored extends Subscription>(stored: Stored, fingerprint
   return { ...inherited, options: { ...stored.options, [GROUP]: own } };
 }
 
-/** What an operator should know of an inherited subscription; undefined if nothing. */
+/** Returns a note for the operator about an inherited subscription, if one is needed. */
 export function noteOnRestore(subscription: Subscription): string | undefined {
   const { id, source, options, restoredIn, pauseReason } = subscription;
   if (pauseReason === SHARED_SOURCE) {

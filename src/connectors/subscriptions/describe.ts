@@ -20,15 +20,15 @@ export function subscriptionBody(subscription: Subscription & Checked): Subscrip
 }
 
 /**
- * @param reports of the nodes that read this subscription
- * @param measured its streams as the source tells them, if no node reads them
+ * @param reports the reports of the nodes that read this subscription
+ * @param measured the streams as measured at the source, if no node reads them
  */
 export function statusOf(
   subscription: Subscription,
   reports: readonly NodeReport[],
   measured: readonly StreamStatus[],
 ): SubscriptionStatus {
-  // While a stream moves, two nodes may report it.
+  // While a stream moves between nodes, both may report it.
   const byName = new Map<string, StreamStatus & { readonly node: number | null }>();
   for (const { node, streams } of [{ node: null, streams: measured }, ...reports]) {
     for (const each of streams) byName.set(each.stream, { ...each, node });

@@ -18,22 +18,34 @@ import { nameOfStream, type Poison, type Standing, type StreamRecord } from "./s
 import { bytesOfRecord } from "./source-call.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
-/** One record of the log does a bounded amount of work; a larger call goes alone. */
+/**
+ * Batch limits, which bound the work for one log record. A larger call is sent in a batch by
+ * itself.
+ */
 const BATCH_CALLS_MAX = 256;
 const BATCH_BYTES_MAX = 256 * 1024;
 /**
- * Streams with a backlog take turns, however many there are: the logs have to find time for
- * handlers and other callers as well. A delivery of few records does not wait.
+ * Deliveries of more records than this run one at a time, however many streams have a backlog, so
+ * that the logs keep capacity for handlers and other callers. Smaller deliveries do not wait.
  */
 const FEW_RECORDS = 64;
 const BACKOFF = { firstMs: 20, maxMs: 1_000 };
-/** How long a try may go on after a stop: only once it ends can the source commit its records. */
+/**
+ * Time for which an attempt may continue after a stop. The source can commit its records only if
+ * the attempt finishes.
+ */
 const STOP_GRACE_MS = 1_000;
-/** Tries that fail under load or during an election without being worth a report. */
+/**
+ * Number of failed attempts that are not reported, since they are normal under load or during an
+ * election.
+ */
 const QUIET_TRIES = 5;
-/** The gate asks the partitions about so many records at once. */
+/** Maximum number of records that `RecordGate` checks with the partitions concurrently. */
 const CHECKS_MAX = 64;
-/** Another node may have registered it a moment ago. */
+/**
+ * Errors after which the schema is refreshed, since another node may have just registered the
+ * handler.
+ */
 const UNREGISTERED = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
 
 export interface FeederOptions {
@@ -44,17 +56,20 @@ export interface FeederOptions {
   readonly scheduler: Scheduler;
   readonly signal: AbortSignal;
   refreshSchema(): Promise<unknown>;
-  /** Records of a stream have become calls. */
+  /** Called when records of a stream have become calls. */
   onTaken(stream: string, count: number): void;
-  /** Why a stream waits; undefined when it goes on. */
+  /** Called with the reason why a stream is blocked, and with undefined when it continues. */
   onTrouble(stream: string, problem: string | undefined): void;
 }
 
-/** What the tries of one delivery have achieved, by offset. */
+/** The progress of one delivery across its attempts, by offset. */
 interface Delivery {
   readonly stream: string;
   readonly durable: Set<number>;
-  /** The records of groups that the gate has admitted. They may be durable, so none is refused. */
+  /**
+   * The records of groups that `RecordGate` has admitted. They may already be durable, so a retry
+   * must not refuse them.
+   */
   readonly admitted: Map<number, RecordPosition | undefined>;
 }
 
@@ -65,15 +80,16 @@ interface ReadRecord extends NumberedCall {
 /** The batches for one partition, in order. */
 interface Lane {
   readonly batches: NumberedCall[][];
-  /** Of the last batch. */
+  /** The size of the last batch. */
   bytes: number;
 }
 
 /**
- * Brings the records of a subscription into the logs of their partitions.
+ * Writes the records of a subscription as calls into the logs of their partitions.
  *
- * A partition drops what is not above its highest offset. So a batch is sent only when all earlier
- * calls of its stream for that partition are durable; then any number of senders is harmless.
+ * A partition drops every call that is not above its highest offset. A batch is therefore sent only
+ * when all earlier calls of its stream for that partition are durable. With that rule, any number
+ * of concurrent senders is harmless.
  */
 export class Feeder {
   readonly #subscription: StoredSubscription;
@@ -95,7 +111,7 @@ export class Feeder {
     options.signal.addEventListener("abort", cutOffLater);
   }
 
-  /** See `Intake`. */
+  /** Implements `Intake.deliver`. */
   deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined> {
     const delivery: Delivery = { stream, durable: new Set(), admitted: new Map() };
     const handOver = () => this.#handOver(delivery, records);
@@ -104,7 +120,7 @@ export class Feeder {
     });
   }
 
-  /** See `Intake`. */
+  /** Implements `Intake.findPoison`. */
   async findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly Poison[]> {
     const { wayIn, reader: options, refreshSchema } = this.#options;
     await refreshSchema();
@@ -123,17 +139,20 @@ export class Feeder {
     });
   }
 
-  /** See `Intake`. */
+  /** Implements `Intake.standing`. */
   standing(stream: string): Promise<Standing> {
     return this.#persist(stream, () => this.#link.standing(stream));
   }
 
-  /** See `Intake`. */
+  /** Implements `Intake.streams`. */
   streams(): Promise<readonly string[] | undefined> {
     return this.#persist("", () => this.#link.streams());
   }
 
-  /** Makes one try, in steps. Most deliveries need only one step. */
+  /**
+   * Makes one delivery attempt, in the steps that `#read` determines. Most deliveries need only one
+   * step.
+   */
   async #handOver(delivery: Delivery, records: readonly StreamRecord[]) {
     const { stream, durable, admitted } = delivery;
     for (let rest = records.filter(({ offset }) => !durable.has(offset)); rest.length > 0; ) {
@@ -154,8 +173,9 @@ export class Feeder {
   }
 
   /**
-   * Reads the records of one step. It ends at a poison record, at the most that a group holds back,
-   * or before a call whose singleton an earlier call of the step takes.
+   * Converts the records of one step into calls. A step ends at a poison record, at the limit of
+   * calls that a group can hold back, or before a call whose singleton an earlier call of the step
+   * takes.
    */
   #read(records: readonly StreamRecord[]) {
     const calls: ReadRecord[] = [];
@@ -178,7 +198,10 @@ export class Feeder {
     return { calls, poison: undefined };
   }
 
-  /** Yields the records that the gate refuses, unless their partition has taken them before. */
+  /**
+   * Yields the records that `RecordGate` refuses, except those that their partition has already
+   * accepted.
+   */
   async *#refusals(
     stream: string,
     all: readonly NumberedCall[],
@@ -204,7 +227,7 @@ export class Feeder {
     }
   }
 
-  /** Sorts calls by their partitions, sends them, and notes which have become durable. */
+  /** Groups calls by partition, sends them, and records which have become durable. */
   async #send(delivery: Delivery, all: readonly ReadRecord[]): Promise<void> {
     const { stream, durable } = delivery;
     const lanes = new Map<number, Lane>();
@@ -222,12 +245,13 @@ export class Feeder {
         this.#options.onTaken(nameOfStream(stream), takenCount);
       }
     });
-    // All lanes come to rest before the next try.
+    // Even after a failure, wait for all partitions, so that nothing is in flight during the next
+    // attempt.
     await Promise.allSettled(sent);
     await Promise.all(sent);
   }
 
-  /** A record keeps its position in its group from try to try. */
+  /** Gives a record its position in its group. The record keeps that position across attempts. */
   #admit({ stream, admitted }: Delivery, offset: number, request: InvocationRequest) {
     if (request.flow?.group === undefined) return request;
     if (!admitted.has(offset)) {
@@ -238,7 +262,7 @@ export class Feeder {
     return withPosition(request, admitted.get(offset));
   }
 
-  /** Tries until it succeeds, or the subscription stops. */
+  /** Retries until the attempt succeeds or the subscription stops. */
   async #persist<Result>(stream: string, attempt: () => Promise<Result>): Promise<Result> {
     const { scheduler, signal, onTrouble } = this.#options;
     const name = nameOfStream(stream);
@@ -273,7 +297,10 @@ function addCall(lane: Lane, call: NumberedCall, bytes: number): void {
   }
 }
 
-/** A request may look for a leader for half a minute, which must not hold up a stop. */
+/**
+ * Rejects as soon as the signal aborts. A request may search for a leader for 30 s, which must not
+ * delay a stop.
+ */
 function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason);

@@ -1,40 +1,44 @@
 import type { Clock } from "#base/clock";
 import type { Place } from "./source.ts";
 
-/** A floor costs a record in every partition, so a stream that hardly moves gets few. */
+/**
+ * Each low watermark adds a log record to every partition, so a stream that hardly advances reports
+ * it less often.
+ */
 const BUSY = { records: 1_000, everyMs: 30_000 };
 const QUIET_EVERY_MS = 300_000;
 
 export interface FloorsOptions {
   readonly clock: Clock;
-  /** Aborted when the subscription stops here. */
+  /** Aborts when the subscription stops on this node. */
   readonly signal: AbortSignal;
   setFloor(stream: string, place: Place): Promise<void>;
 }
 
 /**
- * Tells the partitions now and then how far each stream is read. Without it, a partition that gets
- * no record of a stream could not say where the next reader has to go on.
+ * Periodically reports each stream's low watermark to all partitions: the offset before which all
+ * records are durable. Without it, a partition that receives no record of a stream could not tell
+ * the next reader where to continue.
  */
 export class Floors {
   readonly #options: FloorsOptions;
-  /** By stream: what all partitions have, and since when. */
+  /** By stream: the last position that all partitions have received, and when. */
   readonly #told = new Map<string, Place & { readonly atMs: number }>();
-  /** By stream: what waits for its turn, or is under way. */
+  /** By stream: the position that is queued or being sent. */
   readonly #due = new Map<string, Place>();
 
   constructor(options: FloorsOptions) {
     this.#options = options;
   }
 
-  /** See `Intake`. */
+  /** Implements `Intake.reached`. */
   reached(stream: string, place: Place): void {
     if (this.#due.has(stream) || !this.#isDue(stream, place)) return;
     this.#due.set(stream, place);
     if (this.#due.size === 1) void this.#tellAll();
   }
 
-  /** See `Intake`. */
+  /** Implements `Intake.leave`. */
   async leave(stream: string, place: Place): Promise<void> {
     const told = this.#told.get(stream);
     if (told?.offset === place.offset && told.landmark === place.landmark) return;
@@ -49,7 +53,7 @@ export class Floors {
     return moved > 0 && this.#options.clock.monotonicMs() - told.atMs >= everyMs;
   }
 
-  /** One stream after the other, also those that become due meanwhile. */
+  /** Reports the due streams one at a time, including those that become due in the meantime. */
   async #tellAll(): Promise<void> {
     for (const [stream, place] of this.#due) {
       if (this.#options.signal.aborted) return;
@@ -64,7 +68,7 @@ export class Floors {
       await setFloor(stream, place);
       this.#told.set(stream, { ...place, atMs: clock.monotonicMs() });
     } catch {
-      // The next report of the source tries again; its records report what is wrong.
+      // The source's next report retries this. Deliveries of its records report the problem.
     }
   }
 }

@@ -4,12 +4,12 @@ import type { PartitionReply, PartitionRequest } from "#runtime/partition/index"
 import { nameOfStream, type Place, type Progress, type Standing } from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
-/** How subscriptions reach the partitions. */
+/** The interface through which subscriptions reach the partitions. */
 export interface Partitions {
   ids(): readonly number[];
-  /** Those that this node leads. */
+  /** Returns the ids of the partitions that this node leads. */
   ledIds(): readonly number[];
-  /** Of the cluster. */
+  /** Returns the format of the cluster. */
   format(): number;
   partitionOf(id: InvocationId): number;
   request(partitionId: number, request: PartitionRequest): Promise<PartitionReply>;
@@ -17,7 +17,10 @@ export interface Partitions {
 
 type Batch = Pick<IngestBatch, "stream" | "calls" | "floor" | "landmark">;
 
-/** Sends the batches of one subscription to partitions, once each; rejects if one is not taken. */
+/**
+ * Sends one subscription's batches to partitions, without retries. A send rejects if the partition
+ * does not accept the batch.
+ */
 export class ProducerLink implements Progress {
   readonly #subscription: StoredSubscription;
   readonly #partitions: Partitions;
@@ -40,8 +43,9 @@ export class ProducerLink implements Progress {
   }
 
   /**
-   * Each partition knows only how far its own calls are complete, and a restore may have caught one
-   * behind the others: the lowest offset counts.
+   * Queries all partitions for a stream's progress. Each partition knows only how far its own calls
+   * are complete, and after a restore one may be behind the others, so the lowest resume offset
+   * counts.
    */
   async standing(stream: string): Promise<Standing> {
     const replies = await this.#askAll(stream);
@@ -64,7 +68,7 @@ export class ProducerLink implements Progress {
     return this.#partitions.format();
   }
 
-  /** Tells all partitions that every record before an offset is durable. */
+  /** Notifies all partitions that every record before an offset is durable. */
   async setFloor(stream: string, place: Place): Promise<void> {
     await this.#askAll(stream, place);
   }

@@ -23,7 +23,7 @@ export interface Trouble {
   readonly sinceMs: number;
 }
 
-/** What a node knows of a subscription that it reads. */
+/** The status of a subscription on a node that reads it. */
 export interface ReadingReport {
   readonly id: string;
   readonly streams: readonly StreamStatus[];
@@ -38,7 +38,10 @@ export interface ReadingOptions {
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   refreshSchema(): Promise<unknown>;
-  /** Both do nothing if the subscription has got another place since it was read. */
+  /**
+   * Pauses the subscription. Both `halt` and `settle` do nothing if its position has changed since
+   * it was read.
+   */
   halt(subscription: Subscription, reason: string): Promise<Subscription>;
   settle(subscription: Subscription, placement: Placement): Promise<void>;
   isBeingRead(id: string): Promise<boolean>;
@@ -51,21 +54,27 @@ export interface ReadingOptions {
   ): void;
 }
 
-/** One subscription while this node reads its source. */
+/**
+ * Runs one subscription on this node. It starts the source, connects it to a `Feeder` and to the
+ * low watermarks, and collects its problems.
+ */
 export class Reading {
   readonly subscription: StoredSubscription;
   readonly #clock: Clock;
   readonly #stopping = new AbortController();
   readonly #source: RunningSource | undefined;
-  /** By stream: what the source reports, and what keeps its records from the partitions. */
+  /**
+   * The current problems by stream: those that the source reports, and those of delivery to the
+   * partitions.
+   */
   readonly #troubles = { source: new Map<string, Trouble>(), feed: new Map<string, Trouble>() };
 
-  /** @param subscription with its secrets opened */
+  /** @param subscription with its secrets decrypted */
   constructor(subscription: StoredSubscription, kind: SourceKind, options: ReadingOptions) {
     this.subscription = subscription;
     this.#clock = options.clock;
     const { signal } = this.#stopping;
-    // Each stream listens while it delivers.
+    // Each stream adds a listener while it delivers.
     setMaxListeners(0, signal);
     const logger = options.logger.child({ subscription: subscription.id });
     const feeder = new Feeder(subscription, {

@@ -7,14 +7,14 @@ import { ANY, parseSink, type Sink } from "./sink.ts";
 import type { Poison, StreamRecord, Subscription } from "./source.ts";
 import { requestOfRecord, type SourceEntrance } from "./source-call.ts";
 
-/** A refusal may repeat what the record says. */
+/** Error messages are truncated, because they may quote the record. */
 const MESSAGE_LENGTH_MAX = 1_000;
 
 export interface ReaderOptions extends SourceEntrance {
   schema(): SchemaView;
 }
 
-/** Finds the handler of each record of a subscription, and makes its call. */
+/** Finds the handler for each record of a subscription, and builds the call. */
 export class RecordReader {
   readonly #subscription: Subscription;
   readonly #wayIn: WayIn;
@@ -30,7 +30,11 @@ export class RecordReader {
     this.#handlers = new HandlerCache(() => options.schema());
   }
 
-  /** @throws Error while no record can become a call, which is not the fault of this one */
+  /**
+   * Returns the call for a record, or a `Poison` if the record itself is invalid.
+   *
+   * @throws Error while the sink is unusable, so that no record can become a call
+   */
   read(record: StreamRecord): InvocationRequest | Poison {
     const { id: subscriptionId, sinkType } = this.#subscription;
     const sinkEntry = sinkType === undefined ? undefined : this.#sinkEntry();
@@ -73,7 +77,8 @@ export class RecordReader {
     if (entry === undefined || entry.deprecatedDeployment !== undefined) {
       throw new Error(`The sink ${service}/${handler} has no usable deployment. Register one`);
     }
-    // With keys, a record goes to another partition than without, where its offset means nothing.
+    // If the service gains or loses keys, a record maps to a different partition, where its offset
+    // would not be deduplicated.
     const hadKeys = this.#subscription.sinkType !== "service";
     if (hadKeys === (entry.plainTarget.serviceType !== "service")) return entry;
     throw new Error(

@@ -6,30 +6,32 @@ import { Reading, type ReadingOptions, type ReadingReport } from "./reading.ts";
 import type { SourceKind } from "./source.ts";
 import type { StoredSubscription, SubscriptionRegistry } from "./subscription-registry.ts";
 
-/** Between two looks at who leads which partition, and at what is stuck. */
+/** Interval for checking which partitions this node leads, and which subscriptions are stuck. */
 const LOOK_MS = 500;
-/** Trouble that is over sooner, such as a reconnect, is no condition. */
+/** A problem that ends sooner, such as a reconnect, is not reported as a condition. */
 const STUCK_AFTER_MS = 10_000;
-/** Subscriptions that a condition names. */
+/** Maximum number of subscriptions that a condition lists. */
 const NAMED_MAX = 3;
 
 export interface RunnerOptions extends ReadingOptions {
   readonly registry: SubscriptionRegistry;
   readonly conditions: Conditions;
   kindOf(source: string): Promise<SourceKind>;
-  /** The same with its secrets readable. */
-  /** Whether a paused cluster holds its sink. */
+  /** Whether the subscription's sink is still paused after a restore of the cluster. */
   isHeld(subscription: StoredSubscription): boolean;
 }
 
-/** Starts and stops the sources that this node has to read. Does nothing before the first one. */
+/**
+ * Starts and stops the sources that this node has to read, by comparing the registry and partition
+ * leadership with what is running. It stays idle until the first subscription is created.
+ */
 export class Runner {
   readonly #options: RunnerOptions;
-  /** By id, with the stored form that each was started from. */
+  /** The running subscriptions by id, each with the stored form that it was started from. */
   readonly #readings = new Map<string, { readonly reading: Reading; readonly from: string }>();
   /** Subscriptions that are being started or stopped. */
   readonly #changing = new Map<string, Promise<void>>();
-  /** The latest epoch that this node has told each partition. */
+  /** The latest epoch that this node has sent to each partition. */
   readonly #told = new Map<number, number>();
   #nextLook: ScheduledCall | undefined;
   #isClosed = false;
@@ -43,7 +45,7 @@ export class Runner {
     this.#look();
   }
 
-  /** What this node reads, and what it has yet to stop. */
+  /** Returns the subscriptions that this node reads, including those that it is still stopping. */
   readings(): readonly Reading[] {
     return [...this.#readings.values()].map(({ reading }) => reading);
   }
@@ -93,13 +95,19 @@ export class Runner {
     this.#readings.set(id, { reading: new Reading(stored, kind, options), from });
   }
 
-  /** The partition whose leader reads a source that only one node should read. */
+  /**
+   * Returns the owning partition of a subscription. Its leader reads the source if only one node
+   * may.
+   */
   #homeOf(id: string): number {
     const ids = this.#options.partitions.ids();
     return ids[serviceBucketOf(id) % ids.length] as number;
   }
 
-  /** Lets the partitions that are led here forget what was deleted or sought. */
+  /**
+   * Sends the list of subscriptions to the partitions that this node leads, so that they drop the
+   * offsets of deleted or repositioned subscriptions.
+   */
   #tellPartitions(led: ReadonlySet<number>): void {
     const { registry, partitions } = this.#options;
     const { epoch, subscriptions } = registry.view();

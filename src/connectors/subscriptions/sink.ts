@@ -1,10 +1,10 @@
-/** Which handlers a subscription calls. */
+/** Parses and checks a subscription's sink, which names the handlers that it calls. */
 import { ServerError } from "#core/errors/index";
 import type { ServiceType } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 
-/** Stands for any name. */
+/** The wildcard for a service or handler name. */
 export const ANY = "*";
 
 export interface Sink {
@@ -28,9 +28,10 @@ export function parseSink(uri: string): Sink {
 }
 
 /**
- * The type of the service that a sink calls; undefined if records name their own handler.
+ * Returns the type of the service that a sink calls, or undefined if records name their own
+ * handler.
  *
- * @throws ServerError `SUBSCRIPTION_INVALID` if it is not registered
+ * @throws ServerError `SUBSCRIPTION_INVALID` if the sink is not registered
  */
 export function typeOfSink(
   uri: string,
@@ -41,7 +42,7 @@ export function typeOfSink(
   const isOpen = namesTargets && handler === ANY;
   if (isOpen && (service === ANY || schema.serviceType(service) !== undefined)) return undefined;
   const found = schema.resolveHandler(service, handler);
-  // Only records that can name their handler can name a scope.
+  // Only sources whose records can name a handler can also name a scope.
   if (found !== undefined && !namesTargets && lacksScope(schema, { service, scope: undefined })) {
     throw invalidSubscription(
       `${describeMissingScope(service)}, and the records of this source have none. ` +

@@ -1,4 +1,4 @@
-/** The call that a record of a subscription stands for, under the rules of all calls. */
+/** Builds the call for a subscription's record, with the same checks as for any other call. */
 
 import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
@@ -10,7 +10,10 @@ import { findTraceParent } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { StreamRecord } from "./source.ts";
 
-/** Keys become part of the keys of rows; a request line allows about as much. */
+/**
+ * Keys are limited because they become part of row keys. An HTTP request line allows about the same
+ * length.
+ */
 const KEY_LENGTH_MAX = 16 * 1024;
 const HEADERS_MAX = 10_000;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -24,11 +27,11 @@ export interface SourceCall {
   readonly wayIn: WayIn;
   readonly entry: HandlerEntry;
   readonly record: StreamRecord;
-  /** The subscription names the service, so it may be private. */
+  /** True if the subscription itself names the service, which may then be private. */
   readonly isChosen: boolean;
 }
 
-/** What a record takes in the log, roughly. */
+/** Returns the approximate size of a record in the log. */
 export function bytesOfRecord({ payload, key, headers }: StreamRecord): number {
   let bytes = payload.length + (key?.length ?? 0);
   for (const [name, value] of headers) bytes += name.length + value.length;
@@ -36,8 +39,8 @@ export function bytesOfRecord({ payload, key, headers }: StreamRecord): number {
 }
 
 /**
- * The same record always goes to the same partition. Input rules do not apply, since records have
- * no content type.
+ * Builds the invocation request for a record. The same record always maps to the same partition.
+ * Input rules do not apply, since records have no content type.
  *
  * @throws IngressError if the record cannot become a call
  */

@@ -1,4 +1,7 @@
-/** What a kind of source, such as Kafka, does for subscriptions, and what it gets from the node. */
+/**
+ * The contract between subscriptions and a kind of source, such as Kafka: what the source
+ * implements, and what the node provides to it.
+ */
 import type { Logger } from "#base/logger";
 import type { GuardedOptions } from "#base/secret-options";
 import type { ErrorCode } from "#core/errors/index";
@@ -9,40 +12,48 @@ export type Options = Readonly<Record<string, string>>;
 
 /** A subscription as the registry keeps it. */
 export interface Subscription {
-  /** `sub_…` */
+  /** The id, which begins with `sub_`. */
   readonly id: string;
   /** A URI whose scheme names the kind, such as `kafka://cluster/topic`. Holds no secret. */
   readonly source: string;
-  /** `service://Service/handler`; with `*` for either name if records name their own target. */
+  /**
+   * The target, as `service://Service/handler`. Either name may be `*` if records name their own
+   * target.
+   */
   readonly sink: string;
-  /** Of the sink when the subscription was made or last sought; undefined if the sink has a `*`. */
+  /** The sink's service type at the creation or the last seek. Undefined if the sink has a `*`. */
   readonly sinkType: ServiceType | undefined;
-  /** A kind of source reveals their secrets where it connects. */
+  /** The options, with secrets wrapped. The source reveals them only when it connects. */
   readonly options: GuardedOptions;
-  /** Starts at 1. Rises with each seek, and when the source or the consumer group is another. */
+  /**
+   * Starts at 1, and increases with each seek and each change of the source or the consumer group.
+   */
   readonly generation: number;
-  /** Where streams start of which the partitions know nothing yet. */
+  /** The start offsets of streams that the partitions have not seen yet. */
   readonly startOffsets: Readonly<Record<string, number>>;
-  /** What the offsets belong to, in the terms of its kind; undefined until the source answers. */
+  /**
+   * Identifies what the offsets belong to, such as a Kafka topic's id. Undefined until the source
+   * has responded.
+   */
   readonly identity?: Options;
   readonly isPaused: boolean;
-  /** Why it was paused, if its source paused it. */
+  /** The reason for the pause, if the source paused the subscription. */
   readonly pauseReason: string | undefined;
   readonly createdAtMs: number;
-  /** The fingerprint of this cluster, if it has the subscription from a restore. */
+  /** The fingerprint of this cluster, if it inherited the subscription through a restore. */
   readonly restoredIn?: string;
 }
 
-/** A subscription that is asked for. */
+/** A request to create a subscription. */
 export type NewSubscription = Pick<Subscription, "id" | "source" | "sink" | "options">;
 
-/** What is stored of a new subscription. */
+/** The validated source and options of a new subscription, in the form to store. */
 export interface Checked extends Pick<Subscription, "source" | "options"> {
-  /** For the user who asked for it; not stored. */
+  /** Messages for the user who creates the subscription. They are not stored. */
   readonly notes?: readonly string[] | undefined;
 }
 
-/** Where a seek goes. */
+/** The position and the streams that a seek selects. */
 export interface SeekTarget {
   readonly to:
     | "earliest"
@@ -50,15 +61,23 @@ export interface SeekTarget {
     | "group"
     | { readonly offset: number }
     | { readonly timeMs: number };
-  /** The only stream to move, or `unknown` for those whose place is; undefined for all. */
+  /**
+   * The only stream to move, or `unknown` for all streams whose position is unknown. Undefined
+   * moves all streams.
+   */
   readonly stream: string | undefined;
 }
 
-/** Where a subscription stands in its source. */
+/**
+ * A subscription's position in its source: the source's identity, and the start offset of each
+ * stream.
+ */
 export interface Placement extends Required<Pick<Subscription, "identity" | "startOffsets">> {
   /**
-   * What becomes of the offsets so far. `kept`: they still count. `superseded`: the source has new
-   * streams. `void`: the partitions have to forget them, and to refuse readers that still use them.
+   * The effect on earlier offsets:
+   * - `kept`: they still count.
+   * - `superseded`: the source has new streams.
+   * - `void`: the partitions must drop them, and refuse readers that still use them.
    */
   readonly earlier: "kept" | "superseded" | "void";
 }
@@ -66,17 +85,24 @@ export interface Placement extends Required<Pick<Subscription, "identity" | "sta
 /** Reads the sources of one URI scheme. Refusals are thrown as `ServerError`. */
 export interface SourceKind {
   readonly wayIn: WayIn;
-  /** On all nodes if the source shares out its streams, as a consumer group does; else on one. */
+  /**
+   * A source runs on every node if it distributes its streams itself, as a consumer group does.
+   * Otherwise it runs on one node.
+   */
   readonly runsOn: "every-node" | "one-node";
   /** Whether records name their own target, so that the sink may have a `*`. */
   readonly namesTargets: boolean;
   /**
-   * Checks a new subscription, and returns what is stored of it, with its options filled in.
+   * Validates a new subscription, and returns the source and options to store, with defaults filled
+   * in.
    *
-   * @param format of the cluster
+   * @param format the format of the cluster
    */
   check(wanted: NewSubscription, format: number): Promise<Checked>;
-  /** Where a subscription starts that is being created; undefined if its first reader decides. */
+  /**
+   * Returns the start position of a new subscription, or undefined if its first reader decides
+   * that.
+   */
   begin?(subscription: NewSubscription): Promise<Placement | undefined>;
   /**
    * Starts to read, and keeps trying until it is stopped. After a seek, the source is stopped and
@@ -84,16 +110,17 @@ export interface SourceKind {
    */
   start(subscription: Subscription, intake: Intake): RunningSource;
   /**
-   * The place of the next generation, with all streams: those that the seek does not move start
-   * where they are. The subscription is paused meanwhile. Left out if it cannot seek.
+   * Returns the position for the next generation. It covers all streams: those that the seek does
+   * not move keep their offsets. The subscription is paused during the call. A source that cannot
+   * seek omits this method.
    */
   seek?(subscription: Subscription, target: SeekTarget, progress: Progress): Promise<Placement>;
-  /** The lag while no node reads, as during a pause. */
+  /** Measures the lag while no node reads the source, such as during a pause. */
   measure?(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]>;
 }
 
 export interface RunningSource {
-  /** The streams that this node reads at present; answers from memory. */
+  /** Returns the streams that this node is reading, from memory. */
   streams(): readonly StreamStatus[];
   /** Resolves when its connections are closed; never rejects. */
   stop(): Promise<void>;
@@ -102,19 +129,19 @@ export interface RunningSource {
 export interface StreamStatus {
   /** For Kafka, the number of the topic's partition. */
   readonly stream: string;
-  /** Of the next record to hand over; undefined if unknown. */
+  /** The offset of the next record to deliver, or undefined if it is unknown. */
   readonly offset: number | undefined;
-  /** Records that wait; undefined if unknown. */
+  /** Number of waiting records, or undefined if it is unknown. */
   readonly lag: number | undefined;
-  /** Records that were refused and are kept in the source. */
+  /** Number of records that were refused and remain in the source. */
   readonly refused?: number;
-  /** Why the source is read less often than usual. */
+  /** The reason why the source is polled less often than usual. */
   readonly slowedBy?: string;
 }
 
 /**
- * What people call a stream. If its offsets can start again, as in a topic that is created anew,
- * a source delivers it as `name@identity`.
+ * Returns the name of a stream as users see it. If a stream's offsets can start again, as in a
+ * recreated topic, the source delivers it as `name@identity`.
  */
 export function nameOfStream(stream: string): string {
   return stream.replace(/@.*/s, "");
@@ -122,23 +149,29 @@ export function nameOfStream(stream: string): string {
 
 /** A record of a stream. The same offset must always mean the same record. */
 export interface StreamRecord {
-  /** A safe integer from 0 that rises from record to record; gaps are fine. */
+  /** A non-negative safe integer that increases from record to record. Gaps are allowed. */
   readonly offset: number;
-  /** Ignored if the sink is a plain service. Objects and workflows need one, in UTF-8. */
+  /**
+   * The key, which objects and workflows require and which must be UTF-8. It is ignored if the sink
+   * is a plain service.
+   */
   readonly key: Uint8Array | string | undefined;
   readonly payload: Uint8Array;
-  /** What the handler gets to see. A `traceparent` among them becomes the parent of the call. */
+  /**
+   * The headers that the handler receives. A `traceparent` among them becomes the parent of the
+   * call.
+   */
   readonly headers: readonly (readonly [name: string, value: string])[];
-  /** Serves as idempotency key where the record has none and its handler takes one. */
+  /** Serves as the idempotency key if the record has none and its handler supports one. */
   readonly uniqueId?: string | undefined;
-  /** Only for kinds that name targets. */
+  /** The handler to call. Only sources with `namesTargets` set this. */
   readonly target?: { readonly service: string; readonly handler: string } | undefined;
-  /** The parent of the call, if it is not among the headers. */
+  /** The trace parent of the call, if it is not among the headers. */
   readonly traceParent?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   readonly scope?: string | undefined;
   readonly limitKey?: string | undefined;
-  /** When the handler is to run; undefined: at once. */
+  /** The time at which the handler should run. Undefined means immediately. */
   readonly startMs?: number | undefined;
 }
 
@@ -149,64 +182,93 @@ export interface Poison {
   readonly message: string;
 }
 
-/** How far a stream is read. */
+/** The position up to which a stream has been read. */
 export interface Place {
-  /** The records before it are durable, or not to be read. */
+  /** All records before this offset are durable, or were skipped. */
   readonly offset: number;
-  /** By what the source recognizes the last of them; a few dozen characters. */
+  /**
+   * A fingerprint, of a few dozen characters, by which the source recognizes the last record before
+   * `offset`.
+   */
   readonly landmark?: string | undefined;
 }
 
-/** What the partitions know of a stream, by their own tables. A restore sets it back. */
+/** A stream's progress as recorded in the partitions' tables. A restore rolls it back. */
 export interface Standing {
-  /** They have all records before it; undefined if one of them has never heard of the stream. */
+  /**
+   * The partitions have all records before this offset. Undefined if any partition has never seen
+   * the stream.
+   */
   readonly resumeOffset: number | undefined;
-  /** Of the records that have become calls. */
+  /** The highest offset among the records that have become calls. */
   readonly highestOffset: number | undefined;
-  /** Of the last place that each has heard of. */
+  /** The distinct fingerprints of the last position that each partition has received. */
   readonly landmarks: readonly string[];
 }
 
-/** What the partitions know of the streams of a subscription. */
+/** Queries the partitions for the progress of a subscription's streams. */
 export interface Progress {
   standing(stream: string): Promise<Standing>;
-  /** The streams that they have heard of; undefined while no leader is of a build that tells. */
+  /**
+   * Returns the streams that the partitions have seen, or undefined if no leader's version can list
+   * them.
+   */
   streams(): Promise<readonly string[] | undefined>;
   /** The format of the cluster. */
   format(): number;
 }
 
-/** What the node offers to a running source. Questions to partitions wait as `deliver` does. */
+/**
+ * The services that the node provides to a running source. Queries to partitions retry in the same
+ * way as `deliver`.
+ */
 export interface Intake extends Progress {
   /**
-   * Turns records into calls, each at most once however often and by whomever it is handed over.
-   * Resolves with undefined when all are durable. Resolves with a `Poison` when all before that
-   * record are durable: deal with it (dead letter, pause, or wait and hand it over again) before
-   * you hand over those behind it, since they make the partitions drop it.
+   * Turns records into calls, each at most once, no matter how often or from which node it is
+   * delivered. Resolves with undefined when all are durable. Resolves with a `Poison` when all
+   * records before the poison record are durable. Handle that record (dead letter, pause, or wait
+   * and deliver it again) before you deliver later ones, since they make the partitions drop it.
    *
-   * One call at a time per stream, without leaving out records; thousands at once are fastest.
-   * Retries while partitions are overloaded or without a leader, and while the sink is missing.
-   * Rejects only once `signal` is aborted; the records may then be durable or not.
+   * Make one call at a time per stream, and skip no records. Thousands of records per call are
+   * fastest. The call retries while partitions are overloaded or have no leader, and while the sink
+   * is missing. It rejects only once `signal` is aborted, and the records may then be durable or
+   * not.
    */
   deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined>;
-  /** Those of the records that cannot become calls at present, to set many aside at once. */
+  /**
+   * Returns the records that currently cannot become calls, so that the source can set many aside
+   * in one step.
+   */
   findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly Poison[]>;
   /**
-   * Says that the records before an offset are durable, or not to be read. A source that keeps its
-   * records says so when it starts a stream and every few seconds, for `standing`.
+   * Reports that the records before an offset are durable or were skipped. A source that retains
+   * its records calls this when it starts a stream and every few seconds, which keeps `standing`
+   * current.
    */
   reached(stream: string, place: Place): void;
-  /** As `reached`, for a stream that the source lets go of; tells at once, and never rejects. */
+  /**
+   * Reports the final position of a stream that the source stops reading. Unlike `reached`, it
+   * notifies the partitions immediately. Never rejects.
+   */
   leave(stream: string, place: Place): Promise<void>;
-  /** Stores a place, unless another was stored since the start. All sources then start again. */
+  /**
+   * Stores a new position, unless another was stored since this source started. The source then
+   * restarts on all nodes.
+   */
   settle(placement: Placement): Promise<void>;
-  /** Whether any node that answers reads streams of the subscription. */
+  /** Returns whether any reachable node is reading streams of the subscription. */
   isBeingRead(): Promise<boolean>;
-  /** Says what keeps a stream, or with "" the whole source, from going on; undefined when over. */
+  /**
+   * Reports the problem that blocks a stream, or the whole source if `stream` is "". An undefined
+   * problem clears the report.
+   */
   trouble(stream: string, problem: string | undefined): void;
   /** Counts a poison record that the source has set aside. */
   skipped(stream: string): void;
-  /** Pauses it on all nodes, unless it has another place by now; never rejects. */
+  /**
+   * Pauses the subscription on all nodes, unless its position has changed in the meantime. Never
+   * rejects.
+   */
   pause(reason: string): Promise<void>;
   /** Aborted just before `stop` is called. */
   readonly signal: AbortSignal;

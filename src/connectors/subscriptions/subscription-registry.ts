@@ -7,19 +7,24 @@ import { inherit } from "./after-restore.ts";
 import type { Subscription } from "./source.ts";
 
 export interface StoredSubscription extends Subscription {
-  /** That of the document when it was created, or when all of its streams were last sought. */
+  /**
+   * The document's epoch when the subscription was created, or at the last seek of all its streams.
+   */
   readonly epoch: number;
-  /** The generations in which single streams were sought since. */
+  /** For each stream with an individual seek in this epoch, the generation of that seek. */
   readonly soughtStreams: Readonly<Record<string, number>>;
 }
 
 export interface SubscriptionDocument {
-  /** Rises whenever partitions have to forget offsets, or to expect new ones. */
+  /** Increases whenever partitions have to drop offsets or expect new ones. */
   readonly epoch: number;
   readonly subscriptions: readonly StoredSubscription[];
 }
 
-/** As it is stored: with the cluster that wrote it, by which a restored one knows it for a copy. */
+/**
+ * The stored form. It includes the fingerprint of the cluster that wrote it, so that a restored
+ * cluster recognizes it as a copy.
+ */
 interface WrittenDocument extends SubscriptionDocument {
   readonly fingerprint?: string;
 }
@@ -65,7 +70,7 @@ export class SubscriptionRegistry {
     });
   }
 
-  /** Reads the subscriptions of the cluster with this fingerprint, and follows every change. */
+  /** Loads the subscriptions for the cluster with this fingerprint, and watches for changes. */
   static async open(
     store: DocumentStore,
     fingerprint: string,
@@ -77,12 +82,12 @@ export class SubscriptionRegistry {
     return registry;
   }
 
-  /** As this node knows them. */
+  /** Returns this node's cached copy of the document. */
   view(): SubscriptionDocument {
     return this.#content;
   }
 
-  /** With what other nodes have just written, unless the metadata has no leader. */
+  /** Reads the latest document. Returns the cached copy if the metadata has no leader. */
   async latest(): Promise<SubscriptionDocument> {
     await this.#document.refresh().catch(() => undefined);
     return this.#content;
@@ -107,7 +112,10 @@ export class SubscriptionRegistry {
   }
 }
 
-/** All nodes of a restored cluster read a copy alike, so the next change can store the result. */
+/**
+ * Adapts a document that another cluster wrote. All nodes of a restored cluster derive the same
+ * result, so the next change can store it.
+ */
 function readDocument(written: WrittenDocument, own: string): SubscriptionDocument {
   const { epoch, subscriptions, fingerprint = own } = written;
   if (fingerprint === own) return { epoch, subscriptions };

@@ -29,10 +29,15 @@ import type {
 } from "./subscription-registry.ts";
 
 const SUBSCRIPTIONS_MAX = 1_000;
-/** How long a seek waits for the nodes to stop reading; partitions refuse those that go on. */
+/**
+ * Maximum time that a seek waits for the nodes to stop reading. Partitions refuse any reader that
+ * continues.
+ */
 const STOP_WAIT_MS = 5_000;
 const STOP_LOOK_MS = 100;
-/** How long a status waits for a source that no node reads, and how long its answer is kept. */
+/**
+ * Timeout for measuring the lag of a source that no node reads, and how long the result is cached.
+ */
 const MEASURE_WAIT_MS = 3_000;
 const MEASURE_KEPT_MS = 5_000;
 
@@ -41,27 +46,30 @@ export interface ServiceOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
-  /** With what other nodes have just registered. */
+  /** Returns the schema, including what other nodes have just registered. */
   schema(): Promise<SchemaView>;
   format(): number;
   /** @throws ServerError `SUBSCRIPTION_INVALID` for an unknown scheme */
   kindOf(source: string): Promise<SourceKind>;
-  /** Whether a paused cluster holds its sink. */
+  /** Whether the subscription's sink is still paused after a restore of the cluster. */
   isHeld(subscription: Subscription): boolean;
   progressOf(subscription: StoredSubscription): Progress;
-  /** What all nodes that answer are reading. */
+  /** Collects the subscription reports of all reachable nodes. */
   reports(): Promise<readonly NodeReport[]>;
 }
 
 export interface SubscriptionRequest {
   readonly id: string | undefined;
   readonly source: string;
-  /** Any public handler if undefined. */
+  /** If this is undefined, records may call any public handler. */
   readonly sink: string | undefined;
   readonly options: Options;
 }
 
-/** What operators do with subscriptions. Refusals are thrown as `ServerError`. */
+/**
+ * Implements the operator's actions on subscriptions: create, change, pause, seek, delete and
+ * status. Refusals are thrown as `ServerError`.
+ */
 export class SubscriptionService {
   readonly #options: ServiceOptions;
   readonly #measures = new Map<string, Promise<readonly StreamStatus[]>>();
@@ -117,7 +125,7 @@ export class SubscriptionService {
     });
   }
 
-  /** Sets options, and removes those that are null; the offsets stay. */
+  /** Sets options, and removes those whose value is null. The offsets are kept. */
   async changeOptions(id: string, changes: Readonly<Record<string, string | null>>) {
     const { kindOf, format } = this.#options;
     const present = await this.get(id);
@@ -135,7 +143,8 @@ export class SubscriptionService {
       const text = `These options would change the source of ${id}: create another subscription`;
       throw new ServerError("SUBSCRIPTION_CONFLICT", text);
     }
-    // The offsets that another group has say nothing about this subscription.
+    // A change of the consumer group starts a new generation, because the other group's offsets do
+    // not apply to this subscription.
     const step = Number(options[GROUP] !== present.options[GROUP]);
     const changed = await this.#update(id, (latest) => {
       if (revealedJson(latest.options) === revealedJson(present.options)) {
@@ -151,14 +160,17 @@ export class SubscriptionService {
     return this.#update(id, () => ({ isPaused: true, pauseReason: undefined }));
   }
 
-  /** Pauses for a source that cannot go on, unless the subscription has another place by now. */
+  /**
+   * Pauses a subscription whose source cannot continue, unless its position has changed since it
+   * was read.
+   */
   halt(read: Subscription, reason: string): Promise<StoredSubscription> {
     return this.#update(read.id, (present) =>
       hasSamePlace(present, read) ? { isPaused: true, pauseReason: reason } : {},
     );
   }
 
-  /** Stores the place that a source has found. Of several nodes that find one, the first counts. */
+  /** Stores the position that a source has found. If several nodes find one, the first wins. */
   async settle(read: Subscription, { earlier, ...place }: Placement): Promise<void> {
     await this.#update(read.id, (present, epoch) => {
       if (present.isPaused || !hasSamePlace(present, read)) return {};
@@ -176,7 +188,10 @@ export class SubscriptionService {
     return this.#update(id, () => ({ isPaused: false, pauseReason: undefined }));
   }
 
-  /** Lets streams go on elsewhere; records from there on become calls, whether or not they have. */
+  /**
+   * Moves streams to another position. Records from there on become calls, even those that were
+   * delivered before.
+   */
   async seek(id: string, target: SeekTarget): Promise<Subscription> {
     const { kindOf, schema, progressOf } = this.#options;
     const before = await this.get(id);
@@ -194,7 +209,8 @@ export class SubscriptionService {
         const moved = { generation: last + 1, ...place };
         if (stream === undefined) return { ...moved, epoch, sinkType, soughtStreams: {} };
         if (earlier === "void") return { ...moved, epoch, soughtStreams: {} };
-        // The other streams keep their offsets in the partitions, so that none of them repeats.
+        // The other streams keep their offsets in the partitions, so that none of their records is
+        // repeated.
         return { ...moved, soughtStreams: { ...soughtStreams, [stream]: moved.generation } };
       });
       this.#measures.delete(id);
@@ -204,7 +220,7 @@ export class SubscriptionService {
     return this.get(id);
   }
 
-  /** Asks all nodes how far they are. */
+  /** Returns the subscriptions' statuses, with the progress that all nodes report. */
   async statuses(subscriptions: readonly Subscription[]): Promise<SubscriptionStatus[]> {
     const reports = subscriptions.length === 0 ? [] : await this.#options.reports();
     return Promise.all(
@@ -226,7 +242,10 @@ export class SubscriptionService {
     );
   }
 
-  /** The lag of a paused subscription; unknown if its source does not answer soon. */
+  /**
+   * Measures the lag of a paused subscription. The result is empty if the source does not respond
+   * in time.
+   */
   #measure(id: string): Promise<readonly StreamStatus[]> {
     const { scheduler, kindOf, progressOf } = this.#options;
     const ask = async (): Promise<readonly StreamStatus[]> => {
@@ -266,7 +285,10 @@ export class SubscriptionService {
     return find(updated, id);
   }
 
-  /** By the clock, since a restore may bring back a document that is older than the partitions. */
+  /**
+   * Derives the next epoch from the clock, since a restore may bring back a document that is older
+   * than the partitions' state.
+   */
   #nextEpoch({ epoch }: SubscriptionDocument): number {
     return Math.max(epoch + 1, Math.floor(this.#options.clock.nowMs()));
   }

@@ -1,4 +1,6 @@
-/** The spans that only the invoker knows of: the wait for a slot, the attempt, and its steps. */
+/**
+ * Creates the spans that only the invoker can see: the wait for a slot, the attempt, and its steps.
+ */
 
 import { describeEntry } from "#core/journal/index";
 import {
@@ -23,7 +25,7 @@ import {
   type TracedInvocation,
 } from "./span.ts";
 
-/** The default of OpenTelemetry's SDKs; the span counts further events. */
+/** The default limit of OpenTelemetry's SDKs. Further events are only counted. */
 const EVENTS_MAX = 128;
 /** A shorter wait for a slot gets no span. */
 const QUEUED_MS_MIN = 5;
@@ -41,7 +43,8 @@ export function traceAttempt(attempt: BegunAttempt, recorder: Recorder): Attempt
   const traced = recorder.sampler.find(id, input);
   if (traced !== undefined) return new SampledAttempt(attempt, traced, recorder);
   if (input.traceParent !== undefined) return new UnsampledAttempt(input.traceParent);
-  // Without a context, a deployment would start a trace of its own for every call.
+  // Send an unsampled context, because without any a deployment would start a new trace for every
+  // call.
   const part = deriveSpanId(id, input.createdAtMs);
   return new UnsampledAttempt(`00-${part}${part}-${part}-00`);
 }
@@ -65,7 +68,9 @@ class SampledAttempt implements AttemptTrace {
   readonly #recorder: Recorder;
   readonly #spanId: string;
   readonly #attributes: Attributes;
-  /** Turns the monotonic clock, which has fractions of milliseconds, into the time of day. */
+  /**
+   * The offset from the monotonic clock, which has fractions of milliseconds, to the wall clock.
+   */
   readonly #offsetMs: number;
   readonly #startMs: number;
   readonly #events: SpanEvent[] = [];
@@ -83,7 +88,8 @@ class SampledAttempt implements AttemptTrace {
     this.#attributes = attemptAttributes(attempt);
     this.context = formatTraceContext({ traceId, spanId: this.#spanId, isSampled: true, state });
     this.#offsetMs = clock.nowMs() - clock.monotonicMs();
-    // The time of day is rounded down: the attempt must not seem older than its invocation.
+    // The wall clock is rounded down, so make sure that the attempt does not start before its
+    // invocation.
     this.#startMs = Math.max(attempt.startedAtMs + this.#offsetMs, attempt.input.createdAtMs);
     for (const entry of attempt.input.entries) this.#replay(entry);
     this.#recordQueued(attempt.startedAtMs - attempt.readyAtMs);
@@ -122,7 +128,10 @@ class SampledAttempt implements AttemptTrace {
     });
   }
 
-  /** A step that an earlier attempt left without a result runs again. */
+  /**
+   * Tracks the steps in a replayed journal. A step that an earlier attempt left without a result
+   * runs again.
+   */
   #replay(entry: JournalEntry): void {
     if (entry.type !== COMMAND_TYPES.run && entry.type !== NOTIFICATION_TYPES.run) return;
     const { kind, name, completionIds } = describeEntry(this.#invocationId, entry);
@@ -145,7 +154,10 @@ class SampledAttempt implements AttemptTrace {
     return { ...event, command: { ...command, call: { ...command.call, traceParent } } };
   }
 
-  /** A send starts a trace: a handler that keeps sending to itself would never end this one. */
+  /**
+   * Returns the context for a send, which starts a new, linked trace. Otherwise a handler that
+   * keeps sending to itself would make one endless trace.
+   */
   #linkedContext(): string {
     const { traceId, traceState: state } = this.#traced;
     const link = { traceId, spanId: this.#spanId, isSampled: true };

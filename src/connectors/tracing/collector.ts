@@ -16,17 +16,20 @@ import { readRetryDelayMs } from "./retry-info.ts";
 import type { CollectorSettings } from "./settings.ts";
 
 export interface Collector {
-  /** Sends one request, and resolves with the answer. Rejects after the timeout at the latest. */
+  /**
+   * Sends one request, and resolves with the response body. Rejects after the timeout at the
+   * latest.
+   */
   send(body: Uint8Array): Promise<Uint8Array>;
   close(): void;
 }
 
-/** The collector would refuse the same request again. Other errors are worth a retry. */
+/** The collector would refuse the same request again. All other errors are retried. */
 export class FinalRefusal extends Error {
   override readonly name = "FinalRefusal";
 }
 
-/** The collector says when it will take the request. */
+/** The collector has specified a delay before the retry. */
 export class Throttled extends Error {
   override readonly name = "Throttled";
   readonly delayMs: number;
@@ -40,15 +43,22 @@ export class Throttled extends Error {
 type Pems = Partial<Record<keyof CollectorSettings["files"], Buffer>>;
 
 const ANSWER_BYTES_MAX = 64 * 1024;
-/** As the specification of OTLP lists them. */
+/** The retryable statuses, as the OTLP specification lists them. */
 const RETRIED_HTTP_STATUSES = [429, 502, 503, 504];
 const RETRIED_GRPC_STATUSES = [1, 4, 10, 11, 14, 15];
-/** Retried only if the collector says when: a message that is too large gets it, too. */
+/**
+ * This status is retried only if the collector gives a delay, since it is also returned for a
+ * message that is too large.
+ */
 const RESOURCE_EXHAUSTED = 8;
 const GRPC_METHOD = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 const GRPC_RECONNECT_MS_MAX = 5_000;
 
-/** Connects with the first request. @throws Error if a certificate cannot be read */
+/**
+ * Creates the client of a collector, which connects on its first request.
+ *
+ * @throws Error if a certificate cannot be read
+ */
 export async function openCollector(
   settings: CollectorSettings,
   way: WayOut,
@@ -80,7 +90,8 @@ function overHttp(settings: CollectorSettings, agent: Agent, clock: Clock): Coll
     async send(plain) {
       const body = usesGzip ? await promisify(gzip)(plain) : plain;
       const answer = await sendBounded({ ...request, body }, agent).catch((error: unknown) => {
-        // The status decides: a retry would repeat spans that the collector has taken.
+        // Use the status even if the body is incomplete: a retry would duplicate spans that the
+        // collector has accepted.
         if (error instanceof IncompleteAnswer) return error.answer;
         throw error;
       });
@@ -131,7 +142,7 @@ async function overGrpc(
   };
 }
 
-/** @param status stands for the collector's own text, which may repeat our credentials */
+/** @param status replaces the collector's own message, which may echo the node's credentials */
 function grpcRefusalOf(error: ServiceError, status: string): Error {
   const isRetried = RETRIED_GRPC_STATUSES.includes(error.code);
   const [details] = error.metadata.get("grpc-status-details-bin");

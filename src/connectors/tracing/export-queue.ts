@@ -17,18 +17,21 @@ export interface ExportQueueOptions extends QueueSettings {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly counters: ExportCounters;
-  /** After each request: why spans do not arrive, or undefined if they do. */
+  /**
+   * Called after each request with the reason why spans are not exported, or with undefined if they
+   * are.
+   */
   onOutcome(problem: string | undefined): void;
 }
 
 const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
-/** Collectors take messages of 4 MiB by default, and a character may need three bytes. */
+/** Collectors accept messages of 4 MiB by default, and one character may need three bytes. */
 const BATCH_BYTES_MAX = 1024 * 1024;
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 5_000;
-/** The longest pause that a collector can ask for. */
+/** The longest pause that a collector can request. */
 const PAUSE_MS_MAX = 15 * 60_000;
-/** How long a node that stops waits for the collector. */
+/** Maximum time that a stopping node waits for the collector. */
 const FLUSH_MS = 5_000;
 
 interface Batch {
@@ -37,23 +40,23 @@ interface Batch {
 }
 
 /**
- * Sends spans in batches, one request at a time. Adding a span never waits: while the collector is
- * away the queue fills, and then it drops new spans and counts them.
+ * Sends spans in batches, one request at a time. Adding a span never blocks: while the collector is
+ * unavailable the queue fills, and once it is full, new spans are dropped and counted.
  */
 export class ExportQueue {
   readonly #options: ExportQueueOptions;
-  /** Oldest first; the one that is being sent is not among them. */
+  /** The queued batches, oldest first, without the batch that is being sent. */
   readonly #batches: Batch[] = [];
-  /** Of all spans that the collector has not taken yet. */
+  /** Number of spans that the collector has not accepted yet. */
   #spanCount = 0;
   #bytes = 0;
   #hasOverflowed = false;
   #timer: ScheduledCall | undefined;
   #isDueNow = false;
   #sending: Promise<void> | undefined;
-  /** Zero unless the last request has failed. */
+  /** The current retry delay, which is zero unless the last request failed. */
   #retryMs = 0;
-  /** The end of the pause that the collector has asked for, by the monotonic clock. */
+  /** The monotonic time at which the pause that the collector requested ends. */
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #phase: "open" | "closing" | "closed" = "open";
 
@@ -81,7 +84,10 @@ export class ExportQueue {
     this.#plan();
   }
 
-  /** Sends the rest, until a request fails or time is up. Returns how many spans are lost. */
+  /**
+   * Sends the remaining spans until a request fails or the timeout expires. Returns how many spans
+   * are lost.
+   */
   async close(): Promise<number> {
     const { scheduler, collector } = this.#options;
     this.#phase = "closing";
@@ -110,7 +116,10 @@ export class ExportQueue {
     return spans.length >= this.#options.batchSpansMax || bytes >= BATCH_BYTES_MAX;
   }
 
-  /** A full batch leaves in a task of its own, so that no call waits while it is encoded. */
+  /**
+   * Schedules the next request. Even a full batch is sent from a separate task, so that no call
+   * waits while it is encoded.
+   */
   #plan(): void {
     const [oldest] = this.#batches;
     if (oldest === undefined || this.#sending !== undefined || this.#phase !== "open") return;
@@ -166,7 +175,7 @@ export class ExportQueue {
   }
 }
 
-/** Roughly what a span takes, in memory and in a request. */
+/** Estimates the size of a span, in memory and in a request. */
 function sizeOf({ name, traceState, attributes, events = [] }: Span): number {
   let bytes = 200 + name.length + traceState.length + attributesSize(attributes);
   for (const event of events) bytes += 100 + attributesSize(event.attributes);

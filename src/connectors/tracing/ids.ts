@@ -1,9 +1,9 @@
-/** Ids of traces and spans. Derived ones are the same on every node, and need no storage. */
+/** Creates ids of traces and spans. Derived ids are the same on every node, and need no storage. */
 import type { Random } from "#base/random";
 
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
-/** 32 bits of a text: FNV-1a, with a last step that spreads them evenly. */
+/** Returns a 32-bit hash of a text: FNV-1a, with a final mixing step for an even distribution. */
 export function hashOf(text: string, seed = 0): number {
   let hash = 0x811c9dc5 ^ mix(seed);
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
@@ -21,7 +21,10 @@ function hexOf(word: number): string {
   return `${high}${HEX[(word >>> 8) & 255]}${HEX[word & 255]}`;
 }
 
-/** A span id from a name and a number, such as an invocation id and a time. Never zero. */
+/**
+ * Derives a span id from a name and a number, such as an invocation id and a time. The id is never
+ * zero.
+ */
 export function deriveSpanId(name: string, number: number): string {
   return hexOf(hashOf(name, number) || 1) + hexOf(hashOf(name, ~number));
 }

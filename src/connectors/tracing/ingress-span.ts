@@ -5,8 +5,9 @@ import type { Recorder } from "./recorder.ts";
 import { attributesOf, titleOf } from "./span.ts";
 
 /**
- * Samples a call and returns the context to store. The span ends at once: a call may wait for days,
- * and its trace needs a root meanwhile.
+ * Decides whether to sample an incoming call, and returns the trace context to store. The ingress
+ * span ends immediately, because a call may wait for days and its trace needs a root in the
+ * meantime.
  */
 export function traceEntry(call: EnteringCall, recorder: Recorder): string | undefined {
   const { id, target, traceParent, clientAddress } = call;

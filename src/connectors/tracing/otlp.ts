@@ -1,4 +1,4 @@
-/** Spans as OTLP has them. The serializers are those of OpenTelemetry's own SDK. */
+/** Encodes spans as OTLP, with the serializers of OpenTelemetry's SDK. */
 import { JsonTraceSerializer, ProtobufTraceSerializer } from "@opentelemetry/otlp-transformer";
 import type { SpanReference } from "#core/model/index";
 import type { Attributes, Span } from "./span.ts";
@@ -12,13 +12,13 @@ const STATUS_CODES = { unset: 0, ok: 1, error: 2 } as const;
 
 export interface OtlpCodec {
   encode(spans: readonly Span[]): Uint8Array;
-  /** How many spans of a request the collector has refused, by its answer. */
+  /** Returns how many spans the collector has rejected, according to its response. */
   countRejected(answer: Uint8Array): number;
 }
 
 export function createCodec(isJson: boolean, attributes: Attributes): OtlpCodec {
   const serializer = isJson ? JsonTraceSerializer : ProtobufTraceSerializer;
-  // The serializers read nothing else of a resource.
+  // The serializers read only the attributes of a resource.
   const resource = { attributes } as SdkSpan["resource"];
   return {
     encode: (spans) => {
@@ -29,7 +29,7 @@ export function createCodec(isJson: boolean, attributes: Attributes): OtlpCodec 
       try {
         return Number(serializer.deserializeResponse(answer).partialSuccess?.rejectedSpans) || 0;
       } catch {
-        return 0; // Its status has said that it took them.
+        return 0; // The response's status said that all were accepted.
       }
     },
   };

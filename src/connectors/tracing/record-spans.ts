@@ -1,6 +1,7 @@
 /**
- * The spans that follow from the tables: start and end of an invocation, and its waits. Their ids
- * and times come from stored rows, so any leader can finish what another one began.
+ * Derives spans from changes to a partition's tables: the start and end of an invocation, and its
+ * waits. Ids and times come from stored rows, so any leader can finish a span that another leader
+ * began.
  */
 import { describeEntry } from "#core/journal/index";
 import {
@@ -18,13 +19,13 @@ import { deriveSpanId } from "./ids.ts";
 import { messageOf, type Recorder } from "./recorder.ts";
 import { clip, type Span, spanOf, type TracedInvocation } from "./span.ts";
 
-/** By the type of a notification: the command that waits for it, and the name of its span. */
+/** Maps a notification type to the command that waits for it, and to the name of its span. */
 const WAITS: ReadonlyMap<number, { readonly type: number; readonly name: string }> = new Map([
   [NOTIFICATION_TYPES.sleep, { type: COMMAND_TYPES.sleep, name: "sleep" }],
   [NOTIFICATION_TYPES.getPromise, { type: COMMAND_TYPES.getPromise, name: "promise" }],
   [NOTIFICATION_TYPES.attachInvocation, { type: COMMAND_TYPES.attachInvocation, name: "attach" }],
 ]);
-/** Entries that are searched for the command of a notification, backwards. */
+/** Maximum number of journal entries to search backwards for a notification's command. */
 const SEARCHED_ENTRIES_MAX = 1_024;
 
 type Store = Parameters<RecordTrace["commit"]>[0];
@@ -92,7 +93,10 @@ export class RecordSpans implements RecordTrace {
     this.#notified.length = 0;
   }
 
-  /** The journal of a suspended invocation may have to be read first; no record waits for that. */
+  /**
+   * Records the span of a completed wait. This is asynchronous, so that no log record waits while a
+   * suspended invocation's journal is read.
+   */
   async #recordWait(store: Store, notified: Notified): Promise<void> {
     try {
       const span = await store.readStored((state) => {
@@ -103,7 +107,7 @@ export class RecordSpans implements RecordTrace {
       });
       if (span !== undefined) this.#recorder.record(span);
     } catch {
-      // The replica has closed meanwhile. The partition reports faults of its store by itself.
+      // The replica has closed in the meantime. The partition reports store failures itself.
     }
   }
 }
@@ -127,7 +131,10 @@ function startSpan(traced: TracedInvocation, timeMs: number): Span {
 
 const QUEUES = { key: "key", group: "group", tickets: "limit", arrival: "limit" } as const;
 
-/** The time since the row last changed, in which the invocation did not run. */
+/**
+ * Returns the span for the time since the row last changed, during which the invocation did not
+ * run.
+ */
 function waitSpan(traced: TracedInvocation, status: InvocationStatus, endMs: number): Span {
   const queue = queueOf(status);
   return spanOf(traced, {
@@ -165,7 +172,7 @@ function endSpan(
   return spanOf(traced, { ...own, attributes, status: { error } });
 }
 
-/** From a command to its notification, over any number of attempts. */
+/** Returns the span from a command to its notification, which may cover several attempts. */
 function commandSpan(
   traced: TracedInvocation,
   { id, index, entry }: Notified,

@@ -4,17 +4,17 @@ import type { Failure } from "#core/model/index";
 import type { Sampler } from "./sampler.ts";
 import { clip, type Span } from "./span.ts";
 
-/** What the parts that make spans share. */
+/** The dependencies that all creators of spans share. */
 export interface Recorder {
   readonly sampler: Sampler;
   readonly clock: Clock;
   readonly random: Random;
-  /** Messages of errors are contents: with encryption at rest, spans leave them out. */
+  /** True with encryption at rest. Error messages are user data, so spans then omit them. */
   readonly hidesMessages: boolean;
   record(span: Span): void;
 }
 
-/** What a span says about a failure. */
+/** Returns the text with which a span describes a failure. */
 export function messageOf({ code, message }: Failure, { hidesMessages }: Recorder): string {
   return hidesMessages ? `error ${code}` : clip(message);
 }

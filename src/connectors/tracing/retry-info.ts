@@ -1,4 +1,4 @@
-/** Reads `google.rpc.RetryInfo`, with which a gRPC server says when to try again. */
+/** Parses `google.rpc.RetryInfo`, in which a gRPC server says when to retry. */
 import {
   bytes,
   type Codec,
@@ -20,7 +20,9 @@ const statusCodec = message({ details: repeated(3, anyCodec) });
 const durationCodec = message({ seconds: plain(1, uint, 0), nanos: plain(2, uint, 0) });
 const retryInfoCodec = message({ delay: optional(1, durationCodec) });
 
-/** The delay in a `google.rpc.Status`; undefined if it has no `RetryInfo` that can be read. */
+/**
+ * Returns the retry delay in a `google.rpc.Status`, or undefined if it has no readable `RetryInfo`.
+ */
 export function readRetryDelayMs(status: Uint8Array): number | undefined {
   try {
     const { details } = decodeBare(statusCodec, status);
@@ -33,7 +35,10 @@ export function readRetryDelayMs(status: Uint8Array): number | undefined {
   }
 }
 
-/** Our codecs expect a length before a message, which protobuf leaves out at the top. */
+/**
+ * Decodes a top-level message. Stet's codecs expect a length prefix, which protobuf omits at the
+ * top level.
+ */
 function decodeBare<T>(codec: Codec<T>, fields: Uint8Array): T {
   return decode(codec, encode(bytes, fields));
 }

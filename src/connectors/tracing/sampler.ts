@@ -11,18 +11,19 @@ import { attributesOf, type TracedInvocation, titleOf } from "./span.ts";
 export interface Sampling {
   /** Share of the traces that are recorded, from 0 to 1. */
   readonly ratio: number;
-  /** A caller that sends a `traceparent` decides by its flag. */
+  /** If true, the sampled flag in a caller's `traceparent` decides. */
   readonly followsCaller: boolean;
 }
 
-/** What decides about the trace of an invocation. */
+/** The fields of an invocation that determine its trace. */
 export type Origin = Pick<InvocationMetadata, "target" | "traceParent" | "createdAtMs"> & {
   readonly invokedBy?: InvocationMetadata["invokedBy"] | undefined;
 };
 
 /**
- * Decides which invocations are traced. A call that enters without a context is sampled by its id,
- * so the ingress and every later leader agree, and a call that is left out stores nothing.
+ * Decides which invocations are traced. A call that arrives without a trace context is sampled by
+ * its id. The ingress and every later leader therefore agree, and nothing has to be stored for an
+ * unsampled call.
  */
 export class Sampler {
   readonly #threshold: number;
@@ -33,13 +34,13 @@ export class Sampler {
     this.#followsCaller = followsCaller;
   }
 
-  /** For a call that enters the cluster, with the context of its caller. */
+  /** Returns whether to sample a call that enters the cluster, given its caller's trace context. */
   admits(id: InvocationId, context: string | undefined): boolean {
     if (context !== undefined && this.#followsCaller) return isSampledIn(context);
     return hashOf(context === undefined ? id : traceIdIn(context)) < this.#threshold;
   }
 
-  /** For an invocation that is stored; undefined if it is not traced. */
+  /** Returns the trace of a stored invocation, or undefined if it is not sampled. */
   find(id: InvocationId, origin: Origin): TracedInvocation | undefined {
     const { traceParent, target, createdAtMs } = origin;
     if (!this.#isSampled(id, origin)) return undefined;
@@ -57,7 +58,8 @@ export class Sampler {
 
   #isSampled(id: InvocationId, { traceParent, invokedBy }: Origin): boolean {
     if (traceParent !== undefined) return isSampledIn(traceParent);
-    // A traced handler would have passed its context on. Schedules have none to pass.
+    // A call from a traced handler would have a context, so this one is not sampled. Calls without
+    // any parent, as from schedules, are sampled by id.
     return invokedBy?.kind !== "service" && this.admits(id, undefined);
   }
 }

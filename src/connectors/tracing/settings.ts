@@ -1,8 +1,11 @@
-/** What to export, and where: the settings of the node, then the variables of OpenTelemetry. */
+/**
+ * Determines what to export, and where. The node's settings take precedence over OpenTelemetry's
+ * environment variables.
+ */
 import type { Sampling } from "./sampler.ts";
 import { decodePercents, type Environment, isHeader, Variables, type Warn } from "./variables.ts";
 
-/** What the configuration of the node says. */
+/** The tracing settings from the node's configuration. */
 export interface GivenSettings {
   readonly endpoint: string | undefined;
   readonly headers: Readonly<Record<string, string>>;
@@ -13,7 +16,7 @@ const PROTOCOLS = ["grpc", "http/protobuf", "http/json"] as const;
 
 export interface CollectorSettings {
   readonly protocol: (typeof PROTOCOLS)[number];
-  /** With the scheme http or https. */
+  /** The collector's URL, with the scheme http or https. */
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly usesGzip: boolean;
@@ -32,11 +35,11 @@ export interface TracingSettings {
   readonly collector: CollectorSettings;
   readonly queue: QueueSettings;
   readonly sampling: Sampling;
-  /** Attributes of the resource, which replace those of the node. */
+  /** Resource attributes that override the node's defaults. */
   readonly resource: Readonly<Record<string, string>>;
 }
 
-/** A setting or address that cannot be used. The message names it, and never its value. */
+/** A setting or address is invalid. The message names the setting, but never its value. */
 export class TracingSettingError extends Error {
   override readonly name = "TracingSettingError";
 
@@ -48,16 +51,20 @@ export class TracingSettingError extends Error {
 const OTLP = "OTEL_EXPORTER_OTLP";
 const SCHEME_WORDS = ["otlp", "grpc", "http", "https", "proto", "json"];
 const ADDRESS = "an address such as http://collector:4317 or otlp+http://collector:4318/v1/traces";
-/** What a timeout of 0 stands for, which OpenTelemetry defines as none. */
+/** Replaces a timeout of 0, which OpenTelemetry defines as no timeout. */
 const LONG_TIMEOUT_MS = 3_600_000;
 
-/** The variable for traces comes before that for all signals. */
+/**
+ * Returns the variable names of an option. The name for traces takes precedence over the name for
+ * all signals.
+ */
 function option(name: string): readonly [string, string] {
   return [`${OTLP}_TRACES_${name}`, `${OTLP}_${name}`];
 }
 
 /**
- * A wrong variable is ignored, except for the address: spans must not go to another collector.
+ * Reads the tracing settings. An invalid variable is ignored with a warning, except for the
+ * address, since spans must not go to a different collector.
  *
  * @throws TracingSettingError
  */
@@ -67,7 +74,8 @@ export function readSettings(
   warn: Warn,
 ): TracingSettings {
   const variables = new Variables(environment, warn);
-  // The node has already obeyed the values that turn tracing off. Others get their warning here.
+  // The node has already acted on values that turn tracing off. Read these only to warn about
+  // invalid values.
   variables.isTrue("OTEL_SDK_DISABLED");
   variables.oneOf("OTEL_TRACES_EXPORTER", ["otlp", "none"]);
   const address =
@@ -106,7 +114,10 @@ export function readSettings(
   };
 }
 
-/** The words of the scheme choose the protocol, in any order; plain http means gRPC. */
+/**
+ * Parses `tracing-endpoint`. The parts of its scheme, in any order, select the protocol. Plain http
+ * means gRPC.
+ */
 function parseEndpoint(endpoint: string): Pick<CollectorSettings, "protocol" | "url"> {
   const [, scheme = "", rest = ""] = /^([^:]+):\/\/(.+)$/.exec(endpoint) ?? [];
   const words = scheme.toLowerCase().split("+");
@@ -135,7 +146,7 @@ function addressOfVariables(variables: Variables): Pick<CollectorSettings, "prot
   return { protocol, url };
 }
 
-/** Credentials in the address become a header. */
+/** Validates the headers, and moves credentials from the URL into an `authorization` header. */
 function headersOf(given: Readonly<Record<string, string>>, url: URL): Record<string, string> {
   const headers: Record<string, string> = {};
   if (url.username !== "") {

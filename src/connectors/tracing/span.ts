@@ -1,4 +1,4 @@
-/** Spans as this folder makes them, and what all spans of an invocation have in common. */
+/** The span type of this folder, and the fields that all spans of an invocation share. */
 import {
   formatTarget,
   hideSignedTokens,
@@ -18,7 +18,9 @@ export interface SpanEvent {
 
 /** A span that has ended. Times are milliseconds since the Unix epoch, with fractions. */
 export interface Span {
-  /** `services` has the spans that Restate has as well, `stet` the others. */
+  /**
+   * The instrumentation scope: `services` for spans that Restate also has, and `stet` for the rest.
+   */
   readonly scope: "services" | "stet";
   readonly name: string;
   readonly kind?: "server" | "consumer";
@@ -39,9 +41,9 @@ export interface Span {
 export interface TracedInvocation {
   readonly traceId: string;
   readonly traceState: string;
-  /** Of the span `invocation-start`, which is the parent of the others. */
+  /** The id of the span `invocation-start`, which is the parent of the invocation's other spans. */
   readonly startId: string;
-  /** The parent of that span. */
+  /** The id of the parent span of `invocation-start`. */
   readonly callerId: string | undefined;
   readonly link: SpanReference | undefined;
   /** The target without its key, for names of spans. */
@@ -49,13 +51,13 @@ export interface TracedInvocation {
   readonly attributes: Attributes;
 }
 
-/** Keys, names and messages of users may have any length. */
+/** Limits user-supplied keys, names and messages, which may have any length. */
 const TEXT_LENGTH_MAX = 1_000;
 
-/** A text of a user, short enough for a span, valid UTF-8, and without signed tokens. */
+/** Prepares user text for a span: hides signed tokens, truncates it, and makes it valid UTF-8. */
 export function clip(given: string): string {
   const text = hideSignedTokens(given);
-  // Copied: a slice would keep the whole of a long text in the queue.
+  // Copy the text, because a slice would keep all of a long string alive in the queue.
   return text.length <= TEXT_LENGTH_MAX
     ? text.toWellFormed()
     : Buffer.from(shortenText(text, TEXT_LENGTH_MAX)).toString();
@@ -76,7 +78,7 @@ export function attributesOf(id: InvocationId, target: InvocationTarget): Attrib
 
 type OwnFields = Omit<Span, "traceId" | "traceState" | "parentId" | "attributes">;
 
-/** A span of an invocation; below `invocation-start`, unless it names another parent. */
+/** Builds a span of an invocation. Its parent is `invocation-start`, unless `own` names another. */
 export function spanOf(
   { traceId, traceState, startId, attributes }: TracedInvocation,
   own: OwnFields & Partial<Pick<Span, "parentId" | "attributes">>,

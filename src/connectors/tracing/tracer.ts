@@ -19,7 +19,7 @@ import { Sampler } from "./sampler.ts";
 import { type GivenSettings, readSettings } from "./settings.ts";
 
 export interface Tracer extends CallTracer, AttemptTracer, PartitionTracer {
-  /** The trace of an invocation; undefined if it is not sampled. */
+  /** Returns the trace id of an invocation, or undefined if it is not sampled. */
   traceIdOf(id: InvocationId, metadata: InvocationMetadata): string | undefined;
   /** Sends the spans that are left. */
   close(): Promise<void>;
@@ -49,7 +49,7 @@ export async function openTracer(options: TracerOptions): Promise<Tracer> {
   const queue = new ExportQueue({
     ...settings.queue,
     collector: await openCollector(settings.collector, options.route, clock),
-    // The names of the original, by which its users' dashboards and searches find these spans.
+    // Use Restate's names, by which existing dashboards and searches find these spans.
     codec: createCodec(protocol === "http/json", {
       "service.name": "Restate",
       "service.namespace": "Restate",

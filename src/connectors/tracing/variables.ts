@@ -1,14 +1,16 @@
 /**
- * Reads `OTEL_*` variables as OpenTelemetry specifies: an empty value counts as unset, and so does
- * one that cannot be used, after a warning.
+ * Reads `OTEL_*` variables as OpenTelemetry specifies. An empty value counts as unset. So does an
+ * invalid value, after a warning.
  */
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Hears what is wrong with a variable. The text never has its value, which may be a secret. */
+/**
+ * Receives a warning about a variable. The text never contains its value, which may be a secret.
+ */
 export type Warn = (variable: string, problem: string) => void;
 
-/** A variable, or several of which the first with a usable value counts. */
+/** One variable name, or several, of which the first with a valid value wins. */
 type Names = string | readonly string[];
 
 const NUMBER_MAX = 2 ** 31 - 1;
@@ -50,7 +52,10 @@ export class Variables {
     return this.oneOf(names, ["true", "false"]) === "true";
   }
 
-  /** One wrong member discards all: an unescaped comma has also cut the value before it. */
+  /**
+   * Parses `name=value` pairs. One invalid pair discards all, because an unescaped comma has also
+   * truncated the value before it.
+   */
   attributes(names: Names): Record<string, string> | undefined {
     return this.#read(names, PAIRS, (text) => {
       const pairs = membersOf(text).map(pairOf);
@@ -58,7 +63,10 @@ export class Variables {
     });
   }
 
-  /** A wrong member is left out alone, so that the credentials beside it still arrive. */
+  /**
+   * Parses headers. Only invalid pairs are dropped, so that the credentials beside them are still
+   * sent.
+   */
   headers(names: Names): Record<string, string> | undefined {
     return this.#read(names, `${PAIRS}, in printable ASCII`, (text, name) => {
       const pairs = membersOf(text).map(pairOf);
@@ -88,12 +96,12 @@ export class Variables {
   }
 }
 
-/** Whether both HTTP and gRPC can carry it. */
+/** Returns whether a header is valid in both HTTP and gRPC. */
 export function isHeader(name: string, value: string): boolean {
   return /^[\w.-]+$/.test(name) && /^[\x20-\x7e]*$/.test(value);
 }
 
-/** Undefined if a percent sign starts no character. */
+/** Decodes percent escapes. Returns undefined if one is invalid. */
 export function decodePercents(text: string): string | undefined {
   try {
     return decodeURIComponent(text);

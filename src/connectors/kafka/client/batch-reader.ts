@@ -3,15 +3,18 @@ import { IS_COMPRESSED, IS_CONTROL, IS_TRANSACTIONAL, Reader } from "@platformat
 import { DECOMPRESSORS } from "./decompress.ts";
 import type { FetchedPart } from "./fetch-answer.ts";
 
-/** A slice ends once it weighs this much, which bounds the time that it takes to read. */
+/** A slice ends once its weight reaches this, which bounds the time that it takes to read. */
 export const SLICE_BYTES = 1024 * 1024;
-/** What each weighs beside its contents. */
+/** The fixed overhead, in bytes, that each batch, record and header adds to a slice's weight. */
 const WEIGHTS = { batch: 512, record: 512, header: 128 };
-/** One more than a call may have, so that the record is refused without reading millions. */
+/**
+ * One more header than a call may have, so that an oversized record is refused without parsing
+ * millions of headers.
+ */
 const HEADERS_MAX = 10_001;
 const HAS_APPEND_TIME = 1 << 3;
 const VERSION = 2;
-/** Where the fields of a batch are. Its length counts from `lengthEnd`. */
+/** Byte offsets of the fields in a record batch. The batch's length counts from `lengthEnd`. */
 const AT = {
   ...{ length: 8, lengthEnd: 12, version: 16, attributes: 21, lastOffsetDelta: 23 },
   ...{ firstTime: 27, lastTime: 35, producerId: 43, count: 57, records: 61 },
@@ -27,15 +30,15 @@ export interface KafkaRecord {
 
 export interface Slice {
   readonly records: readonly KafkaRecord[];
-  /** Behind the records, and behind what was left out. */
+  /** The offset after these records and any that were skipped. */
   readonly nextOffset: number;
-  /** What the records weigh, and the batches that were unpacked for them. */
+  /** The weight of the records, plus that of the batches that were decompressed for them. */
   readonly bytes: number;
 }
 
-/** A batch is too large or damaged. All records before it were in earlier slices. */
+/** A batch is too large or damaged. Earlier slices have returned all records before it. */
 export class UnreadableBatchError extends Error {
-  /** Behind the batch. */
+  /** The first offset after the batch. */
   readonly nextOffset: number;
 
   constructor(batch: Buffer, problem: string) {
@@ -51,9 +54,14 @@ interface OpenBatch {
   left: number;
 }
 
+/**
+ * Reads the record batches that one fetch returned for one partition. Batches stay compressed until
+ * they are reached, and records are returned in slices of bounded weight, which limits memory and
+ * time on the event loop. Control batches and the batches of aborted transactions are skipped.
+ */
 export class BatchReader {
   readonly #bytesMax: number;
-  /** The earliest comes last. */
+  /** The aborted transactions that have not been reached yet, with the earliest last. */
   readonly #aborted: FetchedPart["aborted"][number][];
   readonly #aborting = new Set<bigint>();
   #rest: Buffer;
@@ -61,8 +69,8 @@ export class BatchReader {
   #nextOffset: number;
 
   /**
-   * @param from the first batch may begin before this offset
-   * @param bytesMax of one batch, once it is unpacked
+   * @param from the first offset to return; the first batch may begin before it
+   * @param bytesMax the maximum size of one decompressed batch
    */
   constructor({ batches, aborted }: FetchedPart, from: number, bytesMax: number) {
     this.#rest = batches;
@@ -71,7 +79,10 @@ export class BatchReader {
     this.#bytesMax = bytesMax;
   }
 
-  /** The next slice goes on in a batch that is unpacked already, and opens no other. */
+  /**
+   * Whether the next slice continues a batch that is already decompressed. Such a slice opens no
+   * other batch.
+   */
   get isInBatch(): boolean {
     return this.#open !== undefined;
   }
@@ -95,13 +106,13 @@ export class BatchReader {
         else bytes += this.#read(this.#open, records);
       }
     } catch (error) {
-      // The next slice meets it again.
+      // Return the progress made so far. The next call runs into the error again.
       if (this.#nextOffset === from) throw error;
     }
     return { records, nextOffset: this.#nextOffset, bytes };
   }
 
-  /** The next batch, if it is there as a whole. */
+  /** Returns the next batch, if the buffer contains all of it. */
   #peek(): Buffer | undefined {
     const rest = this.#rest;
     if (rest.length < AT.records) return undefined;
@@ -120,7 +131,7 @@ export class BatchReader {
       this.#aborting.add(each.producerId);
       aborted.pop();
     }
-    // Each marker ends the transaction of its producer.
+    // Each control marker ends the transaction of its producer.
     if (attributes & IS_CONTROL) this.#aborting.delete(producerId);
     const isAborted = attributes & IS_TRANSACTIONAL && this.#aborting.has(producerId);
     const left = attributes & IS_CONTROL || isAborted ? 0 : batch.readInt32BE(AT.count);
@@ -140,7 +151,7 @@ export class BatchReader {
     throw new UnreadableBatchError(batch, problem);
   }
 
-  /** Reads one record; returns its weight. */
+  /** Reads one record, and returns its weight. */
   #read(open: OpenBatch, records: KafkaRecord[]): number {
     const start = open.records.position;
     let record: KafkaRecord;
@@ -165,7 +176,7 @@ export class BatchReader {
 function readRecord({ batch, records }: OpenBatch): KafkaRecord {
   const length = records.readVarInt();
   const end = records.position + length;
-  // Attributes, of which there are none.
+  // Skip the record's attributes, which Kafka does not use.
   records.readInt8();
   const time = batch.readBigInt64BE(AT.firstTime) + records.readVarInt64();
   const offset = firstOffsetOf(batch) + records.readVarInt();

@@ -21,10 +21,10 @@ export interface BrokerSettings extends WireSettings {
 
 export interface Topic {
   readonly name: string;
-  /** Tells a topic from an earlier one of its name, unless it is `NO_ID`. */
+  /** Distinguishes the topic from an earlier one with the same name, unless it is `NO_ID`. */
   readonly id: string;
   readonly clusterId: string;
-  /** By partition; undefined while it has none. */
+  /** The leader of each partition, or undefined while a partition has none. */
   readonly leaders: readonly (Address | undefined)[];
 }
 
@@ -37,12 +37,12 @@ export class UnknownTopicError extends Error {
   }
 }
 
-/** Sends requests to the brokers of one cluster, in the newest version that both sides know. */
+/** Sends requests to the brokers of one cluster, in the newest version that both sides support. */
 export class Brokers {
   readonly world: KafkaWorld;
   readonly #settings: BrokerSettings;
   readonly #wire: Wire;
-  /** Whom to ask about the cluster; the last one that answered comes first. */
+  /** The brokers to query for metadata. The one that responded last is first. */
   #contacts: readonly Address[];
 
   constructor(settings: BrokerSettings) {
@@ -52,7 +52,7 @@ export class Brokers {
     this.#contacts = settings.bootstrap;
   }
 
-  /** Rejects if the answer has an error for any of its parts. */
+  /** Sends a request. Rejects if any part of the response has an error. */
   ask<Name extends RequestName>(
     address: Address,
     name: Name,
@@ -61,7 +61,7 @@ export class Brokers {
     return this.#wire.ask(address, name, request);
   }
 
-  /** As `ask`, but leaves the error codes in the answer to the caller. */
+  /** Sends a request, and leaves the error codes in the response for the caller to check. */
   askLeniently<Name extends RequestName>(
     address: Address,
     name: Name,
@@ -73,7 +73,7 @@ export class Brokers {
     });
   }
 
-  /** Asks one broker after the other, until one answers. */
+  /** Tries the known brokers in order until one responds. */
   async askAny<Result>(ask: (address: Address) => Promise<Result>): Promise<Result> {
     let failure: unknown;
     for (const address of this.#contacts) {
@@ -111,13 +111,13 @@ export class Brokers {
     return { name, id: topic.topicId, clusterId: clusterId ?? "", leaders };
   }
 
-  /** Fails the requests that wait. */
+  /** Closes the connections, which fails all pending requests. */
   close(): Promise<void> {
     return this.#wire.close();
   }
 }
 
-/** Such as `OFFSET_OUT_OF_RANGE`; undefined for 0. */
+/** Returns the name of an error code, such as `OFFSET_OUT_OF_RANGE`, or undefined for 0. */
 export function errorName(code: number): string | undefined {
   return code === 0 ? undefined : (kafka.protocolErrorsCodesById[code] ?? `error ${code}`);
 }

@@ -1,4 +1,4 @@
-/** From the properties of a cluster to the settings of its connections. */
+/** Converts a Kafka cluster's properties into connection settings, including TLS and SASL. */
 import { lookup } from "node:dns/promises";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ import type { KafkaWorld } from "./wire.ts";
 const CONNECT_TIMEOUT_MS = 10_000;
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** What the node allows and trusts. */
+/** The node's rules, trust anchors and credentials for outbound connections. */
 export interface Outbound {
   readonly addresses: AddressRules;
   readonly proxies: ProxyRules;
@@ -32,7 +32,8 @@ export interface Outbound {
 }
 
 /**
- * Reads the files that the properties name; connects with the first request.
+ * Creates a client for a cluster, and reads the files that its properties name. The client connects
+ * on its first request.
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
@@ -42,7 +43,7 @@ export async function openBrokers(
 ): Promise<Brokers> {
   const protocol = choiceOf(properties, "security.protocol");
   const bootstrap = bootstrapOf(properties);
-  // The operator who writes the rules also writes the configuration.
+  // Clusters from the configuration skip the address rules, since the same operator writes both.
   const admit = async (host: string) => {
     if (!isConfigured && outbound.addresses.areStrict) await requireAllowed(host, outbound);
   };
@@ -81,7 +82,7 @@ function saslOf(properties: Properties, outbound: Parameters<typeof tokenSource>
     return { mechanism, token: tokenSource(properties, outbound), oauthBearerExtensions };
   }
   const credential = (name: "username" | "password"): string => {
-    // Instructions for Java clients have both in one property.
+    // Instructions for Java clients put the user name and the password into this one property.
     const login = textOf(properties, "sasl.jaas.config") ?? "";
     const quoted = new RegExp(`\\b${name}\\s*=\\s*(["'])((?:\\\\.|.)*?)\\1`).exec(login)?.[2];
     const value = textOf(properties, `sasl.${name}`) ?? quoted?.replace(/\\(.)/g, "$1");
@@ -116,10 +117,10 @@ async function tlsOf(properties: Properties): Promise<ConnectionOptions> {
   }
 }
 
-/** The file that a property names, or all files of a folder. */
+/** Reads the file that a property names, or all files if it names a folder. */
 async function readNamed(properties: Properties, name: string): Promise<Buffer | undefined> {
   const path = properties[name];
-  // librdkafka's word for the certificates of the system.
+  // "probe" is librdkafka's value for the system's certificates.
   if (path === undefined || path === "probe") return undefined;
   try {
     const isFolder = (await stat(path)).isDirectory();

@@ -1,29 +1,29 @@
-/** Unpacks the records of one batch, and gives up at a size. */
+/** Decompresses the records of one batch, up to a size limit. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gunzip, gunzipSync, zstdDecompress, zstdDecompressSync } from "node:zlib";
 import { compressionsAlgorithms, Reader } from "@platformatic/kafka";
 
-/** So little is unpacked faster than another thread can be asked. */
+/** Up to this size, decompressing inline is faster than handing the work to another thread. */
 const SMALL_BYTES = 256 * 1024;
-/** Java's clients write snappy in chunks, behind this and two version numbers. */
+/** Java clients write snappy in chunks, after this magic and two version numbers. */
 const SNAPPY_CHUNKS = { magic: Buffer.from("\x82SNAPPY\0", "latin1"), headerBytes: 16 };
 const LZ4 = { hasBlockSums: 0x10, hasSize: 0x08, hasDictionary: 0x01, end: Buffer.alloc(4) };
-/** Heads of frames without any option, by the code of their block size, each with its checksum. */
+/** LZ4 frame headers without options, including their checksum, keyed by block size code. */
 const LZ4_HEADS = new Map(
   ["4082", "50fb", "6051", "7073"].map((rest, at) => [
     4 + at,
     Buffer.from(`04224d1860${rest}`, "hex"),
   ]),
 );
-/** Between two turns of the event loop. */
+/** Decompression yields to the event loop after `bytes`. Each block counts `blockBytes` extra. */
 const TURN = { bytes: 1024 * 1024, blockBytes: 4_096 };
 
-/** Resolves with undefined if the result would be larger. */
+/** Resolves with undefined if the result would exceed `bytesMax`. */
 type Decompress = (packed: Buffer, bytesMax: number) => Promise<Buffer | undefined>;
 type ZlibCall<Result> = (packed: Buffer, options: { maxOutputLength: number }) => Result;
 
-/** By the number in the attributes of a batch. */
+/** The decompressors, indexed by the codec number in a batch's attributes. */
 export const DECOMPRESSORS: readonly Decompress[] = [
   async (packed) => packed,
   withZlib(gunzipSync, promisify(gunzip)),
@@ -48,7 +48,10 @@ function withZlib(here: ZlibCall<Buffer>, inThread: ZlibCall<Promise<Buffer>>): 
   };
 }
 
-/** These codecs run on the event loop, so it gets its turn between their blocks. */
+/**
+ * Concatenates decompressed blocks. Snappy and LZ4 run on the event loop, so this yields between
+ * blocks.
+ */
 async function collect(blocks: Iterable<Buffer | undefined>, bytesMax: number) {
   const all: Buffer[] = [];
   let [bytes, busyBytes] = [0, 0];
@@ -64,7 +67,7 @@ async function collect(blocks: Iterable<Buffer | undefined>, bytesMax: number) {
   return all.length === 1 ? all[0] : Buffer.concat(all);
 }
 
-/** Undefined for a block that says that it is too large. */
+/** Decompresses snappy blocks. Yields undefined for a block whose declared size is too large. */
 function* snappyBlocks(packed: Buffer, bytesMax: number): Generator<Buffer | undefined> {
   const unpack = (block: Buffer) => {
     const bytes = Reader.from(block).readUnsignedVarInt() >>> 0;
@@ -80,14 +83,17 @@ function* snappyBlocks(packed: Buffer, bytesMax: number): Generator<Buffer | und
   }
 }
 
-/** The library takes only whole frames. In Kafka no block depends on another, so each gets one. */
+/**
+ * Decompresses LZ4 blocks. The library accepts only whole frames, and Kafka's blocks are
+ * independent, so each block is wrapped in its own frame.
+ */
 function* lz4Blocks(packed: Buffer): Generator<Buffer> {
   const ifSet = (flag: number, bytes: number) => (packed.readUInt8(4) & flag ? bytes : 0);
   const head = LZ4_HEADS.get(packed.readUInt8(5) >> 4);
   if (head === undefined) throw new Error("The frame has no valid block size");
   let at = head.length + ifSet(LZ4.hasSize, 8) + ifSet(LZ4.hasDictionary, 4);
   while (packed.readInt32LE(at) !== 0) {
-    // The highest bit marks a block that is stored as it is.
+    // The highest bit marks an uncompressed block.
     const end = at + 4 + (packed.readInt32LE(at) & 0x7fff_ffff);
     const frame = Buffer.concat([head, packed.subarray(at, end), LZ4.end]);
     yield compressionsAlgorithms.lz4.decompressSync(frame);

@@ -1,4 +1,4 @@
-/** Failures of the client, in words for operators. */
+/** Describes failures of the Kafka client for operators. */
 import { ServerError } from "#core/errors/index";
 
 interface ClientError extends Error {
@@ -7,7 +7,7 @@ interface ClientError extends Error {
   readonly errors?: readonly unknown[];
 }
 
-/** What to check after a failure with these words. */
+/** Advice for failures whose text matches the pattern. */
 const HINTS: readonly (readonly [RegExp, string])[] = [
   [/SASL_AUTHENTICATION_FAILED/, "check the user name and the password or token"],
   [/UNSUPPORTED_SASL_MECHANISM/, "check sasl.mechanism"],
@@ -16,7 +16,10 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/Connection closed|ILLEGAL_SASL_STATE|TLS handshake/, "if this lasts, check security.protocol"],
 ];
 
-/** An error and its causes; of several causes, the last. */
+/**
+ * Returns an error and its chain of causes. If an error has several causes, the chain follows the
+ * last.
+ */
 function chainOf(error: unknown): ClientError[] {
   if (!(error instanceof Error)) return [];
   return [error, ...chainOf((error as ClientError).errors?.at(-1) ?? error.cause)];

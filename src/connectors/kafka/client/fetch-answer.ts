@@ -1,8 +1,11 @@
-/** The answer to a fetch, with its batches as they are: the library would unpack all at once. */
+/**
+ * Parses a Fetch response and leaves its batches compressed. The library would decompress all of
+ * them immediately.
+ */
 import { createAPI, type fetchV17, type Reader } from "@platformatic/kafka";
 
 const FETCH_KEY = 1;
-/** The first version of Fetch that has each of these. */
+/** The first version of the Fetch request that has each feature. */
 export const FETCH_SINCE = { logStart: 5, session: 7, replica: 11, compact: 12, ids: 13 };
 
 export interface FetchedPart {
@@ -11,11 +14,11 @@ export interface FetchedPart {
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly aborted: readonly { readonly producerId: bigint; readonly firstOffset: number }[];
-  /** The last one may be cut off. */
+  /** The raw record batches. The last batch may be truncated. */
   readonly batches: Buffer;
 }
 
-/** For one topic. */
+/** A Fetch response for a single topic. */
 export interface FetchAnswer {
   readonly errorCode: number;
   readonly parts: readonly FetchedPart[];
@@ -41,7 +44,7 @@ function readAnswer(reader: Reader, version: number): FetchAnswer {
     const batches = reader.readBytes(isCompact);
     return { partition, errorCode, highWatermark, lastStableOffset, aborted, batches };
   };
-  // How long the broker has throttled us.
+  // Skip the throttle time.
   reader.readInt32();
   const [errorCode = 0] =
     version >= FETCH_SINCE.session ? [reader.readInt16(), reader.readInt32()] : [];

@@ -1,28 +1,37 @@
-/** Fetches records, which stay packed until they are read. */
+/** Fetches records, which stay compressed until they are read. */
 import { BatchReader } from "./batch-reader.ts";
 import { type Brokers, errorName, leaderOf, type Topic } from "./brokers.ts";
 import { FETCH_SINCE } from "./fetch-answer.ts";
 
-/** Of one answer, as it is stored; a broker always sends at least one batch. */
+/**
+ * Maximum compressed size of one response. A broker always sends at least one batch, even a larger
+ * one.
+ */
 const ANSWER_BYTES_MAX = 2 * 1024 * 1024;
 
 export interface Fetched {
   readonly partition: number;
-  /** Such as `NOT_LEADER_OR_FOLLOWER`. */
+  /** The name of the broker's error, such as `NOT_LEADER_OR_FOLLOWER`. */
   readonly error: string | undefined;
   readonly batches: BatchReader;
-  /** Of the batches as they came. */
+  /** The size of the batches as they were received. */
   readonly bytes: number;
-  /** Of what can be read at present. */
+  /**
+   * The end of the readable records: the last stable offset, or the high watermark for uncommitted
+   * reads.
+   */
   readonly endOffset: number;
 }
 
 interface FetchQuestion {
-  /** Of partitions with the same leader; the first ones are served first. */
+  /**
+   * The offsets to fetch from. All partitions must have the same leader, which serves them in this
+   * order.
+   */
   readonly positions: readonly { readonly partition: number; readonly offset: number }[];
-  /** How long the broker may wait for a record. */
+  /** Maximum time that the broker may wait for a record. */
   readonly waitMs: number;
-  /** Of one batch, once it is unpacked. */
+  /** Maximum size of one decompressed batch. */
   readonly batchBytesMax: number;
   readonly partitionBytes?: number;
   readonly readsUncommitted?: boolean;

@@ -1,4 +1,4 @@
-/** Tokens for Amazon MSK with IAM access control: a signed address, in base64. */
+/** Creates tokens for Amazon MSK with IAM access control. A token is a presigned URL in base64. */
 import {
   type AwsHost,
   encodeQuery,
@@ -18,7 +18,7 @@ const LIFETIME_S = 900;
 
 /** Signs with the node's own credentials. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
 export function mskTokenSource(properties: Properties, aws: AwsHost): () => Promise<string> {
-  // Anyone who reads a token can act as this node for a quarter of an hour.
+  // Require TLS, because anyone who reads a token can act as this node for 15 minutes.
   if (choiceOf(properties, "security.protocol") !== "sasl_ssl") {
     throw invalidProperty("security.protocol", "has to be SASL_SSL for provider=msk-iam");
   }

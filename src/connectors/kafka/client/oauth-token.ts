@@ -20,7 +20,8 @@ interface TokenOutbound extends WayOut {
 }
 
 /**
- * Gives each new connection a token, the same one for the first half of its lifetime.
+ * Returns a function that supplies a token for each new connection. A token from an OAuth endpoint
+ * is cached for the first half of its lifetime.
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
@@ -87,7 +88,7 @@ function parseAnswer(text: string): { access_token?: unknown; expires_in?: unkno
   }
 }
 
-/** For brokers in development, which check no signature. */
+/** Creates an unsigned token for development brokers, which do not check signatures. */
 function unsignedToken(properties: Properties): string {
   const sub = oauthSettingOf(properties, "principal");
   const iat = Math.floor(Date.now() / 1_000);

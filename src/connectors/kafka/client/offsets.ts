@@ -11,14 +11,18 @@ interface OffsetQuestion {
   readonly readsUncommitted?: boolean;
 }
 
-/** For each partition the offset of its first record from a time on, or else its end. */
+/**
+ * Returns, for each partition, the offset of the first record at or after `at`, or the end offset
+ * if there is no such record.
+ */
 export async function listOffsets(
   brokers: Brokers,
   topic: Topic,
   question: OffsetQuestion,
 ): Promise<Map<number, number>> {
   const { partitions, at, readsUncommitted } = question;
-  // The end first: a record that arrives between the two questions must not be left out.
+  // Query the end offsets first, so that a record that arrives between the two requests is not
+  // skipped.
   const offsets =
     at < 0
       ? new Map<number, number>()

@@ -7,13 +7,16 @@ import { brokerErrorOf, describeFailure } from "./failure.ts";
 
 const ALL_REPLICAS = -1;
 const REPLICATION_TIMEOUT_MS = 15_000;
-/** Half of what brokers take by default; a larger message travels alone. */
+/** Half of the brokers' default limit. A larger message is sent in a batch by itself. */
 const BATCH_BYTES_MAX = 512 * 1024;
-/** What a record takes beside its contents, at most. */
+/** The maximum overhead of a record, beyond its contents. */
 const RECORD_BYTES = 32;
 const TOPIC_AGE_MAX_MS = 60_000;
 const TOPICS_KEPT_MAX = 1_000;
-/** The broker has written nothing, and a new leader is usually known in a moment. */
+/**
+ * Errors that are safe to retry: the broker has written nothing, and a new leader is usually known
+ * soon.
+ */
 const MOVED = /^(NOT_LEADER_OR_FOLLOWER|LEADER_NOT_AVAILABLE|UNKNOWN_TOPIC_OR_PARTITION)$/;
 const RETRY_DELAYS_MS = [100, 400, 1_500];
 const REFUSED =
@@ -31,7 +34,11 @@ export class Producer {
     this.#compression = compression;
   }
 
-  /** Resolves when all in-sync replicas have them. @throws ServerError `KAFKA_MESSAGE_REFUSED` */
+  /**
+   * Resolves when all in-sync replicas have the messages.
+   *
+   * @throws ServerError `KAFKA_MESSAGE_REFUSED`
+   */
   async send(name: string, messages: readonly KafkaMessage[]): Promise<void> {
     try {
       const count = (await this.#describe(name)).leaders.length;
@@ -42,7 +49,8 @@ export class Producer {
         return { ...record, partition: key ? (murmur2(key) & 0x7fff_ffff) % count : forKeyless };
       });
       const byPartition = Map.groupBy(records, ({ partition }) => partition);
-      // Waits for all, so that nothing of this call can overtake the caller's retry.
+      // Wait for all partitions even after a failure, so that no write of this call can arrive
+      // after the caller's retry.
       const results = await Promise.allSettled(
         [...byPartition].map(([partition, own]) => this.#sendInOrder(name, partition, own)),
       );
@@ -81,7 +89,7 @@ export class Producer {
       } catch (error) {
         const reason = brokerErrorOf(error) ?? "";
         if (reason === "MESSAGE_TOO_LARGE" && batch.length > 1) {
-          // The topic has a lower limit than usual.
+          // The topic's size limit is below the default, so send the batch in halves.
           await this.#sendBatch(name, partition, batch.slice(0, batch.length >> 1));
           return await this.#sendBatch(name, partition, batch.slice(batch.length >> 1));
         }

@@ -18,11 +18,14 @@ interface Client {
   idleTimer?: ScheduledCall;
 }
 
-/** Keeps a producer for each cluster that is written to, with its present properties. */
+/**
+ * Keeps one producer for each Kafka cluster in use, and replaces it when the cluster's properties
+ * change.
+ */
 export class Sender {
   readonly #outbound: Outbound;
   readonly #current = new Map<string, Client>();
-  /** Also those that were replaced and still send. */
+  /** All open clients, including those that were replaced and are still sending. */
   readonly #open = new Set<Client>();
 
   constructor(outbound: Outbound) {
@@ -39,7 +42,8 @@ export class Sender {
       await (await client.opened).producer.send(topic, messages);
     } catch (error) {
       if (hasCode(error, "KAFKA_MESSAGE_REFUSED")) throw error;
-      // The next client reads the certificates again, which may have been renewed.
+      // Drop the client, so that the next one reloads the certificates, which may have been
+      // renewed.
       if (this.#current.get(name) === client) this.#current.delete(name);
       throw unavailable(name, error);
     } finally {

@@ -1,4 +1,4 @@
-/** Requests to brokers and their answers, on sockets. A simulation brings its own. */
+/** Sends requests to brokers over sockets. A simulation can substitute its own `Wire`. */
 import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
 import type { Clock, Scheduler } from "#base/clock";
@@ -6,7 +6,10 @@ import { type FetchAnswer, fetchApi } from "./fetch-answer.ts";
 
 export type Address = kafka.Broker;
 
-/** The versions of each request that we use, lowest and highest, and its types. */
+/**
+ * For each request: the lowest and highest version that Stet uses, and the codec that provides its
+ * types.
+ */
 const REQUESTS = {
   Metadata: [4, 12, kafka.metadataV12],
   Produce: [3, 11, kafka.produceV11],
@@ -30,20 +33,23 @@ export type Response<Name extends RequestName> = Name extends "Fetch"
 type Versions = kafka.apiVersionsV3.ApiVersionsResponse["apiKeys"];
 type Api = { async(connection: kafka.Connection, ...request: unknown[]): Promise<unknown> };
 
-/** A broker answers the requests of a connection in turn, so those that wait have their own. */
+/**
+ * A broker handles the requests of a connection in order, so requests that block get separate
+ * connection pools.
+ */
 const LANES: Partial<Record<RequestName, string>> = { Fetch: "fetch", JoinGroup: "join" };
 
 /** The connections of one client. */
 export interface Wire {
-  /** The newest version that both sides know. */
+  /** Returns the newest version of a request that both sides support. */
   versionOf(address: Address, name: RequestName): Promise<number>;
-  /** Rejects with a `ResponseError` if the answer has an error for any of its parts. */
+  /** Sends a request. Rejects with a `ResponseError` if any part of the response has an error. */
   ask<Name extends RequestName>(
     address: Address,
     name: Name,
     request: Request<Name>,
   ): Promise<Response<Name>>;
-  /** Fails the requests that wait. */
+  /** Closes the connections, which fails all pending requests. */
   close(): Promise<void>;
 }
 
@@ -54,11 +60,11 @@ export interface WireSettings {
   readonly admit?: (host: string) => Promise<void>;
 }
 
-/** The way to the brokers, and the time in which they live. */
+/** The clock, scheduler and network of Kafka clients, which a simulation can replace. */
 export interface KafkaWorld {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Left out, clients use sockets. */
+  /** If this is omitted, clients use sockets. */
   readonly openWire?: (settings: WireSettings) => Wire;
 }
 
@@ -84,7 +90,7 @@ export class SocketWire implements Wire {
     try {
       return (await (api as Api).async(connection, ...request)) as Response<Name>;
     } catch (error) {
-      // Later requests would wait behind the one that got no answer.
+      // Drop the connection, because later requests would queue behind the one that timed out.
       if (error instanceof kafka.TimeoutError) connection.socket.destroy();
       throw error;
     }
@@ -93,7 +99,7 @@ export class SocketWire implements Wire {
   async close(): Promise<void> {
     this.#isClosed = true;
     const closing = [...this.#pools.values()].map((pool) => {
-      // A broker that hangs would never take what is left to write.
+      // Destroy the sockets, because a broker that hangs would never accept the remaining writes.
       for (const [, connection] of pool) connection.socket?.destroy();
       return pool.close();
     });
@@ -102,7 +108,8 @@ export class SocketWire implements Wire {
 
   async #connect(address: Address, name: RequestName) {
     const { clientId, connection: options, admit } = this.#settings;
-    // Hosted clusters route TLS by this name, and an IP address must not be sent as one.
+    // Hosted clusters route TLS by server name (SNI), but an IP address must not be sent as a
+    // server name.
     const tlsServerName = isIP(address.host) === 0;
     const lane = `${LANES[name]} ${tlsServerName}`;
     const pool =

@@ -16,18 +16,27 @@ import { UNKNOWN } from "./seek.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 const BACKOFF = { firstMs: 200, maxMs: 5_000 };
-/** A coordinator that moves or starts is no trouble yet. */
+/**
+ * Number of consecutive failures that are not reported, since a group coordinator may just be
+ * moving or starting.
+ */
 const QUIET_FAILURES = 2;
 const TOPIC_AGE_MAX_MS = 5_000;
-/** How long a member waits for its deliveries before it gives up its partitions. */
+/** Maximum time that a member waits for its deliveries before it gives up its partitions. */
 const HANDOVER_MS = 2_000;
-/** How long a stopping consumer may take for its last commit and for leaving the group. */
+/** Maximum time that a stopping consumer spends on its last commit and on leaving the group. */
 const GOODBYE_MS = 3_000;
-/** A new place or a pause stops this consumer. If that does not happen, it tries again. */
+/**
+ * Storing a new position or pausing the subscription stops this consumer. If it is still running
+ * after this time, it tries again.
+ */
 const RESTART_WAIT_MS = 5_000;
-/** Longer than a request to a broker that has gone silent takes by default. */
+/**
+ * Timeout and poll interval for waiting until other nodes stop reading. The timeout exceeds the
+ * default request timeout for an unresponsive broker.
+ */
 const OTHERS_WAIT = { totalMs: 45_000, lookMs: 250 };
-/** Partitions that a question names. */
+/** Maximum number of partitions that the pause message lists. */
 const NAMED_MAX = 10;
 
 export interface ConsumerOptions {
@@ -35,11 +44,16 @@ export interface ConsumerOptions {
   readonly intake: Intake;
   readonly world: KafkaWorld;
   readonly connect: (member: Membership) => Promise<Link>;
-  /** As they are now; throws if the cluster is gone. */
+  /** Returns the current properties. Throws if the Kafka cluster was removed. */
   readonly properties: () => Properties;
 }
 
-/** One member of the subscription's consumer group; it keeps trying until it is stopped. */
+/**
+ * This node's member of a subscription's consumer group. It first makes sure that the subscription
+ * has a position in the topic. It then joins the group, reads its assignment with a `TopicReader`,
+ * and sends heartbeats and commits. After any failure it reconnects with backoff, until it is
+ * stopped.
+ */
 export class Consumer implements RunningSource {
   readonly #options: ConsumerOptions;
   readonly #member: Membership = { memberId: "" };
@@ -59,7 +73,7 @@ export class Consumer implements RunningSource {
   }
 
   async stop(): Promise<void> {
-    // A member that waits to join has nothing to commit.
+    // A member that is still waiting to join has nothing to commit, so it leaves immediately.
     const goodbye = this.#reader === undefined ? this.#link?.group.leave() : this.#running;
     await this.#within(GOODBYE_MS, goodbye);
     await this.#link?.brokers.close();
@@ -85,7 +99,10 @@ export class Consumer implements RunningSource {
     }
   }
 
-  /** Until the subscription stops, or the properties of its cluster change. */
+  /**
+   * Joins the group and reads, rejoining as needed, until the subscription stops or its cluster's
+   * properties change.
+   */
   async #stayInGroup(link: Link): Promise<void> {
     while (this.#goesOn(link)) {
       const topic = await this.#describe(link);
@@ -96,7 +113,8 @@ export class Consumer implements RunningSource {
       }
       try {
         const own = await link.group.join(topic, numberOf(link.properties, "session.timeout.ms"));
-        // Another member knows of more partitions.
+        // Another member has seen more partitions than this one. Wait, then fetch the metadata
+        // again.
         if (own.some((partition) => partition >= topic.leaders.length)) await this.#pause(500);
         else await this.#read(link, topic, await findPositions(link, topic, own));
       } catch (error) {
@@ -123,7 +141,10 @@ export class Consumer implements RunningSource {
     }
   }
 
-  /** Stores the place in a topic that is new to the subscription, or asks an operator for it. */
+  /**
+   * Finds and stores the subscription's position in a topic that is new to it. If the position is
+   * unknown, pauses the subscription so that an operator can choose it.
+   */
   async #place(link: Link, topic: Topic): Promise<void> {
     const { intake } = this.#options;
     const history = await findHistory(link, topic);
@@ -149,7 +170,10 @@ export class Consumer implements RunningSource {
     }
   }
 
-  /** A node that stops reading tells the partitions exactly how far it has come. */
+  /**
+   * Waits until no node reads the subscription, and returns false on timeout. A node that stops
+   * reading reports its exact position to Stet's partitions.
+   */
   async #whenOthersHaveStopped(): Promise<boolean> {
     const { intake, world } = this.#options;
     const endMs = world.clock.monotonicMs() + OTHERS_WAIT.totalMs;
@@ -160,7 +184,7 @@ export class Consumer implements RunningSource {
     return true;
   }
 
-  /** Reads one assignment, until the topic changes; rejects when the group does. */
+  /** Reads one assignment until the topic changes. Rejects when the group rebalances. */
   async #read(link: Link, topic: Topic, positions: ReadonlyMap<number, Position>): Promise<void> {
     const { intake, world } = this.#options;
     const { group, brokers, subscription } = link;
@@ -175,7 +199,8 @@ export class Consumer implements RunningSource {
       if (moved.length > 0) await group.commit(topic, new Map(moved), markOf(subscription));
       committed = offsets;
     };
-    // Whoever reads next must not start behind records that are only partly durable.
+    // Commit the start offsets first, so that the next reader does not start after records that are
+    // only partly durable.
     await commit();
     for (const [partition, { movedFrom: from, offset: to }] of positions) {
       if (from === undefined) continue;
@@ -201,7 +226,7 @@ export class Consumer implements RunningSource {
       }
     } finally {
       const stopped = reader.stop();
-      // The next reader may find another topic, in which it needs the exact place.
+      // Report the exact positions: the next reader needs them if it finds a different topic.
       const left = stopped.then(() => Promise.all(places().map((each) => intake.leave(...each))));
       await this.#within(HANDOVER_MS, stopped);
       await this.#within(HANDOVER_MS, Promise.allSettled([commit(), left]));

@@ -1,4 +1,6 @@
-/** Hands the records of a partition over, and deals with those that cannot become calls. */
+/**
+ * Delivers the records of a Kafka partition as calls, and handles records that cannot become calls.
+ */
 import type { Intake, Poison } from "#connectors/subscriptions/source";
 import type { KafkaRecord, UnreadableBatchError } from "../client/batch-reader.ts";
 import type { Topic } from "../client/brokers.ts";
@@ -9,11 +11,11 @@ import { streamOf } from "./identity.ts";
 import type { Link } from "./link.ts";
 import { streamRecordOf } from "./stream-record.ts";
 
-/** Records in one call of `deliver`. */
+/** Maximum number of records in one call of `Intake.deliver`. */
 const RECORDS_MAX = 512;
 const REASON_LENGTH_MAX = 1_000;
 
-/** The record at which a partition has to wait; all before it are durable. */
+/** The record that blocks a partition. All records before it are durable. */
 export interface Obstacle {
   readonly offset: number;
   readonly problem: string;
@@ -30,7 +32,10 @@ export class Delivery {
     this.#producer = new Producer(link.brokers, choiceOf(link.properties, "compression.type"));
   }
 
-  /** Resolves with why the partition cannot go on. Such a batch cannot become dead letters. */
+  /**
+   * Handles an unreadable batch, which cannot become dead letters. Resolves with the reason why the
+   * partition is blocked.
+   */
   async refuse(partition: number, { message, nextOffset }: UnreadableBatchError): Promise<string> {
     const { subscription, properties } = this.#link;
     const skip = `stet subscriptions seek ${subscription.id} ${nextOffset} --stream ${partition}`;
@@ -40,9 +45,10 @@ export class Delivery {
   }
 
   /**
+   * Delivers records in order, and resolves with the record that blocks the partition, if any.
    * Rejects only when the subscription stops.
    *
-   * @param onProgress hears the record up to which everything is durable
+   * @param onProgress receives the last record up to which everything is durable
    */
   async deliver(
     { topic, partition }: { readonly topic: Topic; readonly partition: number },
@@ -72,7 +78,10 @@ export class Delivery {
     return undefined;
   }
 
-  /** Resolves with why the partition cannot go on, or with undefined. */
+  /**
+   * Applies the `stet.poison` policy to a record. Resolves with the reason why the partition is
+   * blocked, or with undefined if the record became a dead letter.
+   */
   async #setAside(
     record: KafkaRecord,
     { code, message }: Poison,

@@ -1,28 +1,38 @@
-/** Finds the place of a subscription in a topic that may be a copy of the one that it has read. */
+/** Finds a subscription's position in a topic that may be a copy of the topic that it has read. */
 import type { Standing } from "#connectors/subscriptions/source";
 import { UnreadableBatchError } from "../client/batch-reader.ts";
 import type { Topic } from "../client/brokers.ts";
 import { finalLandmark, isRecordOf, type Landmark, landmarkOf } from "./landmark.ts";
 import { type Link, offsetsAt, scan } from "./link.ts";
 
-/** How far a search reads in a partition, from the first record that is not older than its aim. */
+/**
+ * Limits of a search in one partition. The search starts at the first record that is not older than
+ * the record it looks for.
+ */
 const SEARCH = { recordsMax: 200_000, bytesMax: 128 * 1024 * 1024 };
-/** Newer records behind a find, among which no second one may be: times do not always rise. */
+/**
+ * Number of newer records to check for a second match after the first, because timestamps do not
+ * always increase.
+ */
 const NEWER_RECORDS = 100;
 
-/** One partition, in the former topic and in the present one. */
+/** The state of one Kafka partition in the former topic and in the current one. */
 export interface Compared {
   readonly partition: number;
   readonly standing: Standing;
-  /** Where the subscription would go on in the former topic. */
+  /** The offset at which the subscription would continue in the former topic. */
   readonly formerOffset: number;
-  /** Of the present topic. */
+  /** The first offset in the current topic. `end` and `groupOffset` also refer to that topic. */
   readonly first: number;
   readonly end: number;
   readonly groupOffset: number | undefined;
 }
 
-/** The offset at which a partition goes on without a repeat or a gap; undefined if unknown. */
+/**
+ * Returns the offset at which a partition continues without duplicates or gaps, or undefined if
+ * that is unknown. It searches the copy for the last record that was read. Failing that, it accepts
+ * the group's offset only if the copy has kept the former offsets.
+ */
 export async function findInCopy(
   link: Link,
   topic: Topic,
@@ -33,10 +43,11 @@ export async function findInCopy(
   try {
     const found = landmark && (await search(link, topic, partition, landmark));
     if (found !== undefined) return found + 1;
-    // An offset that a tool has translated is often too early. It counts only if it is our own.
+    // An offset that a mirroring tool has translated is often too early, so the group's offset
+    // counts only if it equals Stet's own.
     if (groupOffset !== formerOffset || groupOffset < first || groupOffset > end) return undefined;
     if (landmark === undefined || landmark.offset < first) return groupOffset;
-    // The copy may have given its records new times.
+    // Compare only the checksum, since the copy may have given its records new timestamps.
     for await (const record of scan(link, topic, { partition, offset: landmark.offset })) {
       const isSame = record.offset === landmark.offset;
       return isSame && landmarkOf(record).checksum === landmark.checksum ? groupOffset : undefined;
@@ -48,7 +59,10 @@ export async function findInCopy(
   }
 }
 
-/** The offset of the only record with the time, the key and the value of a landmark. */
+/**
+ * Returns the offset of the record whose timestamp, key and value match a fingerprint, or undefined
+ * unless there is exactly one.
+ */
 async function search(link: Link, topic: Topic, partition: number, landmark: Landmark) {
   const times = await offsetsAt(link, topic, Math.max(0, landmark.timestampMs), [partition]);
   let found: number | undefined;
@@ -66,7 +80,7 @@ async function search(link: Link, topic: Topic, partition: number, landmark: Lan
   return found;
 }
 
-/** What an operator needs to know to choose the place. */
+/** Describes a partition for the operator who has to choose its position. */
 export function describeCompared({ partition, standing, formerOffset, ...copy }: Compared): string {
   const time = new Date(finalLandmark(standing)?.timestampMs ?? Number.NaN).toJSON();
   return (

@@ -1,4 +1,4 @@
-/** Where a subscription starts in partitions that it has never read. */
+/** Determines where a subscription starts in partitions that it has never read. */
 
 import { sleep } from "#async/sleep";
 import type { Placement } from "#connectors/subscriptions/source";
@@ -9,29 +9,38 @@ import { choiceOf } from "../properties.ts";
 import { identify, startOffsetsOf } from "./identity.ts";
 import { type Connections, type Link, offsetsAt, scan } from "./link.ts";
 
-/** By how much the clocks of producers may differ from ours. */
+/** The tolerated skew between the producers' clocks and this node's. */
 const SKEW_MS = 2_000;
 const CHECKED_RECORDS_MAX = 10_000;
-/** A topic that is new, or a cluster that gets its first group, needs a moment. */
+/**
+ * Retries are needed because a new topic, or a cluster's first group, takes a moment to become
+ * available.
+ */
 const RETRY_DELAYS_MS = [100, 200, 400];
 
 export function startsEarliest({ properties }: Pick<Connections, "properties">): boolean {
   return ["earliest", "smallest", "beginning"].includes(choiceOf(properties, "auto.offset.reset"));
 }
 
-/** The topic does not exist, so all records that it will ever have are new. */
+/**
+ * Returns the position for a topic that does not exist yet: all its future records count as new.
+ */
 export function placeBeforeTopic({ clusterId }: UnknownTopicError): Placement {
   return { identity: { cluster: clusterId, topic: "" }, startOffsets: {}, earlier: "kept" };
 }
 
-/** At the offsets of the group, or else at the present end of each partition. */
+/**
+ * Returns a position at the group's committed offsets, or else at the current end of each
+ * partition.
+ */
 export async function placeAtEnd(link: Connections, name: string): Promise<Placement> {
   try {
     const topic = await link.brokers.describe(name);
     const offsets = await retried(link, async () => {
       return offsetsAt(link, await link.brokers.describe(name), LATEST);
     });
-    // Readers ask the group as well, but those of format 4 would prefer the ends.
+    // Readers query the group's offsets too, but nodes of format 4 would prefer stored end offsets
+    // to them.
     const commits = await retried(link, () => link.group.committed(topic)).catch(() => []);
     for (const [partition, { offset }] of commits) offsets.set(partition, offset);
     const identity = identify(topic);
@@ -55,8 +64,9 @@ async function retried<Result>({ brokers }: Connections, ask: () => Promise<Resu
 }
 
 /**
- * Where a partition ended when the subscription was created, for one whose brokers did not answer
- * then. Only the times of the records can tell; undefined if they contradict each other.
+ * Finds where a partition ended when the subscription was created, in case the brokers were
+ * unreachable then. This relies on record timestamps, and returns undefined if they are
+ * inconsistent.
  */
 export async function findEndAtCreation(link: Link, topic: Topic, partition: number) {
   const { createdAtMs } = link.subscription;
@@ -69,7 +79,7 @@ export async function findEndAtCreation(link: Link, topic: Topic, partition: num
       if (++checked === CHECKED_RECORDS_MAX) break;
     }
   } catch (error) {
-    // The reader reports it.
+    // The topic reader reports an unreadable batch later.
     if (!(error instanceof UnreadableBatchError)) throw error;
   }
   return offset;

@@ -10,9 +10,12 @@ import { brokerErrorOf } from "../client/failure.ts";
 import type { Address } from "../client/wire.ts";
 
 const GROUP_KEY = 0;
-/** One that librdkafka offers too, so that its consumers and ours can hand a group over. */
+/**
+ * librdkafka also offers this assignor, so its consumers and Stet's can take over a group from each
+ * other.
+ */
 const ASSIGNOR = "roundrobin";
-/** How long a rebalance waits for members; below the usual timeout of requests. */
+/** Maximum time that a rebalance waits for members. It is below the default request timeout. */
 const REBALANCE_TIMEOUT_MS = 20_000;
 const REJOIN = /^(REBALANCE_IN_PROGRESS|ILLEGAL_GENERATION|UNKNOWN_MEMBER_ID)$/;
 
@@ -21,17 +24,25 @@ export interface Commit {
   readonly metadata: string;
 }
 
-/** Outlasts connections: a member that returns under its id does not hold up the group. */
+/**
+ * The member id, which outlives connections so that a member that reconnects does not stall the
+ * group.
+ */
 export interface Membership {
   memberId: string;
 }
 
-/** Whether the group has moved on, and joining again is all that it takes. */
+/**
+ * Returns whether an error only means that the group has rebalanced, so that rejoining resolves it.
+ */
 export function needsRejoin(error: unknown): boolean {
   return REJOIN.test(brokerErrorOf(error) ?? "");
 }
 
-/** A consumer group: its offsets, and this node as a member. */
+/**
+ * The client of a Kafka consumer group: reads and commits its offsets, and manages this node's
+ * membership.
+ */
 export class Group {
   readonly #brokers: Brokers;
   readonly #id: string;
@@ -45,10 +56,11 @@ export class Group {
     this.#member = member;
   }
 
-  /** Resolves with the partitions that this member has to read. */
+  /** Joins the group, and resolves with the partitions that are assigned to this member. */
   async join(topic: Topic, sessionTimeoutMs: number): Promise<readonly number[]> {
     const coordinator = await this.#findCoordinator();
-    // Other data make the coordinator rebalance, which new partitions need.
+    // A change of the user data makes the coordinator rebalance, which is needed when partitions
+    // are added.
     const userData = `stet ${topic.leaders.length} ${topic.id}`;
     const metadata = encodeConsumerProtocolSubscription({
       version: 0,
@@ -92,7 +104,7 @@ export class Group {
     await this.#brokers.ask(await this.#findCoordinator(), "OffsetCommit", ...request);
   }
 
-  /** By partition; needs no membership. */
+  /** Returns the group's committed offsets by partition. This works without joining the group. */
   async committed(topic: Topic): Promise<Map<number, Commit>> {
     const topics = [{ name: topic.name, partitionIndexes: [...topic.leaders.keys()] }];
     const asked = [{ groupId: this.#id, memberEpoch: -1, topics }];
@@ -102,7 +114,7 @@ export class Group {
       asked,
       false,
     );
-    // Versions before 8 answer for one group.
+    // Before version 8, the response is for a single group and has no `groups` list.
     const [found] = (answer.groups[0] ?? (answer as unknown as (typeof answer.groups)[0])).topics;
     const commits = new Map<number, Commit>();
     for (const { partitionIndex, committedOffset, metadata } of found?.partitions ?? []) {
@@ -112,7 +124,9 @@ export class Group {
     return commits;
   }
 
-  /** Lets the others take over at once. */
+  /**
+   * Leaves the group, so that the other members take over without waiting for the session timeout.
+   */
   async leave(): Promise<void> {
     const { memberId } = this.#member;
     if (memberId === "" || this.#coordinator === undefined) return;
@@ -132,7 +146,10 @@ export class Group {
     return this.#coordinator;
   }
 
-  /** Deals out the partitions of each topic to its readers: subscriptions may share a group. */
+  /**
+   * Assigns each topic's partitions round-robin to the members that read it. Several subscriptions
+   * may share a group.
+   */
   async #share(joined: readonly { readonly memberId: string; readonly metadata: Buffer }[]) {
     const members = joined
       .toSorted((a, b) => a.memberId.localeCompare(b.memberId))
@@ -155,7 +172,10 @@ export class Group {
     }));
   }
 
-  /** For a topic that only other programs read; it may be missing, or hidden from us. */
+  /**
+   * Returns the partition count of a topic that only other programs read, or 0 if the topic is
+   * missing or not visible to this client.
+   */
   #countOf(topic: string): Promise<number> {
     return this.#brokers.describe(topic).then(
       ({ leaders }) => leaders.length,

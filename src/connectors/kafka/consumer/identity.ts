@@ -1,14 +1,20 @@
-/** Which topic the offsets of a subscription belong to, and the names that follow from that. */
+/**
+ * Identifies the topic that a subscription's offsets belong to, and derives stream names and commit
+ * metadata from that.
+ */
 import type { Subscription } from "#connectors/subscriptions/source";
 import { NO_ID, type Topic } from "../client/brokers.ts";
 
 /** The `identity` of a subscription. */
 export type Identity = {
-  /** The id of the Kafka cluster; empty if that is unknown. */
+  /** The id of the Kafka cluster, or empty if it is unknown. */
   readonly cluster: string;
-  /** The id of the topic; empty while it does not exist. */
+  /** The id of the topic, or empty while the topic does not exist. */
   readonly topic: string;
-  /** The id in the names of its streams, if the topic has got its own later. */
+  /**
+   * The id that the stream names contain. It is set only if the topic got its id after it was first
+   * read.
+   */
   readonly streams?: string;
 };
 
@@ -22,20 +28,23 @@ export function identify({ clusterId, id }: Topic): Identity {
   return { cluster: clusterId, topic: id };
 }
 
-/** Whether the subscription has its place in this very topic. */
+/** Returns whether the subscription's stored position belongs to exactly this topic. */
 export function isPlacedIn(subscription: Identified, { id, clusterId }: Topic): boolean {
   const { cluster, topic = "" } = identityOf(subscription) ?? {};
-  // While brokers are upgraded, some tell the id of a topic and others do not.
+  // While brokers are being upgraded, some report a topic's id and others do not.
   return topic !== "" && (id === NO_ID ? clusterId === cluster : id === topic);
 }
 
-/** The id in the names of the streams. */
+/** Returns the topic id that the subscription's stream names contain. */
 export function streamIdOf(subscription: Identified): string {
   const { topic = "", streams = topic } = identityOf(subscription) ?? {};
   return streams;
 }
 
-/** Under which offsets are deduplicated: a topic that is created again starts at 0 again. */
+/**
+ * Returns the stream name under which a partition's offsets are deduplicated. It contains the topic
+ * id, because a recreated topic starts at offset 0 again.
+ */
 export function streamOf(subscription: Identified, partition: number): string {
   return `${partition}@${streamIdOf(subscription)}`;
 }
@@ -49,14 +58,17 @@ export function startOffsetsOf(subscription: Identified, offsets: ReadonlyMap<nu
   return Object.fromEntries(entries.map(([each, at]) => [streamOf(subscription, each), at]));
 }
 
-/** The metadata of our commits. */
+/** Returns the metadata that Stet attaches to its offset commits. */
 export function markOf(subscription: Subscription): string {
   const { id, generation, restoredIn } = subscription;
   const cluster = restoredIn === undefined ? "" : `${restoredIn} `;
   return `stet ${id} ${generation} ${cluster}${streamIdOf(subscription)}`;
 }
 
-/** The id of the streams in any commit of this subscription; undefined for those of others. */
+/**
+ * Returns the stream id in a commit's metadata, or undefined if this subscription did not make the
+ * commit.
+ */
 export function idOfMark({ id }: Subscription, metadata: string): string | undefined {
   return metadata.startsWith(`stet ${id} `) ? metadata.split(" ").at(-1) : undefined;
 }

@@ -33,14 +33,18 @@ import { measure, seek } from "./seek.ts";
 
 const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
 /**
- * Only admins change clusters. With these, a subscription could send the cluster's secrets
- * elsewhere, or use the files and AWS profiles of the node.
+ * Properties that only the cluster may set, since only admins can change clusters. With them, a
+ * subscription could send the cluster's secrets elsewhere, or use the node's files and AWS
+ * profiles.
  */
 const OF_CLUSTER = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
-/** With these it could have a cluster that uses TLS send its password unprotected. */
+/**
+ * Properties that a subscription may not set if its cluster uses TLS, because they could expose the
+ * cluster's password.
+ */
 const OF_TLS = /certificate\.verification$|identification\.algorithm$|ca\.pem$/;
 const TOPIC = /^[\w.-]{1,249}$/;
-/** How long the creation of a subscription waits for the brokers. */
+/** Maximum time that the creation of a subscription waits for the brokers. */
 const BEGIN_WAIT_MS = 5_000;
 
 /** Subscriptions to `kafka://cluster/topic`. */
@@ -56,7 +60,9 @@ export class KafkaSource implements SourceKind {
     this.#outbound = outbound;
   }
 
-  /** Asks no broker: the topic may be created later. */
+  /**
+   * Validates a new subscription without contacting a broker, since the topic may be created later.
+   */
   async check(wanted: NewSubscription): Promise<Pick<Subscription, "source" | "options">> {
     const { id, source } = wanted;
     await this.#clusters.refresh();
@@ -70,7 +76,8 @@ export class KafkaSource implements SourceKind {
   }
 
   start(subscription: Subscription, intake: Intake): RunningSource {
-    // Notes on the protocol are for the cluster, which has it.
+    // Assume `sasl_ssl` to suppress warnings about the protocol, which the cluster's properties
+    // set.
     for (const note of findIneffective({
       "security.protocol": "sasl_ssl",
       ...maskSecrets(subscription.options),
@@ -88,10 +95,13 @@ export class KafkaSource implements SourceKind {
     });
   }
 
-  /** `latest` is the end of each partition now, whenever a node begins to read. */
+  /**
+   * Fixes `latest` as the end of each partition at creation, regardless of when a node begins to
+   * read.
+   */
   async begin(subscription: NewSubscription): Promise<Placement | undefined> {
     if (startsEarliest(this.#clusterOf(subscription))) return undefined;
-    // The readers report what is wrong with the cluster.
+    // Ignore connection errors here: the readers report them later.
     const connections = await this.#connect(subscription).catch(() => undefined);
     if (connections === undefined) return undefined;
     const placed = placeAtEnd(connections, partsOf(subscription.source).topic).catch(
@@ -110,7 +120,7 @@ export class KafkaSource implements SourceKind {
     return this.#ask(subscription, progress, measure);
   }
 
-  /** With connections of its own, and without joining the group. */
+  /** Runs a query on temporary connections, without joining the group. */
   async #ask<Result>(
     subscription: Subscription,
     progress: Progress,
@@ -135,7 +145,10 @@ export class KafkaSource implements SourceKind {
     return { properties, brokers, group };
   }
 
-  /** The cluster, with the options of the subscription over its properties. */
+  /**
+   * Returns the subscription's cluster, with its properties overridden by the subscription's
+   * options.
+   */
   #clusterOf({ source, options }: NewSubscription): KafkaCluster {
     const name = partsOf(source).cluster;
     const cluster = this.#clusters.find(name);
@@ -158,7 +171,10 @@ function usesTls(properties: Properties): boolean {
   return choiceOf(properties, "security.protocol").endsWith("ssl");
 }
 
-/** The option, if any, by which a subscription would send its cluster's password unprotected. */
+/**
+ * Returns the option, if any, with which a subscription would send its cluster's password
+ * unprotected.
+ */
 function weakened(cluster: Properties, own: Properties): string | undefined {
   if (usesTls(own)) return undefined;
   if (usesTls(cluster)) return "security.protocol";

@@ -1,4 +1,7 @@
-/** By what a record is recognized: under its offset, or under another one in a copy. */
+/**
+ * A fingerprint identifies a record, either at its own offset or at a different offset in a copy of
+ * the topic.
+ */
 import { crc32 } from "node:zlib";
 import type { Standing } from "#connectors/subscriptions/source";
 import type { KafkaRecord } from "../client/batch-reader.ts";
@@ -6,7 +9,7 @@ import type { KafkaRecord } from "../client/batch-reader.ts";
 export interface Landmark {
   readonly offset: number;
   readonly timestampMs: number;
-  /** Of key and value. Tools that copy topics may add headers. */
+  /** A checksum of key and value. It omits headers, since tools that copy topics may add some. */
   readonly checksum: number;
 }
 
@@ -15,18 +18,18 @@ export function landmarkOf({ offset, timestampMs, key, value }: KafkaRecord): La
   return { offset, timestampMs, checksum };
 }
 
-/** Whatever its offset. */
+/** Returns whether a record matches a fingerprint, regardless of its offset. */
 export function isRecordOf(landmark: Landmark, record: KafkaRecord): boolean {
   const hasTime = record.timestampMs === landmark.timestampMs;
   return hasTime && landmarkOf(record).checksum === landmark.checksum;
 }
 
-/** As the partitions store it. */
+/** Encodes a fingerprint in the form that Stet's partitions store. */
 export function printLandmark({ offset, timestampMs, checksum }: Landmark): string {
   return `${offset} ${timestampMs} ${checksum}`;
 }
 
-/** The latest one that a partition has. */
+/** Returns the fingerprint with the highest offset that any of Stet's partitions has stored. */
 export function latestLandmark({ landmarks }: Standing): Landmark | undefined {
   const all = landmarks.map((text) => {
     const [offset = 0, timestampMs = 0, checksum = 0] = text.split(" ").map(Number);
@@ -35,7 +38,10 @@ export function latestLandmark({ landmarks }: Standing): Landmark | undefined {
   return all.sort((a, b) => b.offset - a.offset)[0];
 }
 
-/** The same, if all records up to it are done, and none behind it has become a call. */
+/**
+ * Returns the latest fingerprint, provided that all records up to it are processed and no later
+ * record has become a call.
+ */
 export function finalLandmark(standing: Standing): Landmark | undefined {
   const { highestOffset = -1, resumeOffset = 0 } = standing;
   const landmark = latestLandmark(standing);

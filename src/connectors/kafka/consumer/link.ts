@@ -1,4 +1,4 @@
-/** A subscription with its connections, and what it asks the brokers. */
+/** A subscription's Kafka connections, and helpers that read offsets and records through them. */
 import type { Progress, Subscription } from "#connectors/subscriptions/source";
 import type { KafkaRecord } from "../client/batch-reader.ts";
 import type { Brokers, Topic } from "../client/brokers.ts";
@@ -8,9 +8,9 @@ import { choiceOf, numberOf, type Properties } from "../properties.ts";
 import type { Group } from "./group.ts";
 import { Unpacking } from "./unpacking.ts";
 
-/** All that is there while a subscription is being created. */
+/** The Kafka clients of a subscription. Only these are available while it is being created. */
 export interface Connections {
-  /** Those of the cluster, and over them the options of the subscription. */
+  /** The cluster's properties, overridden by the subscription's options. */
   readonly properties: Properties;
   readonly brokers: Brokers;
   readonly group: Group;
@@ -29,7 +29,9 @@ function readsUncommitted({ properties }: Connections): boolean {
   return choiceOf(properties, "isolation.level") === "read_uncommitted";
 }
 
-/** For each partition, or for some, the offset of the first record from `at` on. */
+/**
+ * Returns the offset of the first record at or after `at` for the given partitions, by default all.
+ */
 export function offsetsAt(
   link: Connections,
   topic: Topic,
@@ -40,7 +42,7 @@ export function offsetsAt(
   return listOffsets(link.brokers, topic, question);
 }
 
-/** @param positions of partitions with the same leader */
+/** @param positions the offsets to fetch from, in partitions that have the same leader */
 export function fetchAt(
   link: Connections,
   topic: Topic,
@@ -54,7 +56,7 @@ export function fetchAt(
   });
 }
 
-/** The records of a partition from an offset on, up to its present end. */
+/** Yields the records of a partition from an offset up to its current end. */
 export async function* scan(
   link: Connections,
   topic: Topic,

@@ -1,4 +1,7 @@
-/** Finds the place of a subscription in a topic that it is not placed in. It never guesses. */
+/**
+ * Finds a subscription's position in a topic for which it has none stored. It never guesses: an
+ * operator has to choose any position that is uncertain.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { Placement } from "#connectors/subscriptions/source";
 import { allows } from "#core/records/formats";
@@ -21,18 +24,23 @@ import { type Link, offsetsAt, partitionsOf } from "./link.ts";
 import { findStandings, positionOf } from "./positions.ts";
 
 export interface Finding extends Placement {
-  /** Partitions for which an operator has to choose; `startOffsets` lacks them. */
+  /**
+   * The partitions whose position an operator has to choose. They are missing from `startOffsets`.
+   */
   readonly unknown: readonly number[];
-  /** What has happened, or why the place is unknown; undefined if nothing is worth saying. */
+  /**
+   * A message about what happened, or why a position is unknown. Undefined if there is nothing to
+   * report.
+   */
   readonly note: string | undefined;
 }
 
-/** What is known of the past of a subscription. */
+/** The commits, streams and topic that a subscription has used so far. */
 export interface History {
   readonly commits: ReadonlyMap<number, Commit>;
-  /** All that were read or given a start, in any topic. */
+  /** All streams that were read or given a start offset, in any topic. */
   readonly streams: readonly string[];
-  /** The topic that was read last, if that was another one. */
+  /** The topic that was read last, if it differs from the current one. */
   readonly former: Identity | undefined;
 }
 
@@ -54,6 +62,12 @@ export async function findHistory(link: Link, topic: Topic): Promise<History> {
   return { commits, streams, former: isRead || !before ? undefined : before };
 }
 
+/**
+ * Finds the subscription's position in a topic. There are three cases. If no other topic was read
+ * before, `adopt` derives the start offsets. If the same topic has only gained an id through a
+ * broker upgrade, the offsets stay valid. Otherwise the topic was recreated or is a copy, and
+ * `move` compares it with the former one.
+ */
 export async function locate(link: Link, topic: Topic, history: History): Promise<Finding> {
   const { former } = history;
   if (former === undefined) return adopt(link, topic, history);
@@ -70,7 +84,7 @@ function hasGotId(former: Identity, { clusterId }: Topic): boolean {
   return former.topic === NO_ID && former.cluster === clusterId;
 }
 
-/** In the first topic of the subscription, or in one that it has read before. */
+/** Finds the position in the subscription's first topic, or in a topic that it has read before. */
 async function adopt(link: Link, topic: Topic, { commits, streams }: History): Promise<Finding> {
   const identity = identify(topic);
   const subscription = { ...link.subscription, identity };
@@ -78,7 +92,7 @@ async function adopt(link: Link, topic: Topic, { commits, streams }: History): P
   const kept = Object.entries(subscription.startOffsets).filter(
     ([stream]) => idOfStream(stream) === topic.id,
   );
-  // All records came after the subscription, or after its last seek.
+  // In these cases, all records were written after the subscription's creation or its last seek.
   const isAllNew = before?.cluster === topic.clusterId || kept.length > 0;
   const isFresh = streams.length === 0 && subscription.restoredIn === undefined;
   const firsts = await offsetsAt(link, topic, EARLIEST);
@@ -94,7 +108,8 @@ async function adopt(link: Link, topic: Topic, { commits, streams }: History): P
     if (known || isAllNew || startsEarliest(link)) continue;
     note = "The ends of partitions at the creation of the subscription were found by record times";
     const offset = await findEndAtCreation(link, topic, partition);
-    // Where others were read, this one may have been added since, with records of any time.
+    // If other partitions were already read, this one may have been added since, and its timestamps
+    // prove nothing.
     if (offset === undefined || (streams.length > 0 && offset !== firsts.get(partition))) {
       unknown.push(partition);
     } else if (offset > 0) starts.set(partition, offset);
@@ -106,7 +121,12 @@ async function adopt(link: Link, topic: Topic, { commits, streams }: History): P
   return { identity, startOffsets, earlier: "kept", unknown, note };
 }
 
-/** In a topic that was created again, or in a copy. */
+/**
+ * Finds the position in a topic that was recreated, or that is a copy of the former one. Each
+ * partition that was read is looked up with `findInCopy`, and one match marks the topic as a copy.
+ * A recreated topic in the same cluster is read from its start. Partitions whose position stays
+ * uncertain are returned as unknown.
+ */
 async function move(
   link: Link,
   topic: Topic,
@@ -125,7 +145,8 @@ async function move(
     const { highestOffset = -1, resumeOffset } = standing;
     const start = resumeOffset ?? before.startOffsets[streamOf(before, partition)] ?? 0;
     const { offset, metadata = "" } = commits.get(partition) ?? {};
-    // Kafka deletes the offsets with a topic, but our last commit may have arrived after that.
+    // Kafka deletes a topic's committed offsets with the topic, but Stet's last commit may have
+    // arrived after that.
     const isLate = isReplaced && idOfMark(before, metadata) !== undefined;
     return {
       ...{ partition, standing, formerOffset: Math.max(start, highestOffset + 1) },
@@ -150,7 +171,8 @@ async function move(
   const read = streams.filter((stream) => idOfStream(stream) === streamIdOf(before));
   const count = Math.max(0, ...read.map((stream) => Number.parseInt(stream, 10) + 1));
   for (const { partition, formerOffset, first, end, groupOffset } of all) {
-    // A partition that the former topic lacked may hold records of its other partitions.
+    // A partition that the former topic lacked may hold records from other partitions of the former
+    // topic, so it does not count as unread.
     const isUnread = (isCopy && partition < count) || (count === 0 && startsEarliest(link));
     if (formerOffset === 0 && (isUnread || first === end || groupOffset === first)) {
       starts.set(partition, first);

@@ -1,4 +1,4 @@
-/** Where a subscription reads on in each partition of the topic that it is placed in. */
+/** Determines where a subscription continues in each partition of its current topic. */
 import type { Progress, Standing, Subscription } from "#connectors/subscriptions/source";
 import type { Topic } from "../client/brokers.ts";
 import { EARLIEST } from "../client/offsets.ts";
@@ -7,20 +7,23 @@ import { idOfMark, markOf, streamIdOf, streamOf } from "./identity.ts";
 import { finalLandmark, type Landmark, latestLandmark } from "./landmark.ts";
 import { type Link, offsetsAt, partitionsOf } from "./link.ts";
 
-/** Each question costs a record in the log of every partition of Stet. */
+/** Limits concurrent queries, because each one adds a record to the log of every Stet partition. */
 const QUESTIONS_AT_ONCE = 32;
 
 export interface Position {
   readonly offset: number;
-  /** A record that was read, and has to be the same still. */
+  /**
+   * The fingerprint of a record that was read. The topic must still have the same record at that
+   * offset.
+   */
   readonly landmark?: Landmark | undefined;
-  /** No other record lies between the landmark and the offset. */
+  /** True if there is no other record between the fingerprinted record and `offset`. */
   readonly isAtLandmark?: boolean;
-  /** Where Stet stood, if another program has moved the group's offset ahead of that. */
+  /** Stet's own offset, if another program has moved the group's offset ahead of it. */
   readonly movedFrom?: number | undefined;
 }
 
-/** By partition. */
+/** Queries Stet's partitions for the progress of each of these Kafka partitions. */
 export async function findStandings(
   progress: Progress,
   subscription: Pick<Subscription, "identity">,
@@ -37,21 +40,25 @@ export async function findStandings(
   return standings;
 }
 
-/** Too early an offset is harmless within a stream, since the log drops what it has. */
+/**
+ * Returns the offset at which to continue in each Kafka partition. An offset that is too early is
+ * harmless, since Stet's partitions drop duplicates.
+ */
 export async function findPositions(
   link: Link,
   topic: Topic,
   partitions: readonly number[] = partitionsOf(topic),
 ): Promise<Map<number, Position>> {
   const { subscription, group, progress } = link;
-  // First: a reader that still runs commits only what the partitions have by then.
+  // Read the commits first: a reader that is still running commits only what Stet's partitions
+  // already have.
   const commits = await group.committed(topic);
   const positions = new Map<number, Position>();
   for (const [partition, standing] of await findStandings(progress, subscription, partitions)) {
     const position = positionOf(subscription, partition, standing, commits.get(partition));
     if (position !== undefined) positions.set(partition, position);
   }
-  // These start at 0, or were added since the subscription was placed.
+  // These partitions start at 0, or were added after the subscription's position was stored.
   const others = partitions.filter((partition) => !positions.has(partition));
   for (const [partition, offset] of await offsetsAt(link, topic, EARLIEST, others)) {
     positions.set(partition, { offset });
@@ -59,7 +66,10 @@ export async function findPositions(
   return positions;
 }
 
-/** Undefined if neither the partitions, nor the group, nor the subscription know of one. */
+/**
+ * Returns where to continue in one Kafka partition, or undefined if neither Stet's partitions, the
+ * group nor the subscription has an offset for it.
+ */
 export function positionOf(
   subscription: Subscription,
   partition: number,
@@ -73,7 +83,8 @@ export function positionOf(
     const offset = own ?? others ?? subscription.startOffsets[streamOf(subscription, partition)];
     return offset === undefined ? undefined : { offset };
   }
-  // Even our own commit is too late if the partitions have lost calls, as on an old copy of a disk.
+  // Even Stet's own commit is too far ahead if its partitions have lost calls, such as on an old
+  // copy of a disk.
   const reached = Math.max(resumeOffset, own !== undefined && own <= highestOffset + 1 ? own : 0);
   const offset = Math.max(reached, others ?? 0);
   return {
@@ -85,8 +96,9 @@ export function positionOf(
 }
 
 /**
- * Whether another program's commit counts. It does in the group and the topic with which the
- * subscription began, so that consumers can hand a group over, but not after a seek or a restore.
+ * Returns whether another program's commit counts. It counts in the group and topic with which the
+ * subscription began, so that Stet can take over a group from other consumers. It does not count
+ * after a seek or a restore.
  */
 function follows(subscription: Subscription, commit: Commit | undefined): boolean {
   if (subscription.generation > 1 || subscription.restoredIn !== undefined) return false;

@@ -1,4 +1,4 @@
-/** Shows and moves the place of a subscription that no node reads. */
+/** Seeks and measures the lag for a subscription that no node is reading. */
 
 import type { Placement, SeekTarget, StreamStatus } from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
@@ -9,7 +9,7 @@ import { type Link, offsetsAt, partitionsOf } from "./link.ts";
 import { type Finding, findHistory, locate } from "./locate.ts";
 import { findPositions } from "./positions.ts";
 
-/** In place of a partition: all whose place an operator has to choose. */
+/** A stream name for seeks that selects all partitions whose position an operator has to choose. */
 export const UNKNOWN = "unknown";
 
 export async function seek(
@@ -18,7 +18,8 @@ export async function seek(
   { to, stream }: SeekTarget,
 ): Promise<Placement> {
   const all = partitionsOf(topic);
-  // This has to work also while the partitions of Stet refuse the subscription.
+  // Seeking all streams must work even while Stet's partitions refuse the subscription, so it does
+  // not query them.
   if (stream === undefined) {
     const identity = identify(topic);
     const offsets = await resolveTarget(link, topic, to, all);
@@ -44,7 +45,7 @@ export async function seek(
 
 export async function measure(link: Link, topic: Topic): Promise<readonly StreamStatus[]> {
   const all = partitionsOf(topic);
-  // A search in another topic is too much work for a status.
+  // Searching a different topic for the position is too expensive for a status request.
   const isElsewhere =
     !isPlacedIn(link.subscription, topic) && (await findHistory(link, topic)).former !== undefined;
   const finding = isElsewhere ? undefined : await findPlace(link, topic);
@@ -64,7 +65,7 @@ async function findPlace(link: Link, topic: Topic): Promise<Finding> {
   return { identity, startOffsets, earlier: "kept", unknown: [], note: undefined };
 }
 
-/** Where readers would start in some partitions. */
+/** Returns the offsets at which readers would start in the given partitions. */
 async function offsetsBy(
   place: Placement,
   link: Link,

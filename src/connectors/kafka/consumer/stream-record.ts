@@ -4,14 +4,17 @@ import type { KafkaRecord } from "../client/batch-reader.ts";
 
 const EMPTY = new Uint8Array();
 
-/** Where a record comes from. */
+/** The subscription, topic and partition that a record comes from. */
 export interface Origin {
   readonly subscriptionId: string;
   readonly topic: string;
   readonly partition: number;
 }
 
-/** The call for a record. Its own headers get a prefix, so that none can pose as one of ours. */
+/**
+ * Converts a Kafka record for delivery. The record's headers get a prefix, so that they cannot
+ * impersonate the headers that Stet adds.
+ */
 export function streamRecordOf(record: KafkaRecord, origin: Origin): StreamRecord {
   const { offset, key, value } = record;
   const headers: [string, string][] = [
@@ -21,7 +24,7 @@ export function streamRecordOf(record: KafkaRecord, origin: Origin): StreamRecor
     ["kafka.timestamp", String(record.timestampMs)],
     ["restate.subscription.id", origin.subscriptionId],
   ];
-  // URL-safe, but with padding.
+  // Encode the key in URL-safe base64, but with padding.
   const encodedKey = key?.toString("base64").replaceAll("+", "-").replaceAll("/", "_");
   if (encodedKey !== undefined) headers.push(["kafka.key", encodedKey]);
   if (value === null) headers.push(["kafka.tombstone", "true"]);

@@ -17,27 +17,35 @@ import { fetchAt, type Link, offsetsAt } from "./link.ts";
 import type { Position } from "./positions.ts";
 import { Unpacking } from "./unpacking.ts";
 
-/** No fetch starts while more than this, as it was fetched, waits to become durable. */
+/**
+ * No fetch starts while more than this many fetched (compressed) bytes are waiting to become
+ * durable.
+ */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const IDLE_WAIT_MS = 500;
-/** While others are handed over: they can only be fetched again when this fetch has ended. */
+/**
+ * The broker's wait time while other partitions are being delivered. It is short because they
+ * cannot be fetched again until this fetch returns.
+ */
 const BUSY_WAIT_MS = 20;
 const BACKOFF = { firstMs: 250, maxMs: 10_000 };
-/** A change of leaders is no trouble yet. */
+/** Number of consecutive failures that are not reported, since the leader may just be changing. */
 const QUIET_FAILURES = 3;
 
 interface Cursor {
   readonly partition: number;
-  /** Everything before it is durable. */
+  /** The next offset to deliver. All records before it are durable. */
   offset: number;
-  /** The last record before the offset. */
+  /** The fingerprint of the last record before `offset`. */
   last: Landmark | undefined;
-  /** A record that the partition must still have, if it has any at that offset. */
+  /** A fingerprint to verify: if the partition still has a record at that offset, it must match. */
   expected: Landmark | undefined;
-  /** Offsets to look at before reading goes on: to check `expected`, and to find `last`. */
+  /**
+   * Offsets to fetch before reading continues, in order to verify `expected` and to find `last`.
+   */
   probes: number[];
   end: number | undefined;
-  /** It is being fetched or handed over, or waits after a failure. */
+  /** True while the partition is being fetched or delivered, or is waiting for a retry. */
   isTaken: boolean;
   failures: number;
   timer?: ScheduledCall;
@@ -48,18 +56,30 @@ export interface TopicReaderOptions {
   readonly intake: Intake;
   readonly topic: Topic;
   readonly positions: ReadonlyMap<number, Position>;
-  /** The deliveries under way by partition, also those of earlier readers; they never reject. */
+  /**
+   * The deliveries in progress by partition, including those of earlier readers. They never reject.
+   */
   readonly deliveries: Map<number, Promise<void>>;
 }
 
-/** Reads one assignment: one fetch at a time per broker, and one delivery per partition. */
+/**
+ * Reads the partitions of one assignment, with at most one fetch per broker and one delivery per
+ * partition in flight.
+ *
+ * At the start and after each failure, it first fetches the last record that was read (a probe) and
+ * compares its fingerprint. A mismatch means that Kafka has lost records and reuses their offsets.
+ * The reader then pauses the subscription, because the new records would be dropped as duplicates.
+ */
 export class TopicReader {
-  /** A fetch has failed, so the leaders may be others by now. */
+  /** True after a failed fetch, which suggests that the partitions' leaders have changed. */
   isStale = false;
   readonly #options: TopicReaderOptions;
   readonly #delivery: Delivery;
   readonly #unpacking: Unpacking;
-  /** Those that got records last come last, so that all get their turn in a full answer. */
+  /**
+   * The partitions that received records most recently come last, so that none starves when
+   * responses are full.
+   */
   readonly #cursors = new Map<number, Cursor>();
   readonly #fetching = new Set<string>();
   #topic: Topic;
@@ -73,7 +93,7 @@ export class TopicReader {
     this.#unpacking = new Unpacking(options.link.brokers.world.scheduler);
     for (const [partition, { offset, landmark, isAtLandmark }] of options.positions) {
       const last = isAtLandmark === true ? landmark : undefined;
-      // The offset before may be that of a transaction's marker.
+      // Probe two offsets back, since the previous offset may be a transaction marker.
       const before = last ? [] : [offset - 1, offset - 2].filter((each) => each >= 0);
       const probes = [...(landmark ? [landmark.offset] : []), ...before];
       this.#cursors.set(partition, {
@@ -90,7 +110,7 @@ export class TopicReader {
     }
   }
 
-  /** Starts nothing more; resolves when the deliveries under way have ended. */
+  /** Stops fetching, and resolves when the deliveries in progress have ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const { partition, timer } of this.#cursors.values()) {
@@ -104,7 +124,10 @@ export class TopicReader {
     return new Map([...this.#cursors].map(([partition, { offset }]) => [partition, offset]));
   }
 
-  /** Without partitions whose landmark is unchecked: a new place would replace it. */
+  /**
+   * Returns the current positions. It omits partitions whose fingerprint is not verified yet,
+   * because a new position would overwrite that fingerprint.
+   */
   places(): Map<number, Place> {
     const checked = [...this.#cursors.values()].filter(
       ({ expected, last }) => expected === undefined || expected === last,
@@ -124,7 +147,10 @@ export class TopicReader {
     });
   }
 
-  /** Takes the present leaders, and measures the lag of partitions that are not fetched now. */
+  /**
+   * Updates the leaders, and refreshes the end offsets of partitions that are behind, for their
+   * lag.
+   */
   refresh(topic: Topic): void {
     this.#topic = topic;
     this.isStale = false;
@@ -134,14 +160,14 @@ export class TopicReader {
       (ends) => {
         for (const cursor of behind) cursor.end = ends.get(cursor.partition) ?? cursor.end;
       },
-      // The next fetch reports what is wrong.
+      // Ignore the error: the next fetch reports it.
       () => undefined,
     );
   }
 
   #release(cursor: Cursor): void {
     cursor.isTaken = false;
-    // Together with others that become free now.
+    // Defer the fetch, so that it includes other partitions that become free at the same time.
     queueMicrotask(() => this.#fetchWhatIsFree());
   }
 
@@ -172,7 +198,7 @@ export class TopicReader {
     for (const cursor of cursors) {
       const fetched = parts.get(cursor.partition);
       if (typeof answer === "string") this.#fail(cursor, answer);
-      // A broker that throttles us answers for no partition.
+      // A broker that throttles the client responds without any partitions.
       else if (fetched === undefined) this.#retryLater(cursor, IDLE_WAIT_MS);
       else if (fetched.error === undefined) this.#take(cursor, fetched);
       else if (fetched.error !== "OFFSET_OUT_OF_RANGE") {
@@ -189,7 +215,8 @@ export class TopicReader {
     const [probe] = probes;
     if (batches.isDone) {
       if (probe === undefined) this.#clearTrouble(cursor);
-      // Otherwise other partitions have filled the answer.
+      // The probed record does not exist. Otherwise other partitions filled the response, and the
+      // probe is repeated.
       else if (error !== undefined || probe >= endOffset) endProbe(cursor, undefined);
       this.#release(cursor);
       return;
@@ -204,7 +231,7 @@ export class TopicReader {
       if (problem === undefined) {
         return probe === undefined ? this.#succeed(cursor) : this.#release(cursor);
       }
-      // Its records are fetched again later, and take no memory meanwhile.
+      // Drop the records to free their memory. The retry fetches them again.
       cursor.failures = Math.max(cursor.failures, QUIET_FAILURES);
       this.#fail(cursor, problem);
       return this.#fetchWhatIsFree();
@@ -212,7 +239,10 @@ export class TopicReader {
     this.#options.deliveries.set(partition, ended);
   }
 
-  /** Resolves with why the partition cannot go on, or with undefined. */
+  /**
+   * Delivers the fetched batches. Resolves with the reason why the partition is blocked, or with
+   * undefined.
+   */
   async #deliver(cursor: Cursor, batches: BatchReader): Promise<string | undefined> {
     const place = { topic: this.#topic, partition: cursor.partition };
     const onProgress = (last: KafkaRecord) => {
@@ -225,7 +255,7 @@ export class TopicReader {
         const obstacle = await this.#delivery.deliver(place, records, onProgress);
         cursor.offset = obstacle?.offset ?? nextOffset;
         if (obstacle !== undefined) return obstacle.problem;
-        // A large batch may take long, and what held up the partition is over.
+        // Clear the problem now, because the rest of a large batch may take long.
         if (records.length > 0) this.#clearTrouble(cursor);
       }
     } catch (error) {
@@ -235,7 +265,10 @@ export class TopicReader {
     return undefined;
   }
 
-  /** Looks at the record under the first probe; resolves as `#deliver`. */
+  /**
+   * Checks the record at the first probe offset. Resolves with the reason why the partition is
+   * blocked, or with undefined.
+   */
   async #probe(cursor: Cursor, batches: BatchReader): Promise<string | undefined> {
     const {
       expected,
@@ -248,7 +281,7 @@ export class TopicReader {
         if (nextOffset > offset || this.#isStopped) break;
       }
     } catch (error) {
-      // A seek has skipped this batch.
+      // An unreadable batch here is one that a seek has skipped.
       if (!(error instanceof UnreadableBatchError)) throw error;
     }
     if (this.#isStopped) return undefined;
@@ -262,7 +295,10 @@ export class TopicReader {
     return undefined;
   }
 
-  /** New records under offsets that were read would be dropped as duplicates. */
+  /**
+   * Pauses the subscription because Kafka reuses offsets. New records at offsets that were already
+   * read would be dropped as duplicates.
+   */
   async #halt({ partition }: Cursor, finding: string): Promise<string> {
     const { link, intake } = this.#options;
     const problem =
@@ -310,7 +346,10 @@ export class TopicReader {
     );
   }
 
-  /** The partition does not have the offset: retention has deleted it, or the log was cut back. */
+  /**
+   * Handles an offset that is out of range: either retention has deleted it, or Kafka's log was
+   * truncated.
+   */
   async #findRange(cursor: Cursor): Promise<void> {
     const { link, intake } = this.#options;
     const { partition, offset } = cursor;
@@ -336,7 +375,11 @@ export class TopicReader {
   }
 }
 
-/** @param record the one under the probe, if there is any */
+/**
+ * Finishes the first probe.
+ *
+ * @param record the record at the probed offset, if there is one
+ */
 function endProbe(cursor: Cursor, record: KafkaRecord | undefined): void {
   cursor.probes.shift();
   if (cursor.expected !== undefined) cursor.expected = undefined;

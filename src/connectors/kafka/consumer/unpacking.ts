@@ -3,14 +3,14 @@ import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
 import { type BatchReader, SLICE_BYTES, type Slice } from "../client/batch-reader.ts";
 
-/** No further batch is unpacked while the slices in use take more than this. */
+/** No further batch is decompressed while the slices in use exceed this size. */
 const USED_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Unpacks the batches of all partitions of a reader in turn, within a bound of memory. */
+/** Decompresses the batches of all partitions of a reader one at a time, within a memory limit. */
 export class Unpacking {
   readonly #scheduler: Scheduler;
   #usedBytes = 0;
-  /** Read since the event loop last had its turn. */
+  /** Bytes read since the last yield to the event loop. */
   #busyBytes = 0;
   readonly #turns = new Semaphore();
   #onRoom = (): void => undefined;
@@ -19,13 +19,18 @@ export class Unpacking {
     this.#scheduler = scheduler;
   }
 
-  /** A slice counts as in use until the next one is asked for. @throws UnreadableBatchError */
+  /**
+   * Yields the slices of a fetch. A slice counts as in use until the caller requests the next one.
+   *
+   * @throws UnreadableBatchError
+   */
   async *slices(batches: BatchReader): AsyncGenerator<Slice> {
     while (!batches.isDone) {
       const first = await this.#turns.run(() => this.#open(batches));
       try {
         yield first;
-        // These need no turn: the memory of their batch is taken, and only they can free it.
+        // These slices bypass the semaphore: their batch's memory is already counted, and only
+        // reading them frees it.
         while (batches.isInBatch) yield await this.#read(batches);
       } finally {
         this.#usedBytes -= first.bytes;
@@ -50,7 +55,7 @@ export class Unpacking {
       await sleep(this.#scheduler, 0);
       this.#busyBytes = 0;
     }
-    // A batch that is refused has taken its time, too.
+    // Count a full slice in advance, because a batch that fails takes time too.
     this.#busyBytes += SLICE_BYTES;
     const slice = await batches.next();
     this.#busyBytes += slice.bytes - SLICE_BYTES;
