@@ -68,7 +68,10 @@ export function Console() {
   );
 }
 
-/** What is on the page may not be so any more: that comes before what it says. */
+/**
+ * A banner above the page, which warns that the node is not responding and that the contents may be
+ * stale.
+ */
 function Silence() {
   const since = silentSince.value;
   if (since === undefined) return null;

@@ -1,4 +1,4 @@
-/** The console: starts the page. */
+/** The console's entry point. */
 import { render } from "preact";
 import { Console } from "./console.tsx";
 import { watchConnection } from "./frame/connection.ts";

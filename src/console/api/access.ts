@@ -1,4 +1,7 @@
-/** Who uses the console. The browser keeps their secret, which pages cannot read. */
+/**
+ * Signing in and out. The browser stores the user's credential, which scripts of the page cannot
+ * read.
+ */
 
 import type { BegunSignIn, Provider, ProviderList } from "#core/api-types/access";
 import { API, place, to } from "../frame/place.ts";
@@ -15,7 +18,7 @@ export async function signInWithToken(token: string): Promise<void> {
   location.reload();
 }
 
-/** Goes to the provider, which leads back to this page. */
+/** Redirects to the identity provider, which redirects back to this page. */
 export async function signInAt(provider: string): Promise<void> {
   const { path, query } = place.peek();
   const page = to(path, Object.fromEntries(query)).slice(to([]).length);
@@ -32,12 +35,12 @@ export async function signOut(): Promise<void> {
   location.reload();
 }
 
-/** Undefined if the console asks for no token. */
+/** Returns the user's name, or undefined if the console requires no token. */
 export function signedInName(): string | undefined {
   return readCookie("stet-name");
 }
 
-/** Why the last sign-in has failed; told once. */
+/** Returns the error of the last failed sign-in, and clears it so that it is shown only once. */
 export function takeProblem(): Error | undefined {
   const text = readCookie("stet-problem");
   // biome-ignore lint/suspicious/noDocumentCookie: its replacement exists over HTTPS only.

@@ -1,17 +1,17 @@
 import type { AuditPage } from "#core/api-types/audit";
 import { request } from "./client.ts";
 
-/** What entries are wanted; empty texts ask for all. */
+/** A filter for audit entries. An empty string matches everything. */
 export interface AuditQuery {
   readonly text: string;
   readonly result: string;
   /** `change`, `read-payloads`, or `all`. */
   readonly access: string;
-  /** Time of the oldest. */
+  /** The time of the oldest entry to include. */
   readonly since: string;
 }
 
-/** @param before number behind the newest entry that is wanted */
+/** @param before only entries with a lower number are returned */
 export function listAudit(
   { text, result, access, since }: AuditQuery,
   { before, signal }: { readonly before?: number; readonly signal?: AbortSignal } = {},

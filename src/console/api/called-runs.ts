@@ -4,25 +4,27 @@ import { getJournal } from "./run.ts";
 const AT_ONCE = 4;
 
 export interface CalledRuns {
-  /** Steps by the id of the run. */
+  /** The steps of each called run, by the run's id. */
   readonly called: ReadonlyMap<string, readonly Step[]>;
-  /** Calls whose runs were not read; these may have called more. */
+  /** Number of calls whose runs were not read. Those runs may have made further calls. */
   readonly leftCount: number;
-  /** Runs of which nothing is kept, or only the beginning can be read. */
+  /** Number of runs whose journal is gone, or of which only the beginning was read. */
   readonly lostCount: number;
 }
 
 interface ReadOptions {
-  /** What was read before. */
+  /** The result of the previous read. */
   readonly known: CalledRuns | undefined;
-  /** Runs to read at most, those that are known included. */
+  /** Maximum number of runs to read, including those in `known`. */
   readonly runsMax: number;
-  /** These come first. */
+  /** Calls that are in view are read first. */
   readonly isInView: (call: Step) => boolean;
   readonly signal: AbortSignal;
 }
 
-/** Reads the steps of runs that were called, and of those that these called. */
+/**
+ * Reads the steps of the runs that `steps` called, and recursively of the runs that those called.
+ */
 export async function readCalledRuns(
   steps: readonly Step[],
   { known, runsMax, isInView, signal }: ReadOptions,
@@ -41,7 +43,7 @@ export async function readCalledRuns(
     readCount += calls.length;
     const read = calls.map(async ({ calledId: id = "" }) => {
       const before = known?.called.get(id);
-      // What has ended stays as it is.
+      // A completed run does not change, so reuse its steps.
       if (before?.some(({ kind }) => kind === "output")) return { id, steps: before, next: null };
       const journal = await getJournal(id, 0, signal).catch(() => undefined);
       return { id, steps: journal?.steps, next: journal?.next };

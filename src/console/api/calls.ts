@@ -1,4 +1,4 @@
-/** What changes invocations, or makes new ones. */
+/** Requests that create or change invocations. */
 
 import type { VersionReply } from "#core/api-types/server";
 import type {
@@ -16,7 +16,7 @@ export function callHandler(body: CallBody): Promise<Called> {
   return request(["stet", "invocations"], { method: "POST", json: body });
 }
 
-/** Gives an invocation what it waits for. */
+/** Completes a wait of an invocation. */
 export function completeWait(id: string, body: CompleteBody): Promise<unknown> {
   return request(["stet", "invocations", id, "complete"], { method: "POST", json: body });
 }
@@ -28,9 +28,9 @@ export function changeInvocation(id: string, change: Change): Promise<unknown> {
 }
 
 /**
- * Lets an unfinished invocation go on with other code.
+ * Moves an unfinished invocation to another deployment, and resumes it there.
  *
- * @param deployment its id, or `latest`
+ * @param deployment the deployment's id, or `latest`
  */
 export async function moveTo(deployment: string, { id, state }: InvocationView): Promise<unknown> {
   const move = () =>
@@ -49,7 +49,7 @@ export async function rerunInvocation(id: string, json: RerunBody): Promise<stri
   return (await request<Rerun>(["stet", "invocations", id, "rerun"], { method: "POST", json })).id;
 }
 
-/** Address that clients call. */
+/** Returns the address of the ingress. */
 export async function getIngress(): Promise<string> {
   return (await request<Required<VersionReply>>(["version"])).ingress_endpoint;
 }

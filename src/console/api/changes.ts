@@ -1,12 +1,13 @@
-/** What changes, as it changes. */
+/** Subscribes to the server's live updates. */
 import { doubtConnection } from "../frame/connection.ts";
 import { addressOf } from "./client.ts";
 
 type Listeners = Readonly<Record<string, (data: never) => void>>;
 
 /**
- * Follows events of `/stet/changes` while the page can be seen: browsers allow six connections to a
- * host. Returns what ends it. If the stream is refused, `onRefused` is called once.
+ * Listens to the events of `/stet/changes`, but only while the page is visible, because browsers
+ * allow six connections per host. Returns a function that stops listening. If the stream is
+ * refused, `onRefused` is called once.
  */
 export function followChanges(
   query: Readonly<Record<string, string | undefined>>,
@@ -28,7 +29,7 @@ export function followChanges(
     source.addEventListener("end", close);
     source.addEventListener("error", () => {
       doubtConnection();
-      // Otherwise the browser connects again by itself.
+      // Unless the stream is closed, the browser reconnects by itself.
       if (source?.readyState !== EventSource.CLOSED) return;
       close();
       onRefused();

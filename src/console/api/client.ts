@@ -8,10 +8,10 @@ import { isCrowded } from "../frame/neighbours.ts";
 import { API } from "../frame/place.ts";
 import { firstRows } from "../model/first-rows.ts";
 
-/** The server has refused, in its own words. */
+/** An error response of the admin API, with the server's message. */
 export class Refusal extends Error {
   readonly status: number;
-  /** As the manual lists it. */
+  /** The error code, as the manual lists it. */
   readonly code: string | undefined;
 
   constructor(status: number, message: string, code?: string) {
@@ -21,17 +21,17 @@ export class Refusal extends Error {
   }
 }
 
-/** The node wants to know who asks. */
+/** True once the node has required authentication. */
 export const needsToken = signal(false);
 
 const UNAUTHENTICATED = 401;
 
-/** The same question would get the same refusal again. */
+/** Returns whether the request was invalid (400), so that a retry would fail again. */
 export function isPointless(error: unknown): boolean {
   return error instanceof Refusal && error.status === 400;
 }
 
-/** The role of the person may not see this. */
+/** Returns whether the user's role does not permit the request. */
 export function isForbidden(error: unknown): boolean {
   return error instanceof Refusal && error.status === 403;
 }
@@ -39,7 +39,10 @@ export function isForbidden(error: unknown): boolean {
 export interface RequestOptions {
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly json?: unknown;
-  /** Where a payload is in the answer, which stays `JsonText`: a path as of `parseJsonAround`. */
+  /**
+   * The path of a payload in the response that stays unparsed `JsonText`. See `parseJsonAround` for
+   * the syntax.
+   */
   readonly keeps?: readonly string[];
   readonly query?: Readonly<Record<string, string | undefined>>;
   readonly signal?: AbortSignal;
@@ -47,15 +50,16 @@ export interface RequestOptions {
 }
 
 const NOT_MODIFIED = 304;
-/** Of a request without an answer. */
+/** The error message for a request that got no response. */
 export const SILENCE = "This node does not answer. Trying again.";
-/** What the server calls its answers. */
+/** The ETag of each response object. */
 const names = new WeakMap<object, string>();
 
 /**
- * Asks for JSON that changes; given an answer, waits for another one.
+ * Fetches JSON that changes over time. Given the previous response, it long-polls for a different
+ * one.
  *
- * @param known is returned again if nothing has changed for a while
+ * @param known the previous response, which is returned again if nothing changes before the timeout
  */
 export async function requestLive<T extends object>(
   path: readonly string[],
@@ -63,10 +67,11 @@ export async function requestLive<T extends object>(
   known: T | undefined,
 ): Promise<T> {
   const name = known && names.get(known);
-  // As the browser asks by itself: what it has asked for the start page is taken.
+  // Use the browser's default `accept` header, so that the start page's preloaded response matches.
   const accept = { accept: "*/*" };
   const headers = name === undefined ? accept : { ...accept, "if-none-match": name };
-  // What is in flight can be shown before the index is built.
+  // The first request waits only briefly, since invocations in flight can be shown before the index
+  // is built.
   const wait = name === undefined ? "300ms" : isCrowded() ? "1s" : "30s";
   const query = { ...options.query, wait };
   const response = await send(path, { ...options, query, headers });
@@ -78,10 +83,10 @@ export async function requestLive<T extends object>(
 }
 
 /**
- * Asks for JSON.
+ * Sends a request to the admin API, and parses the JSON response.
  *
- * @param path below the admin API, without a slash at the start; its parts are encoded
- * @throws Refusal with the server's sentence; Error if there is no answer
+ * @param path the path segments below the admin API, without a leading slash; each is encoded
+ * @throws Refusal with the server's message; Error if there is no response
  */
 export async function request<T>(
   path: readonly string[],
@@ -91,7 +96,7 @@ export async function request<T>(
   return (text === "" ? undefined : parseJsonAround(text, options.keeps)) as T;
 }
 
-/** Asks for a value as it is. */
+/** Fetches a value as raw bytes. */
 export async function fetchBytes(path: readonly string[]): Promise<Uint8Array> {
   return new Uint8Array(await (await send(path, {})).arrayBuffer());
 }
@@ -99,10 +104,12 @@ export async function fetchBytes(path: readonly string[]): Promise<Uint8Array> {
 async function send(path: readonly string[], options: RequestOptions): Promise<Response> {
   const { method = "GET", json, signal } = options;
   const headers: Record<string, string> = { accept: "application/json", ...options.headers };
-  // Also without a body: a page of another site could not send it, whatever a proxy does to `host`.
+  // Set this even without a body, against CSRF: a page of another site cannot send it, whatever a
+  // proxy does to `host`.
   if (method !== "GET") headers["content-type"] = "application/json";
   const body = json === undefined ? {} : { body: printJson(json) };
-  // Going back in a browser would bring stored answers; the node forbids storing those that wait.
+  // Bypass the cache, or the back button would show stale responses. For long polls, the node
+  // itself forbids caching.
   const cache = options.query?.["wait"] === undefined ? "no-store" : "default";
   const init: RequestInit = { method, headers, cache, ...body, ...(signal ? { signal } : {}) };
   const response = await fetch(addressOf(path, options.query), init).catch((cause: unknown) => {
@@ -117,7 +124,11 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   throw new Refusal(response.status, sentence ?? `The node answers ${response.status}`, code);
 }
 
-/** Address of a route, for requests and links to files. @throws PathSegmentError */
+/**
+ * Returns the URL of a route, for requests and for links to files.
+ *
+ * @throws PathSegmentError
+ */
 export function addressOf(path: readonly string[], query: RequestOptions["query"] = {}): string {
   const url = new URL(joinSegments(path), API);
   for (const [name, value] of Object.entries(query)) {
@@ -129,26 +140,26 @@ export function addressOf(path: readonly string[], query: RequestOptions["query"
 function sentenceOf(text: string): string | undefined {
   try {
     const { message } = JSON.parse(text) as { readonly message?: string };
-    // Some have their code twice, as tools expect it.
+    // Some messages repeat their code, because other tools expect that. Show it once.
     return message?.replace(/^(\[\w+\] )\1/, "$1");
   } catch {
     return text === "" ? undefined : text.slice(0, 1_000);
   }
 }
 
-/** A row of an answer; values that are null are left out. */
+/** A row of an SQL result. Null values are omitted. */
 export type Row = Readonly<Record<string, unknown>>;
 
-/** What a statement has found. */
+/** The result of an SQL statement. */
 export interface Found {
   readonly rows: readonly Row[];
-  /** False if there are more, which a page could not hold. */
+  /** False if the result was truncated because it is too large for the page. */
   readonly isWhole: boolean;
 }
 
 const ANSWER_CHARACTERS_MAX = 10_000_000;
 
-/** Runs a statement, and ends it when it answers more than a page can hold. */
+/** Runs an SQL statement, and cancels it when the result grows too large for the page. */
 export async function runSql(sql: string, signal?: AbortSignal): Promise<Found> {
   const options = { method: "POST", json: { query: sql }, ...(signal ? { signal } : {}) } as const;
   const { body } = await send(["query"], options);

@@ -1,4 +1,4 @@
-/** Nodes and partitions: what pages show of `GET /stet/cluster`. */
+/** Fetches the overview of nodes and partitions. */
 
 import type { ClusterOverview } from "#core/api-types/server";
 import { request } from "./client.ts";

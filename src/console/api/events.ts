@@ -1,4 +1,4 @@
-/** Destinations of outgoing events, as `/stet/events` answers them. */
+/** Requests for outgoing events: destinations, rules and dead letters. */
 
 import type {
   DeadLetter,
@@ -22,7 +22,7 @@ export async function getEventSettings(signal: AbortSignal) {
   return { destinations, rules };
 }
 
-/** The oldest few. */
+/** Returns the oldest few dead letters of a destination. */
 export async function listDeadLetters(
   name: string,
   signal: AbortSignal,

@@ -3,18 +3,18 @@ import type { InvocationList } from "#core/api-types/lists";
 import { requestLive } from "./client.ts";
 
 export interface ListQuery {
-  /** Filter words. */
+  /** The filter, in the words of the search field. */
   readonly show: string;
   readonly sort?: string | undefined;
   readonly after?: string | undefined;
   readonly limit?: number;
-  /** With business fields, and the beginnings of inputs and results. */
+  /** Also returns business fields, and the beginnings of inputs and results. */
   readonly about?: true;
 }
 
 const LIMIT = 200;
 
-/** @param known to wait for another one */
+/** @param known the previous response, if the request should wait for a change */
 export function listInvocations(
   { show, sort, after, about, limit = LIMIT }: ListQuery,
   signal?: AbortSignal,

@@ -1,4 +1,4 @@
-/** Rules of flow control, how much of them is used, and the queues in which calls wait. */
+/** Requests for flow control: its rules, their usage, and the queues in which calls wait. */
 
 import type { LimitUsage, RuleUse } from "#core/api-types/limits";
 import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
@@ -9,9 +9,9 @@ import { listInvocations } from "./invocations.ts";
 
 export interface Rule extends FlowSettings {
   readonly pattern: string;
-  /** The pattern as its author wrote it, if `pattern` has hashes of it. */
+  /** The pattern as its author wrote it, if `pattern` contains hashes in place of names. */
   readonly written?: string | undefined;
-  /** Any number if it is missing. */
+  /** The concurrency is unlimited if this is missing. */
   readonly concurrency?: number | undefined;
   readonly description?: string | undefined;
   readonly disabled: boolean;
@@ -19,34 +19,46 @@ export interface Rule extends FlowSettings {
   readonly version?: number | undefined;
 }
 
-/** All scopes and limit keys that a rule limits now, or one of them. */
+/**
+ * The usage of a rule, either in total or for one of the scopes and limit keys that it currently
+ * limits.
+ */
 export interface Usage {
   readonly pattern: string;
-  /** Null for all together; `running` is then that of the fullest one. */
+  /**
+   * The scope and limit key. It is missing for the total, whose `running` is that of the busiest
+   * one.
+   */
   readonly name?: string;
   readonly running: number;
   readonly waiting: number;
-  /** Those that wait for this rule, and not for another on their path. Missing if all do. */
+  /**
+   * Number of calls that wait for this rule, and not for another rule on their path. Missing if
+   * that is all of them.
+   */
   readonly held?: number;
 }
 
-/** The calls of one key or handler, with one scope and limit key, that wait to start. */
+/** The calls that wait to start for one key or handler, with one scope and limit key. */
 export interface Queue {
   readonly id: string;
-  /** How many queues it stands for: a plain service has many. Only a single one can be paused. */
+  /**
+   * Number of queues that this row sums up, since a plain service has many. Only a single queue can
+   * be paused.
+   */
   readonly queue_count?: number;
   /** The call that has waited longest, and why it waits. */
   readonly first?: string;
   readonly reason?: string | undefined;
   readonly service?: string;
   readonly key?: string;
-  /** Only of a plain service. */
+  /** Set only for a plain service. */
   readonly handler?: string;
   readonly scope?: string;
   readonly limit_key?: string;
   readonly waiting: number;
   readonly oldest?: string;
-  /** Calls that wait in all queues. */
+  /** Number of waiting calls in all queues. */
   readonly total?: number;
   readonly isPaused: boolean;
 }
@@ -74,7 +86,9 @@ UNION ALL SELECT pattern, NULL, max(running), sum(waiting), 0 FROM used GROUP BY
 ORDER BY place`;
 const HOLDERS_SHOWN = "3";
 
-/** A paused queue keeps a row of its own, so that it can be resumed. */
+/**
+ * Returns the SQL that lists queues. A paused queue gets a separate row, so that it can be resumed.
+ */
 function queuesSql(paused: readonly string[]): string {
   return `SELECT min(vqueue_id) AS id, count(DISTINCT vqueue_id) AS queue_count,
   target_service_name AS service, target_service_key AS key, scope, limit_key, count(*) AS waiting,
@@ -98,10 +112,10 @@ export async function getLimits(signal: AbortSignal): Promise<Limits> {
   ]);
   const show = `id:${waiting.map(({ first }) => first).join()}`;
   const firsts = waiting[0] && (await listInvocations({ show, limit: QUEUES_SHOWN }, signal));
-  // Until an upgrade is finished, only SQL knows who waits.
+  // Until an upgrade is finished, the usage API has no counts, so fall back to SQL.
   const isCounted = usage.rules.length > 0 || rules.length === 0;
   const usages = isCounted ? usage.rules.flatMap(usagesOf) : await ask<Usage>(USAGES);
-  // A paused queue has to be found again, also if nothing waits in it.
+  // List paused queues even if they are empty, so that they can be resumed.
   const others = paused.filter((id) => !waiting.some((queue) => queue.id === id));
   const queues = [...waiting, ...others.map((id) => ({ id, waiting: 0 }))].map(
     (queue: Omit<Queue, "isPaused">) => {
@@ -127,14 +141,15 @@ async function listPaused(signal: AbortSignal): Promise<readonly string[]> {
   try {
     return (await request<PausedQueues>(["stet", "vqueues"], { signal })).paused;
   } catch (error) {
-    // A token with limits sees its own queues only.
+    // A restricted token sees only its own queues, and may not list the paused ones.
     if (error instanceof Refusal && error.status === FORBIDDEN) return [];
     throw error;
   }
 }
 
 /**
- * Refused if a colleague has changed the rule since it was read. Other limits stay.
+ * Creates or changes a rule. The server refuses if the rule has changed since it was read. Limits
+ * that are not in `changes` keep their values.
  *
  * @returns the warnings about the rule
  */

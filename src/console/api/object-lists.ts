@@ -1,11 +1,11 @@
-/** Objects by the values of their index. */
+/** Finds objects by the values of their index. */
 import type { ObjectListQuery, ObjectListWithFields } from "#core/api-types/object-lists";
 import { request } from "./client.ts";
 
-/** Pages that one question reads at most, while they come back empty. */
+/** Maximum number of pages that one search reads while they are empty. */
 const PAGES_MAX = 20;
 
-/** @param query without a scope, of all scopes */
+/** @param query searches all scopes if it has no `scope` */
 export async function findObjects(
   service: string,
   query: ObjectListQuery & { readonly scope?: string },

@@ -3,15 +3,15 @@ import type { ListedObject, ObjectList, ObjectView, StateWritten } from "#core/a
 import { request, requestLive } from "./client.ts";
 
 const PREVIEW_BYTES = 4_000;
-/** Enough for values that are to be written back as they are. */
+/** The preview size for values that have to be written back unchanged. */
 const WHOLE_BYTES = 1_000_000;
 
 /** The first keys of a service. */
 export interface KeyList {
   readonly objects: readonly ListedObject[];
-  /** Where the next ones are; null if there are none. */
+  /** The cursor for the next keys, or null if there are none. */
   readonly next: string | null;
-  /** What was found so far, to be shown while the search goes on. */
+  /** True if the search has not finished. The keys found so far can already be shown. */
   readonly isPartial: boolean;
   readonly first: ObjectList;
   readonly pageCount: number;
@@ -20,13 +20,16 @@ export interface KeyList {
 interface KeySearch {
   readonly prefix: string;
   readonly wanted: number;
-  /** To go on with it, or to wait for a change. */
+  /** The previous result, to continue it or to wait for a change. */
   readonly known: KeyList | undefined;
-  /** The caller has nothing on its screen yet. */
+  /** True if the caller wants partial results, because it has nothing to show yet. */
   readonly takesParts: boolean;
 }
 
-/** A busy node answers short or empty pages, so this reads on until it has enough. */
+/**
+ * Lists the keys of a service. A busy node returns short or empty pages, so this reads further
+ * pages until it has enough keys.
+ */
 export async function readKeys(
   service: string,
   { prefix, wanted, known, takesParts }: KeySearch,
@@ -49,7 +52,7 @@ export async function readKeys(
   return list;
 }
 
-/** The same key is another object in each scope. */
+/** Identifies an object. The same key names a different object in each scope. */
 export type ObjectName = Pick<ObjectView, "service" | "key" | "scope">;
 
 export function getObject(
@@ -61,17 +64,17 @@ export function getObject(
   return request(["stet", "objects", service, key], { query, ...(signal ? { signal } : {}) });
 }
 
-/** With values as long as they may be to be written back. */
+/** Fetches an object with values of up to `WHOLE_BYTES`, so that they can be written back. */
 export function getWholeObject(name: ObjectName): Promise<ObjectView> {
   return getObject(name, undefined, WHOLE_BYTES);
 }
 
 /**
- * Changes one value of the state; null removes it. Resolves with false if that waits in line for
- * the key.
+ * Changes one state value, or removes it if `value` is null. Resolves with false if the change is
+ * still queued for the key.
  *
- * @param version of the state that was read: if it is another one by now, nothing is written
- * @throws Refusal; Error if the state is too large to be written from here
+ * @param version the version of the state that was read; nothing is written if it has changed since
+ * @throws Refusal; Error if the state is too large to be written from the console
  */
 export async function changeState(
   { service, key, scope, version }: ObjectView,

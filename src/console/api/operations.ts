@@ -1,10 +1,10 @@
-/** Changing many invocations at once. */
+/** Requests for bulk operations on invocations. */
 import type { Operation, OperationBody, OperationPreview } from "#core/api-types/bulk";
 import { request } from "./client.ts";
 
 const PATH = ["stet", "operations"] as const;
 
-/** What would happen; nothing is changed. */
+/** Previews an operation without changing anything. */
 export function previewOperation(body: OperationBody): Promise<OperationPreview> {
   return request(PATH, { method: "POST", json: { ...body, dry_run: true } });
 }

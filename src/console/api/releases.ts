@@ -1,4 +1,4 @@
-/** Gradual releases, as `/stet/releases` answers them. */
+/** Requests for gradual releases. */
 import type { ExpiryForecast } from "#core/api-types/expiry";
 import type { DeploymentRights } from "#core/api-types/overview";
 import type {
@@ -16,7 +16,7 @@ export function getRights(signal: AbortSignal): Promise<DeploymentRights> {
   return request(["stet", "deployments", "rights"], { signal });
 }
 
-/** The newest first. */
+/** Lists the releases, newest first. */
 export async function listReleases(signal: AbortSignal): Promise<readonly ReleaseReply[]> {
   return (await request<ReleaseList>(PATH, { signal })).releases;
 }
@@ -25,7 +25,7 @@ export function changeShare(id: string, percent: number): Promise<ReleaseReply> 
   return request([...PATH, id], { method: "PATCH", json: { percent } });
 }
 
-/** The first of the steps is the new share. */
+/** Replaces a release's steps. The first step becomes its new share. */
 export function changeSteps(id: string, steps: readonly number[]): Promise<ReleaseReply> {
   return request([...PATH, id], { method: "PATCH", json: { steps } });
 }
@@ -34,13 +34,13 @@ export function endRelease(id: string, how: "promote" | "roll-back"): Promise<Re
   return request([...PATH, id, how], { method: "POST" });
 }
 
-/** The objects that a promotion would let expire sooner. */
+/** Forecasts which objects a promotion would make expire sooner. */
 export async function foreseePromotion(id: string): Promise<readonly ExpiryForecast[]> {
   const options = { method: "POST", query: { dry_run: "true" } } as const;
   return foresee(await request<ReleaseReply>([...PATH, id, "promote"], options));
 }
 
-/** Handles one page of the runs on a deployment that was rolled back. */
+/** Moves one page of runs off a deployment that was rolled back. */
 export function moveBack(id: string, json: MoveBackRequest): Promise<MoveBackReply> {
   return request([...PATH, id, "move-back"], { method: "POST", json });
 }

@@ -1,4 +1,4 @@
-/** As much of a run as fits beside a list. */
+/** The preview of a run that is shown beside a list. */
 import type { InvocationView, JournalView } from "#core/api-types/views";
 import { readSteps } from "../model/read-steps.ts";
 import type { Payload, Step } from "../model/step.ts";
@@ -9,13 +9,13 @@ export interface RunGlimpse {
   readonly run: InvocationView;
   readonly input: Payload | undefined;
   readonly result: Payload | undefined;
-  /** The last ones, between input and output. */
+  /** The last few steps, without the input and the output. */
   readonly steps: readonly Step[];
   readonly hasEarlierSteps: boolean;
 }
 
 const STEPS_MAX = 8;
-/** A step and its result are an entry each. */
+/** Number of journal entries to read. A step and its result are one entry each. */
 const ENTRIES = 2 * STEPS_MAX + 1;
 const PREVIEW_BYTES = "4096";
 

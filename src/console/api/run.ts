@@ -1,4 +1,4 @@
-/** One invocation, its journal, and what changes of it. */
+/** Requests for one invocation: its status, journal, timing and state changes. */
 import type {
   FailedAttempt,
   InvocationOutcome,
@@ -15,18 +15,18 @@ import { listInvocations } from "./invocations.ts";
 /** A journal, or its beginning. */
 export interface Journal {
   readonly steps: readonly Step[];
-  /** Entries of the whole journal. */
+  /** Number of entries in the whole journal. */
   readonly length: number;
-  /** Where the next steps begin; null if these are all. */
+  /** The index at which the next steps begin, or null if there are no more. */
   readonly next: number | null;
   readonly attempts: readonly FailedAttempt[];
-  /** The role of the person sees no payloads, and so no steps. */
+  /** Set if the user's role may not read payloads, and therefore sees no steps. */
   readonly isHidden?: true;
 }
 
 const STEPS_MAX = 5_000;
 const LAST_ENTRIES = 20;
-/** Of one run on a page. */
+/** Maximum number of steps that a page loads for one run. */
 const ALL_STEPS_MAX = 100_000;
 
 export function getInvocation(id: string, signal?: AbortSignal): Promise<InvocationView> {
@@ -42,7 +42,7 @@ export async function getJournal(id: string, from = 0, signal?: AbortSignal): Pr
   return { steps: readSteps(view.steps), length, next, attempts };
 }
 
-/** The end of a journal, without reading a long one as a whole. */
+/** Fetches the last steps of a journal, without reading all of it. */
 export async function getLastSteps(id: string, signal: AbortSignal): Promise<readonly Step[]> {
   const read = (from: number) => {
     const query = { from: String(from), limit: String(LAST_ENTRIES) };
@@ -52,7 +52,7 @@ export async function getLastSteps(id: string, signal: AbortSignal): Promise<rea
   return readSteps((first.next === null ? first : await read(first.length - LAST_ENTRIES)).steps);
 }
 
-/** All steps, up to a number that no page should hold more of. */
+/** Fetches all steps of a journal, up to `ALL_STEPS_MAX`. */
 export async function getWholeJournal(id: string, signal: AbortSignal): Promise<Journal> {
   let journal = await getJournal(id, 0, signal);
   while (journal.next !== null && journal.steps.length < ALL_STEPS_MAX) {
@@ -70,14 +70,14 @@ export function getStateHistory(id: string, signal: AbortSignal): Promise<StateH
   return request(["stet", "invocations", id, "state"], { signal });
 }
 
-/** The value that an invocation has ended with. */
+/** Fetches the result value of a completed invocation. */
 export async function getOutcome(id: string, signal: AbortSignal): Promise<Uint8Array> {
   const path = ["stet", "invocations", id, "result"];
   const { value_base64: encoded = "" } = await request<InvocationOutcome>(path, { signal });
   return Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));
 }
 
-/** All of a value, of which a step has the beginning. */
+/** Fetches the full input or result of a step, which itself has only a preview. */
 export function getPayload(
   id: string,
   index: number,
@@ -87,8 +87,8 @@ export function getPayload(
 }
 
 /**
- * The latest invocation of the same handler that has succeeded: what may come next. `later` while
- * those that have ended are not listed yet.
+ * Returns the id of the latest successful invocation of the same handler, as an example of the
+ * steps that may follow. Returns `later` while completed invocations are still being indexed.
  */
 export async function findExample(
   { id: own, service, handler, usual }: InvocationView,

@@ -1,4 +1,4 @@
-/** Schedules, as `/stet/schedules` answers them. */
+/** Requests for schedules. */
 
 import type { ScheduleList, ScheduleReply, Triggered } from "#core/api-types/schedules";
 import { request } from "./client.ts";
@@ -7,7 +7,7 @@ const keeps = ["definition", "json"];
 const PATH = ["stet", "schedules"] as const;
 const PAGES_MAX = 10;
 
-/** The first ten thousand, by name. */
+/** Lists up to 10,000 schedules, sorted by name. */
 export async function listSchedules(signal: AbortSignal): Promise<readonly ScheduleReply[]> {
   const found: ScheduleReply[] = [];
   let after: string | undefined;
@@ -25,7 +25,7 @@ export function getSchedule(name: string, signal: AbortSignal): Promise<Schedule
   return request([...PATH, name], { signal, keeps });
 }
 
-/** @param revision that was read; 0 for a new one */
+/** @param revision the revision that was read, or 0 for a new schedule */
 export function putSchedule(
   name: string,
   definition: unknown,

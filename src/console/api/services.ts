@@ -1,4 +1,4 @@
-/** Services and deployments, as the admin API answers them. */
+/** Requests for services and deployments. */
 
 import { type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
 import type {
@@ -33,14 +33,14 @@ export function getSettings(service: string, signal: AbortSignal): Promise<Servi
   return request(["stet", "services", service, "settings"], { signal });
 }
 
-/** What a dry run says of the objects that would expire sooner. */
+/** The part of a dry run's response that forecasts which objects would expire sooner. */
 type Foreseen = Pick<RegisteredDeployment, "expiry">;
 
 export function changeSettings(service: string, json: object): Promise<Foreseen> {
   return request(["services", service], { method: "PATCH", json });
 }
 
-/** Counts the objects that a dry run has not reached. */
+/** Completes a dry run's expiry forecast, by counting the objects that it did not reach. */
 export function foresee({ expiry = [] }: Foreseen): Promise<readonly ExpiryForecast[]> {
   return Promise.all(
     expiry.map((first) =>
@@ -51,24 +51,24 @@ export function foresee({ expiry = [] }: Foreseen): Promise<readonly ExpiryForec
   );
 }
 
-/** The newest first. */
+/** Lists the deployments, newest first. */
 export async function listDeployments(signal: AbortSignal): Promise<readonly DeploymentReply[]> {
   const { deployments } = await request<DeploymentList>(["deployments"], { signal });
   return deployments.toSorted((left, right) => (left.created_at < right.created_at ? 1 : -1));
 }
 
-/** Where a deployment is, or which Lambda function it is. */
+/** A deployment's URI, or its Lambda function. */
 export type Address =
   | { readonly uri: string }
   | { readonly arn: string; readonly assume_role_arn: string };
 
-/** A share that stays, or the steps that Stet goes through. */
+/** The options of a gradual release: either a fixed share, or steps that Stet advances through. */
 export type ReleaseWish = { readonly auto_rollback: boolean } & (
   | { readonly percent: number }
   | { readonly steps: readonly number[]; readonly step_time: string; readonly min_calls: number }
 );
 
-/** @param isDryRun only asks the deployment what it has */
+/** @param isDryRun only discovers the deployment's services, without registering it */
 export function registerDeployment(
   address: Address,
   release: ReleaseWish | undefined,
@@ -83,7 +83,10 @@ export type ReplayedCode =
   | Address
   | { readonly deployment: string; readonly services?: readonly string[] };
 
-/** Replays unfinished runs against some code, without effects: all, or those that are named. */
+/**
+ * Replays unfinished runs against some code, without side effects. It replays all of them unless
+ * `invocations` is given.
+ */
 export function replayCalls(
   code: ReplayedCode,
   invocations?: readonly string[],
@@ -96,7 +99,7 @@ export function getNeeds(signal: AbortSignal): Promise<NeedsReport> {
   return request(["stet", "deployments", "needs"], { signal });
 }
 
-/** @param isForced also if something needs it */
+/** @param isForced removes the deployment even if it is still needed */
 export function removeDeployment(id: string, isForced: boolean): Promise<void> {
   const query = { force: "true", require_drained: String(!isForced) };
   return request(["deployments", id], { method: "DELETE", query });

@@ -8,13 +8,16 @@ import { isCrowded } from "../frame/neighbours.ts";
 import { type StreamText, withPage } from "../model/stream-text.ts";
 import { Refusal, request } from "./client.ts";
 
-/** Pages of one look. A search among very many streams goes on when the person asks for more. */
+/**
+ * Maximum number of pages to read per hundred streams wanted. A search among very many streams
+ * continues when the user requests more.
+ */
 const PAGES_PER_HUNDRED = 10;
 const LAST_APPENDS = "2000";
 
 const pathOf = (stream: string) => ["stet", "streams", "by-name", stream];
 
-/** @param words the beginning of names, perhaps behind `@scope/` */
+/** @param words a prefix of stream names, optionally after `@scope/` */
 export async function listStreams(
   words: string,
   hundreds: number,
@@ -41,7 +44,9 @@ export function deleteStream(stream: string): Promise<void> {
   return request(pathOf(stream), { method: "DELETE" });
 }
 
-/** Waits for what follows the known text; without one, reads the end of the stream. */
+/**
+ * Long-polls for the messages that follow `known`. Without `known`, it reads the end of the stream.
+ */
 export async function followStream(
   stream: string,
   signal: AbortSignal,
@@ -53,7 +58,7 @@ export async function followStream(
     const path = [...pathOf(stream), "messages"];
     return withPage(known, await request<StreamMessagePage>(path, { query, signal }));
   } catch (error) {
-    // It was trimmed, or created again.
+    // The stream was trimmed or recreated, so start again at its end.
     const isGone = error instanceof Refusal && error.code === "STREAM_OFFSET_GONE";
     if (known && isGone) return followStream(stream, signal);
     throw error;

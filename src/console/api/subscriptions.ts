@@ -1,4 +1,4 @@
-/** Subscriptions, as `/stet/subscriptions` answers them. */
+/** Requests for subscriptions. */
 import type { SubscriptionList, SubscriptionStatus } from "#core/api-types/subscriptions";
 import { request } from "./client.ts";
 

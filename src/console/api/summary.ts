@@ -1,9 +1,12 @@
-/** Counts, rates and causes; what is due; who calls whom. */
+/**
+ * Requests for the overview: counts, rates and causes of failures, upcoming work, and traffic
+ * between services.
+ */
 import type { Summary } from "#core/api-types/lists";
 import type { Outlook, Traffic } from "#core/api-types/overview";
 import { request, requestLive } from "./client.ts";
 
-/** @param known to wait for another one */
+/** @param known the previous response, if the request should wait for a change */
 export function getSummary(signal: AbortSignal, known?: Summary): Promise<Summary> {
   return requestLive(["stet", "summary"], { signal }, known);
 }
@@ -12,12 +15,16 @@ export function getOutlook(signal: AbortSignal): Promise<Outlook> {
   return request(["stet", "outlook"], { signal });
 }
 
-/** @param known to wait for another one */
+/** @param known the previous response, if the request should wait for a change */
 export function getTraffic(signal: AbortSignal, known?: Traffic): Promise<Traffic> {
   return requestLive(["stet", "traffic"], { signal }, known);
 }
 
-/** @param note undefined removes the mark */
+/**
+ * Marks a cause of failures as known.
+ *
+ * @param note undefined removes the mark
+ */
 export function markKnown(fingerprint: string, note: string | undefined): Promise<unknown> {
   const path = ["stet", "known-causes", fingerprint];
   return request(

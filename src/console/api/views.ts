@@ -1,4 +1,4 @@
-/** Views that are saved for everyone. */
+/** Requests for saved views, which all users share. */
 import type { SavedView, SavedViewList } from "#core/api-types/saved-views";
 import { request } from "./client.ts";
 

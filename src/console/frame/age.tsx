@@ -1,18 +1,21 @@
-/** How old the data of the current view is. */
+/** Shows in the top bar how old the data of the current view is. */
 import { type Signal, signal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 import { formatAge } from "../model/format.ts";
 import { formatTime, now } from "../parts/time.tsx";
 import { silentSince } from "./connection.ts";
 
-/** When a view last heard from the node, and what follows. */
+/** The time of a view's last response from the node, and how fresh its data is. */
 export interface Heard {
   readonly atMs: number;
-  /** `live`: the node sends changes. `stale`: a request failed, or tab or index are behind. */
+  /**
+   * `live`: the node sends changes. `read`: the data is not updated continuously. `stale`: a
+   * request failed, the tab was hidden, or the index is behind.
+   */
   readonly is: "live" | "read" | "stale";
 }
 
-/** How old an answer is that has just come. */
+/** Returns the freshness of a response that has just arrived. */
 export function heardOf(answer: unknown, isLive: boolean): Heard {
   const since = (answer as { readonly behind_since?: string } | undefined)?.behind_since;
   if (since !== undefined) return { atMs: Date.parse(since), is: "stale" };
@@ -21,10 +24,12 @@ export function heardOf(answer: unknown, isLive: boolean): Heard {
 
 type Source = Signal<Heard | undefined>;
 
-/** A page asks for its main data first. */
+/**
+ * One signal for each mounted resource. A page requests its main data first, so that comes first.
+ */
 const sources = signal<readonly Source[]>([]);
 
-/** Lets the bar say how old the data of a component is. */
+/** Registers the data of a component, so that the top bar can show its age. */
 export function useAge(source: Source): void {
   useLayoutEffect(() => {
     sources.value = [...sources.peek(), source];

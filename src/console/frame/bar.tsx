@@ -7,7 +7,7 @@ import { Age } from "./age.tsx";
 import { finderIsOpen } from "./finder.tsx";
 import { place, to } from "./place.ts";
 
-/** A page of the bar. What follows its name in the path is its own business. */
+/** A page listed in the top bar. The page itself interprets the path after its name. */
 export interface Page {
   /** First part of its path; empty for the start page. */
   readonly name: string;
@@ -15,10 +15,10 @@ export interface Page {
   readonly view: ComponentType;
 }
 
-/** Pages that are in a menu, unless they are open. */
+/** Pages listed in the "More" menu. They appear in the bar only while they are open. */
 const RARE = new Set(["audit", "subscriptions", "events", "streams", "views"]);
 
-/** One bar on top: the width belongs to data. */
+/** The navigation bar. It is on top, not at the side, to leave the full width for data. */
 export function Bar({ pages }: { readonly pages: readonly Page[] }) {
   const current = place.value.path[0] ?? "";
   const problem = useSignal<unknown>(undefined);
@@ -38,7 +38,7 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
       <button type="button" class="plain more-pages" popovertarget="more-pages">
         More
       </button>
-      {/* Another view gets a new one, which is closed. */}
+      {/* The key recreates the menu for each page, which closes it. */}
       <nav id="more-pages" popover="auto" key={current} aria-label="More">
         {pages
           .filter(({ name }) => RARE.has(name) && name !== current)
@@ -51,7 +51,8 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
         class="find"
         title="Find a run, a service, a page, an action: /"
         aria-label="Find"
-        // The focus stays where it was, and returns there: Enter would press the button again.
+        // Do not take the focus: it would return here when the dialog closes, and Enter would press
+        // the button again.
         onMouseDown={(event) => event.preventDefault()}
         onClick={() => {
           finderIsOpen.value = true;
@@ -92,7 +93,10 @@ function PageLink({ page: { name, title }, isCurrent }: { page: Page; isCurrent:
   );
 }
 
-/** Narrow bars scroll. Asking a wide one would lay out the whole page too early. */
+/**
+ * Scrolls a narrow bar to the link. Wide bars are skipped, because scrolling would force an early
+ * layout of the whole page.
+ */
 function keepInView(link: HTMLElement | null): void {
   if (matchMedia("(max-width: 1200px)").matches)
     link?.scrollIntoView({ inline: "center", block: "nearest" });

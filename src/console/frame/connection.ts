@@ -1,25 +1,25 @@
-/** Whether the node that serves the page answers. */
+/** Detects whether the node that serves the console is reachable. */
 import { signal } from "@preact/signals";
 import { isCrowded } from "./neighbours.ts";
 import { API } from "./place.ts";
 
-/** When it was found not to answer; undefined while it does. */
+/** The time at which the node stopped responding, or undefined while it responds. */
 export const silentSince = signal<number | undefined>(undefined);
 
-/** Questions that wait for a change would not notice for long that the node is gone. */
+/** Interval of health checks. Long polls alone would take long to notice that the node is down. */
 const CHECK_MS = 5_000;
 const RETRY_MS = 1_000;
-/** A node that has much to do is not gone. */
+/** The timeout is long so that a busy node does not count as down. */
 const TIMEOUT_MS = 8_000;
 let isAsking = false;
 let answeredAtMs = Number.NEGATIVE_INFINITY;
 
-/** To be called when the node has answered a request: that spares the next check. */
+/** Records that the node responded to a request, which makes the next health check unnecessary. */
 export function noteAnswer(): void {
   answeredAtMs = performance.now();
 }
 
-/** To be called when a request was not answered: asks until the node is there again. */
+/** Polls the health endpoint until the node responds. Call this when a request got no response. */
 export function doubtConnection(): void {
   if (isAsking) return;
   isAsking = true;
@@ -33,14 +33,14 @@ async function ask(): Promise<void> {
     isAsking = false;
     silentSince.value = undefined;
   } catch (error) {
-    // Among many pages the question may have waited in the browser.
+    // With many tabs open, the request may have timed out while it was queued in the browser.
     const isOver = (error as Error).name === "TimeoutError" && isCrowded();
     if (!isOver) silentSince.value ??= Date.now();
     setTimeout(ask, RETRY_MS);
   }
 }
 
-/** Begins to look now and then, while the page is visible. */
+/** Starts periodic health checks, which run only while the tab is visible. */
 export function watchConnection(): void {
   addEventListener("offline", doubtConnection);
   setInterval(() => {

@@ -1,6 +1,6 @@
-/** Puts a text where it can be pasted from. */
+/** Copies text to the clipboard. */
 export async function copyText(text: string): Promise<void> {
-  // Browsers offer this over HTTPS and on this machine only.
+  // Browsers offer the Clipboard API only over HTTPS and on localhost.
   if (navigator.clipboard !== undefined) return navigator.clipboard.writeText(text);
   const give = (event: ClipboardEvent): void => {
     event.preventDefault();

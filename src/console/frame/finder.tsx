@@ -18,7 +18,7 @@ interface Finding {
 const FINDINGS_MAX = 12;
 const PATIENCE_MS = 1_000;
 
-/** One field that finds ids, keys, services, pages and actions. */
+/** The command palette: one search field for ids, keys, services, pages and actions. */
 export function Finder({ pages }: { readonly pages: readonly Page[] }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const text = useSignal("");
@@ -32,7 +32,7 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
     text.value = "";
     chosen.value = 0;
     dialog.current?.showModal();
-    // Without them the field finds everything else.
+    // Failures are ignored: without these names the field still finds everything else.
     loading.current = Promise.allSettled([
       serviceNames().then((names) => (services.value = names)),
       listViews().then((all) => (views.value = all.map(({ name }) => name))),
@@ -44,7 +44,8 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
   const open = (finding: Finding | undefined): void => {
     if (finding === undefined) return;
     finderIsOpen.value = false;
-    // This gives the focus back to what opened the dialog, which the next Enter is not meant for.
+    // Closing returns the focus to the element that opened the dialog. Blur it, or the next Enter
+    // would activate it.
     dialog.current?.close();
     (document.activeElement as HTMLElement | null)?.blur();
     finding.run();
@@ -56,7 +57,8 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
       chosen.value = (chosen.value + step + found.length) % Math.max(1, found.length);
     } else if (event.key === "Enter") {
       event.preventDefault();
-      // A quick typist is ahead of the names of services, without which a key is only a text.
+      // A fast typist may press Enter before the service names have loaded. Wait briefly: without
+      // them, `Service/key` is searched as plain text.
       const patience = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS));
       void Promise.race([loading.current, patience]).then(() => open(findNow()[chosen.value]));
     }
@@ -115,7 +117,7 @@ async function serviceNames(): Promise<readonly string[]> {
   return (await request<Services>(["services"])).services.map(({ name }) => name);
 }
 
-/** What a text may mean, the most exact meaning first. */
+/** Returns the results for a search text, the most exact match first. */
 function find(
   text: string,
   pages: readonly Page[],

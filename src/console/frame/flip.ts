@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 
-/** Opens what is closed, and closes what is open. */
+/** Inverts a boolean signal, such as whether a section is open. */
 export function flip(isOpen: Signal<boolean>): void {
   isOpen.value = !isOpen.value;
 }

@@ -1,9 +1,12 @@
-/** As a `ref` of a field that was opened to write: the next key belongs to it. */
+/** Focuses an input as soon as it is mounted. Pass this function as the input's `ref`. */
 export function takeFocus(field: HTMLElement | null): void {
   field?.focus();
 }
 
-/** Moves the focus among elements that a selector finds; from outside, to the first or the last. */
+/**
+ * Moves the focus to the next or previous element that matches `selector`. If no match has the
+ * focus, it goes to the first or the last.
+ */
 export function moveFocus(selector: string, by: 1 | -1 = 1): void {
   const found = [...document.querySelectorAll<HTMLElement>(selector)];
   const at = found.indexOf(document.activeElement as HTMLElement);

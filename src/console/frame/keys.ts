@@ -1,11 +1,11 @@
-/** Keys that do something on the current page; `?` lists them. */
+/** Keyboard shortcuts of the current page. Pressing `?` lists them. */
 import { signal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 
-/** A key, and what it does in a few words. */
+/** A keyboard shortcut, with a short description of its action. */
 export interface Key {
   readonly key: string;
-  /** Another one that does the same. */
+  /** An alternative key for the same action. */
   readonly or?: string;
   readonly does: string;
   readonly run: () => void;
@@ -13,14 +13,14 @@ export interface Key {
 
 const layers = signal<readonly (readonly Key[])[]>([]);
 
-/** All keys that work now, those of the page first. */
+/** Returns all active shortcuts, those of the page first. */
 export function currentKeys(): readonly Key[] {
   return [...layers.value].reverse().flat();
 }
 
-/** Gives a component keys for as long as it is shown. */
+/** Registers shortcuts for as long as the component is mounted. */
 export function useKeys(keys: readonly Key[]): void {
-  // Before the next key, however fast it comes.
+  // A layout effect runs synchronously, so the shortcuts are registered before the next key press.
   useLayoutEffect(() => {
     layers.value = [...layers.peek(), keys];
     return () => {
@@ -32,14 +32,14 @@ export function useKeys(keys: readonly Key[]): void {
 export function listenForKeys(): void {
   document.addEventListener("keydown", (event) => {
     if (event.defaultPrevented || event.metaKey || event.ctrlKey || event.altKey) return;
-    // A dialog has its own keys; the page behind it has none meanwhile.
+    // The shortcuts of the page are disabled while a modal dialog is open.
     if (document.querySelector("dialog:modal") !== null) return;
     if (isWriting(event.target)) {
-      // Leaving the field keeps what was written; leaving the page would not.
+      // Escape only leaves the field: leaving the page would lose what the user typed.
       if (event.key === "Escape") (event.target as HTMLElement).blur();
       return;
     }
-    // Buttons and links have their own use for these.
+    // Enter and Space already activate a focused button or link.
     const isControl = event.target instanceof Element && event.target.matches("a, button, summary");
     if (isControl && (event.key === "Enter" || event.key === " ")) return;
     const found = currentKeys().find(({ key, or }) => key === event.key || or === event.key);

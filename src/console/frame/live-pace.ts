@@ -1,2 +1,2 @@
-/** Between an answer that changes and the question for the next, which waits for a change. */
+/** The pause between a response with live data and the next long poll. */
 export const LIVE_MS = 500;

@@ -1,14 +1,18 @@
 /**
- * Other pages of the console that can be seen in this browser. It allows six connections to a host:
- * where many pages wait for changes, none may wait for long.
+ * Counts the other visible tabs of the console in this browser. A browser allows six connections to
+ * a host, so long polls must be short when many tabs are open.
  */
 import { LIVE_MS } from "./live-pace.ts";
 
 const EVERY_MS = 5_000;
 const FORGOTTEN_MS = 12_000;
-/** With this page, and what it asks besides. */
+/**
+ * With this many other tabs, this tab's long poll and its other requests use up the connections.
+ */
 const NEIGHBOURS_MAX = 3;
-/** Pages that cannot wait for long make the server count more often. */
+/**
+ * Short polls make the server recompute its counts more often, so the pause between them is longer.
+ */
 const CROWDED_PAUSE_MS = 3_000;
 
 interface Greeting {
@@ -17,22 +21,25 @@ interface Greeting {
 }
 
 const channel = new BroadcastChannel("console");
-/** No two begin at the same time, and if they did, one would count for both. */
+/**
+ * Identifies this tab by its start time. If two tabs ever started at the same instant, they would
+ * just count as one.
+ */
 const self = performance.timeOrigin;
 const heardAtMs = new Map<number, number>();
 
-/** Whether so many pages are open that they have to share connections. */
+/** Whether so many tabs are open that they have to share connections. */
 export function isCrowded(): boolean {
   const sinceMs = Date.now() - FORGOTTEN_MS;
   return [...heardAtMs.values()].filter((atMs) => atMs > sinceMs).length >= NEIGHBOURS_MAX;
 }
 
-/** Between an answer that changes and the question for the next. */
+/** Returns the pause in milliseconds between a response with live data and the next long poll. */
 export function livePause(): number {
   return isCrowded() ? CROWDED_PAUSE_MS : LIVE_MS;
 }
 
-/** Begins to tell the others of this page. */
+/** Starts announcing this tab to the other tabs, and listening for their announcements. */
 export function meetNeighbours(): void {
   const greet = (isNew: boolean): void => {
     if (!document.hidden) channel.postMessage({ from: self, isNew } satisfies Greeting);

@@ -1,4 +1,4 @@
-/** Loads the rare pages when the first of them is opened. */
+/** Loads the script of the rarely used pages when the user first opens one of them. */
 import { signal } from "@preact/signals";
 import type { ComponentType } from "preact";
 import { useEffect } from "preact/hooks";

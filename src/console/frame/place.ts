@@ -1,17 +1,17 @@
-/** Where the page is: every view is an address, so that it can be sent to a colleague. */
+/** The console's router. Every view has a URL, so that users can share it as a link. */
 
 import { batch, signal } from "@preact/signals";
 import { isSegment, joinSegments } from "#base/url-path";
 
-/** Where the console is served, with a slash at the end: a proxy may put anything before it. */
+/** The console's base URL, with a trailing slash. A proxy may add any prefix to its path. */
 const ROOT = new URL("./", import.meta.url);
-/** Where the admin API is. */
+/** The base URL of the admin API. */
 export const API = new URL("../", ROOT);
 
-/** Of views that were opened from another one. */
+/** The history state of a view that was opened from another view of the console. */
 const FROM_HERE = "from here";
 
-/** A view: the parts of its path, and what it shows there. */
+/** The address of a view: its path segments and query parameters. */
 export interface Place {
   readonly path: readonly string[];
   readonly query: URLSearchParams;
@@ -20,8 +20,8 @@ export interface Place {
 export const place = signal<Place>(read());
 
 /**
- * What a path below the console is called in links. Parts are encoded. A name that no URL can
- * hold, such as the key "..", leads to the list that it is in.
+ * Returns the link to a path in the console, with encoded segments. If a URL cannot hold a segment,
+ * such as the key "..", the link leads to the parent list.
  */
 export function to(
   path: readonly string[],
@@ -35,7 +35,7 @@ export function to(
   return url.pathname + url.search;
 }
 
-/** The page of an object or workflow. */
+/** Returns the link to the page of an object or workflow. */
 export function toObject(of: {
   service: string;
   key: string | null;
@@ -44,7 +44,7 @@ export function toObject(of: {
   return to(["objects", of.service, of.key ?? ""], { scope: of.scope ?? undefined });
 }
 
-/** Opens a view; `replace` leaves no step for the way back. */
+/** Opens a view. With `replace`, it adds no entry to the browser's history. */
 export function go(href: string, { replace = false } = {}): void {
   if (replace) history.replaceState(history.state, "", href);
   else history.pushState(FROM_HERE, "", href);
@@ -54,19 +54,22 @@ export function go(href: string, { replace = false } = {}): void {
   if (!replace) scrollTo(0, 0);
 }
 
-/** Goes back to where the view was opened from, with all that was chosen there. */
+/**
+ * Goes back to the previous view, with its filters and selection. Opens `otherwise` if the user did
+ * not come from a view of the console.
+ */
 export function goBack(otherwise: string): void {
   if (history.state === null) go(otherwise);
   else history.back();
 }
 
-/** Changes what the current view shows; empty values leave the address. */
+/** Updates the query parameters of the current view. An empty value removes its parameter. */
 export function show(changes: Readonly<Record<string, string | undefined>>, replace = true): void {
   const { path, query } = place.peek();
   go(to(path, { ...Object.fromEntries(query), ...changes }), { replace });
 }
 
-/** Follows links inside of the console without loading it again. */
+/** Intercepts clicks on internal links, so that they navigate without reloading the console. */
 export function followLinks(): void {
   addEventListener("popstate", () => {
     place.value = read();

@@ -1,4 +1,7 @@
-/** What a page shows of the server: loaded, kept fresh, and never replaced by an older answer. */
+/**
+ * Loads a page's data from the server and keeps it fresh. An older response never replaces a newer
+ * one.
+ */
 import { type Signal, signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { errorMessage } from "#base/error-message";
@@ -8,9 +11,9 @@ import { silentSince } from "./connection.ts";
 import { livePause } from "./neighbours.ts";
 
 export interface Resource<T> {
-  /** The newest answer; stays while the next one is under way. */
+  /** The latest response. It is kept while the next request is in flight. */
   readonly value: T | undefined;
-  /** Why the newest question had no answer. */
+  /** The error message of the latest request, if it failed. */
   readonly problem: string | undefined;
 }
 
@@ -21,22 +24,26 @@ export interface Loading<T> {
 
 const FIRST_RETRY_MS = 1_000;
 const RETRY_MS_MAX = 30_000;
-/** An answer from an index that was behind is asked for again, also if it will not change. */
+/**
+ * A response from a lagging index is requested again after this delay, even if the resource is not
+ * polled.
+ */
 const BEHIND_MS = 2_000;
 
 /**
- * Loads something whenever `what` changes, and again `everyMs` after each answer while the page can
- * be seen.
+ * Loads data whenever `what` changes, and polls while the tab is visible. Failed requests are
+ * retried with exponential backoff, unless a retry cannot help.
  *
- * @param load is given the answer that it gave last, unless something was changed here
- * @param everyMs of an answer: undefined if it will not change
+ * @param load receives its previous result, or undefined after a refresh
+ * @param everyMs returns the delay before the next request, or undefined if the response will not
+ *   change
  */
 export function useResource<T>(
   what: string,
   load: (signal: AbortSignal, known: T | undefined) => Promise<T>,
   everyMs: (value: T) => number | undefined = () => undefined,
 ): Loading<T> {
-  // New signals, so that not even one frame shows the answer to another question.
+  // Create a new signal for each `what`, so that no frame shows the response to another request.
   const state = useMemo(
     () => signal<Resource<T>>({ value: undefined, problem: undefined }),
     [what],
@@ -84,7 +91,7 @@ export function useResource<T>(
     };
     const onVisibility = (): void => {
       if (!document.hidden && isResting) {
-        // Asked like this, the node answers at once, and does not wait for a change.
+        // Without a previous result, the node responds immediately instead of waiting for a change.
         known = undefined;
         markStale();
         void ask();
@@ -98,7 +105,7 @@ export function useResource<T>(
     void ask();
     const unsubscribe = silentSince.subscribe((since) => {
       if (since !== undefined || failures === 0 || document.hidden) return;
-      // It is there again: do not wait for the end of a pause, or say that it is not.
+      // The node is reachable again: clear the error and retry without waiting for the backoff.
       state.value = { value: state.peek().value, problem: undefined };
       asking.abort();
       clearTimeout(timer);

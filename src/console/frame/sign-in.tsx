@@ -4,10 +4,10 @@ import { Form } from "../parts/form.tsx";
 import { Refused } from "../parts/refused.tsx";
 import { useResource } from "./resource.ts";
 
-/** Why the last attempt has failed, also if it led away from this page. */
+/** The error of the last sign-in attempt, including one that redirected to an identity provider. */
 const problem = signal<unknown>(takeProblem());
 
-/** Asks people who they are; the browser remembers it from then on. */
+/** The sign-in page. The browser remembers the user afterwards. */
 export function SignIn() {
   const providers = useResource("providers", listProviders).state.value.value ?? [];
   return (

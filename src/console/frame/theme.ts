@@ -1,12 +1,12 @@
-/** Choices of the person at the screen. They stay in this browser. */
+/** The user's display preferences, stored in this browser. */
 import { signal } from "@preact/signals";
 
-/** Light or dark, or what the system says. */
+/** The colour scheme: light, dark, or the system's setting. */
 export type Theme = "system" | "light" | "dark";
 const THEMES: readonly Theme[] = ["system", "light", "dark"];
 
 export const theme = signal<Theme>(read("theme", THEMES));
-/** Whether times are those of this place, or UTC. */
+/** Whether times are shown in the local time zone or in UTC. */
 export const zone = signal<"local" | "utc">(read("zone", ["local", "utc"]));
 
 theme.subscribe((value) => {
@@ -29,7 +29,7 @@ function write(name: string, value: string): void {
   storage()?.setItem(`stet-${name}`, value);
 }
 
-/** Some browsers are told to keep nothing. */
+/** Returns undefined if the browser is configured to block local storage. */
 function storage(): Storage | undefined {
   try {
     return localStorage;

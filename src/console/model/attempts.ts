@@ -1,18 +1,22 @@
-/** Failed attempts as people count them. */
+/** Groups the failed attempts of a run for display. */
 import type { FailedAttempt } from "#core/api-types/views";
 
-/** Equal failures in a row. */
+/** Consecutive attempts that failed at the same step with the same message. */
 export interface AttemptGroup {
   readonly count: number;
   readonly firstMs: number;
   readonly lastMs: number;
   readonly message: string;
   readonly stack: string | null;
-  /** Place of the step in the journal. */
+  /** The index of the failed step in the journal. */
   readonly stepIndex: number | null;
 }
 
-/** @param attempts the oldest first; the newest group comes first */
+/**
+ * Groups consecutive equal failures, and returns the newest group first.
+ *
+ * @param attempts the oldest first
+ */
 export function groupAttempts(attempts: readonly FailedAttempt[]): readonly AttemptGroup[] {
   const groups: AttemptGroup[] = [];
   for (const { at, message, stack, step_index: stepIndex } of attempts) {

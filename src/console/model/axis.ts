@@ -1,13 +1,18 @@
-/** Turns time into pixels, so that bars of visible steps can be compared. */
+/**
+ * The time axis of a timeline: maps times to pixels, so that the bars of visible steps can be
+ * compared. Long idle periods are folded to a small fixed width.
+ */
 
-/** A stretch of time; `works` tells whether anything works in it. */
+/**
+ * A time interval. `works` is true if a step is executing in it, and false if it is only waiting.
+ */
 export interface Stretch {
   readonly startMs: number;
   readonly endMs: number;
   readonly works: boolean;
 }
 
-/** Idle time that takes little room. */
+/** An idle period that the axis collapses to a small width. */
 export interface Fold {
   readonly x: number;
   readonly width: number;
@@ -22,16 +27,16 @@ export interface Tick {
 export interface Axis {
   readonly folds: readonly Fold[];
   readonly ticks: readonly Tick[];
-  /** Where a time is, in pixels. */
+  /** Converts a time to a position in pixels. */
   x(atMs: number): number;
-  /** Which time is at a pixel; beyond the ends, the first or the last. */
+  /** Converts a position in pixels to a time, clamped to the ends of the axis. */
   at(x: number): number;
 }
 
 const FOLD_PIXELS = 60;
 const TICK_PIXELS_MIN = 76;
 const LABEL_PIXELS = 60;
-/** Idle time is folded if it takes longer than everything else this many times. */
+/** An idle period is folded if it is more than this many times as long as all working time. */
 const FOLD_RATIO = 3;
 const FOLD_MS_MIN = 2_000;
 
@@ -44,9 +49,9 @@ interface Piece {
 }
 
 /**
- * Lays out the time of what is visible.
+ * Builds the axis for the visible intervals.
  *
- * @param originMs time of offset 0
+ * @param originMs the time that ticks label as offset 0
  */
 export function layOut(
   stretches: readonly Stretch[],
@@ -81,7 +86,7 @@ function piecesOf(
   const gaps = gapsOf(stretches);
   const long = (gap: Gap, restMs: number) =>
     gap.isIdle && gap.endMs - gap.startMs > Math.max(FOLD_MS_MIN, FOLD_RATIO * restMs);
-  // The longest ones first: what is left is what others are compared with.
+  // Fold the longest gaps first. Each later gap is compared with the time that remains unfolded.
   const folded = new Set<Gap>();
   let restMs = gaps.reduce((sum, { startMs, endMs }) => sum + endMs - startMs, 0);
   const byLength = [...gaps].sort((a, b) => b.endMs - b.startMs - (a.endMs - a.startMs));
@@ -114,7 +119,7 @@ function workOf(gaps: readonly Gap[]): number {
   return gaps.reduce((sum, gap) => sum + (gap.isIdle ? 0 : gap.endMs - gap.startMs), 0);
 }
 
-/** The time between every two moments at which something begins or ends. */
+/** Splits the time into consecutive gaps, at every start and end of an interval. */
 function gapsOf(stretches: readonly Stretch[]): readonly Gap[] {
   const moments = [...new Set(stretches.flatMap(({ startMs, endMs }) => [startMs, endMs]))];
   moments.sort((a, b) => a - b);
@@ -153,13 +158,13 @@ function ticksOf(pieces: readonly Piece[], originMs: number): readonly Tick[] {
 }
 
 const ROUND = [1, 2, 5, 10];
-/** Above seconds, round numbers are those of clocks. */
+/** Tick spacings from one second up follow clock units, such as 15 seconds or 30 minutes. */
 const CLOCK_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21600, 43200].map(
   (seconds) => seconds * 1_000,
 );
 const DAY_MS = 86_400_000;
 
-/** The next larger round number of milliseconds. */
+/** Rounds a number of milliseconds up to a round tick spacing. */
 export function roundStep(atLeastMs: number): number {
   if (atLeastMs > 1_000) {
     const found = CLOCK_MS.find((step) => step >= atLeastMs);

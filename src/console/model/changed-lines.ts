@@ -1,9 +1,9 @@
-/** Two texts side by side: which lines of each are not in both. */
+/** A simple diff of two texts: their lines, and how many they share at the start and at the end. */
 
 export interface ChangedLines {
   readonly before: readonly string[];
   readonly after: readonly string[];
-  /** Lines at the start, and at the end, that both have. */
+  /** The number of equal lines at the start of both texts. `sameLast` counts those at the end. */
   readonly sameFirst: number;
   readonly sameLast: number;
 }

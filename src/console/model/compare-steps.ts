@@ -1,15 +1,15 @@
-/** Puts two runs beside each other, step by step. */
+/** Aligns the steps of two runs for a side-by-side comparison. */
 import type { Step } from "./step.ts";
 
-/** The same step of both runs, or one that only one of them has. */
+/** A row of the comparison: a step that both runs have, or a step of only one run. */
 export interface StepPair {
   readonly left: Step | undefined;
   readonly right: Step | undefined;
-  /** Whether what they took and gave is the same. */
+  /** Whether both steps have the same input and result. */
   readonly isSame: boolean;
 }
 
-/** How far the other run is searched for a step that seems to be missing. */
+/** The number of steps to look ahead in the other run for a matching step. */
 const AHEAD = 50;
 
 export function compareSteps(left: readonly Step[], right: readonly Step[]): readonly StepPair[] {
@@ -25,7 +25,8 @@ export function compareSteps(left: readonly Step[], right: readonly Step[]): rea
     }
     const inRight = distanceTo(one, right, j);
     const inLeft = distanceTo(other, left, i);
-    // The right run has the left step soon: the steps before it there are missing on the left.
+    // The left step has the nearer match in the right run, so treat the right run's steps before
+    // that match as missing on the left.
     if (other !== undefined && (one === undefined || inRight < inLeft)) {
       pairs.push({ left: undefined, right: other, isSame: false });
       j += 1;
@@ -45,7 +46,7 @@ function distanceTo(step: Step | undefined, steps: readonly Step[], from: number
 }
 
 function nameOf({ kind, name }: Step): string {
-  // Awakeables have an id of their own in each run.
+  // The id of an awakeable differs in each run, so ignore it.
   return `${kind} ${kind === "signal" && name.startsWith("sign_") ? "" : name}`;
 }
 
@@ -53,7 +54,10 @@ function valuesOf({ input, result, failure }: Step): string {
   return JSON.stringify([input?.text, input?.byteCount, result?.text, result?.byteCount, failure]);
 }
 
-/** A text in three parts: the words in its middle differ from those of another. */
+/**
+ * Splits `text` at word boundaries into three parts: the prefix that it shares with `other`, the
+ * part that differs, and the shared suffix.
+ */
 export function splitDifference(text: string, other: string): readonly [string, string, string] {
   const [own = [], others = []] = [text, other].map((each) => each.match(/[\p{L}\d]+|./gu) ?? []);
   let [from, to] = [0, own.length];

@@ -1,10 +1,10 @@
-/** Names that may complete the word at the caret of a statement. */
+/** Autocompletion of table names, column names and keywords in a SQL statement. */
 
 /** Columns by table. */
 export type Schema = ReadonlyMap<string, readonly string[]>;
 
 export interface Completion {
-  /** Where the word begins and ends that a name replaces. */
+  /** The start of the word that a suggestion replaces. `to` is its end. */
   readonly from: number;
   readonly to: number;
   readonly names: readonly { readonly name: string; readonly kind: string }[];
@@ -12,11 +12,15 @@ export interface Completion {
 
 const NAMES_MAX = 8;
 const KEYWORDS = "SELECT,FROM,WHERE,GROUP BY,ORDER BY,LIMIT,JOIN,HAVING,DISTINCT,BETWEEN,INTERVAL";
-/** Texts and comments, also those that are not closed. */
+/** Matches string literals and comments, including unterminated ones. */
 const NO_CODE = /'[^']*(?:'|$)|--.*|\/\*[\s\S]*?(?:\*\/|$)/g;
 const SOURCE = /\b(?:from|join)\s+(\w+)(?:\s+(?:as\s+)?(?!join\b)(\w+))?/gi;
 
-/** @param isAsked also offer names before the first letter */
+/**
+ * Returns suggestions for the word at the caret, or undefined if there are none.
+ *
+ * @param isExplicit the user requested completion, so suggest names even before the first letter
+ */
 export function completeSql(
   text: string,
   caret: number,
@@ -24,7 +28,7 @@ export function completeSql(
   isAsked = false,
 ): Completion | undefined {
   const blank = (part: string) => part.replace(NO_CODE, (found) => "'".repeat(found.length));
-  // The added letter stays only if the caret is in code.
+  // Append a probe letter. It is blanked out if the caret is in a string literal or a comment.
   const before = blank(`${text.slice(0, caret)}x`);
   if (!before.endsWith("x")) return undefined;
   const word = /\w*$/.exec(before.slice(-200, -1))?.[0] ?? "";
@@ -33,12 +37,13 @@ export function completeSql(
   const owner = /(\w+)\.$/.exec(head)?.[1];
   const isTable = /\b(?:from|join|describe)\s+$/i.test(head);
   if (/^\d/.test(word) || (word === "" && !isAsked && !isTable && !owner)) return undefined;
-  // The shortest table that fits comes first, since more letters lead to the longer ones.
+  // The shortest matching table comes first, since typing more letters reaches the longer ones.
   const tables = [...schema.keys()].sort((left, right) => (word ? left.length - right.length : 0));
   const all = isTable ? named(tables, "table") : namesIn(blank(text), owner, schema);
   const typed = word.toLowerCase();
   const at = ({ name }: { readonly name: string }) => name.toLowerCase().indexOf(typed);
-  // What is complete needs no list, unless there are longer names.
+  // Keywords match only at their start. No list is shown if the only match is already typed in
+  // full.
   const found = all.filter((each) => at(each) === 0 || (at(each) > 0 && each.kind !== "keyword"));
   const names = found.sort((left, right) => Math.sign(at(left)) - Math.sign(at(right)));
   if (names.every(({ name }) => name.toLowerCase() === typed)) return undefined;
@@ -46,7 +51,10 @@ export function completeSql(
   return { from, to, names: names.slice(0, NAMES_MAX) };
 }
 
-/** Columns of the tables that a statement reads, or of all if it names none yet; then keywords. */
+/**
+ * Returns keywords, and the columns of the tables that the statement reads, or of all tables if it
+ * names none yet.
+ */
 function namesIn(code: string, owner: string | undefined, schema: Schema) {
   const read = [...code.matchAll(SOURCE)]
     .filter(([, table, alias]) => owner === undefined || owner === table || owner === alias)

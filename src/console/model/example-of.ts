@@ -1,4 +1,4 @@
-/** Makes an input to begin with from a JSON schema. */
+/** Generates an example input from a JSON schema. */
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -11,7 +11,7 @@ const BY_TYPE: Readonly<Record<string, unknown>> = {
   null: null,
 };
 
-/** Empty if the schema says nothing. */
+/** Returns the example as JSON, or an empty string if the schema does not describe a value. */
 export function exampleOf(schema: unknown): string {
   if (typeof schema !== "object" || schema === null) return "";
   const value = exampleFor(schema as Schema, schema as Schema, 0);
@@ -48,7 +48,7 @@ function exampleFor(schema: Schema, root: Schema, depth: number): unknown {
   return first === "object" ? {} : BY_TYPE[String(first)];
 }
 
-/** `#/$defs/Name` */
+/** Resolves a local reference such as `#/$defs/Name`. */
 function resolve(reference: string, root: Schema): Schema {
   const parts = reference.split("/").slice(1);
   const found = parts.reduce<unknown>((value, part) => (value as Schema | undefined)?.[part], root);

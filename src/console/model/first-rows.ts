@@ -1,11 +1,12 @@
 /**
- * Rows of the beginning of an answer, `{"rows":[{…},{…`, as far as they are whole.
+ * Returns the complete rows of a truncated response such as `{"rows":[{…},{…`.
  *
- * @param text was cut anywhere
+ * @param text may be cut off at any position
  */
 export function firstRows<Row>(text: string): readonly Row[] {
   const between = "},{";
-  // It may stand in a text of a user, or within a value: then this is no JSON.
+  // The separator may also occur in a string or a nested value. Then parsing fails, and the loop
+  // tries an earlier one.
   for (let at = text.lastIndexOf(between); at > 0; at = text.lastIndexOf(between, at - 1)) {
     try {
       return (JSON.parse(`${text.slice(0, at + 1)}]}`) as { readonly rows: readonly Row[] }).rows;

@@ -1,26 +1,33 @@
-/** Steps of a run, and below each call those of what it called, as bars that do not overlap. */
+/**
+ * Lays out a flame chart: the steps of a run as bars that do not overlap, with the callee's steps
+ * below each call.
+ */
 import { criticalPath } from "#core/journal/step-times";
 import type { Stretch } from "./axis.ts";
 import type { Step } from "./step.ts";
 
 export interface Flame {
   readonly step: Step;
-  /** The run whose step it is. */
+  /** The run that the step belongs to. */
   readonly runId: string;
-  /** Place of the call that it belongs to; -1 for steps of the first run. */
+  /** The index of the parent call among the flames, or -1 for steps of the root run. */
   readonly parent: number;
   readonly startMs: number;
-  /** Of what it called as well. */
+  /** The end of the step, or of its callee's steps if they end later. */
   readonly endMs: number;
   readonly row: number;
 }
 
-/** More at the same time are drawn over each other. */
+/** Concurrent steps beyond this many rows are drawn over each other. */
 const ROWS_MAX = 200;
-/** Pauses that are this small a part of the whole are none. */
+/** Pauses shorter than this fraction of the total time are ignored. */
 const PAUSE_PART = 1 / 500;
 
-/** @param untilMs where steps end that have no result */
+/**
+ * Gives each step the first row in which it fits, together with its callee's steps.
+ *
+ * @param untilMs the end time for steps that have no result yet
+ */
 export function layOutFlames(
   id: string,
   steps: readonly Step[],
@@ -28,9 +35,9 @@ export function layOutFlames(
   untilMs: number,
 ): readonly Flame[] {
   const flames: { -readonly [K in keyof Flame]: Flame[K] }[] = [];
-  /** Adds the steps of a run from row 0 on, and returns how many rows they take. */
+  /** Adds the steps of a run, starting at row 0, and returns the number of rows that they use. */
   const add = (runId: string, own: readonly Step[], parent: number): number => {
-    /** Until when each row is taken. */
+    /** For each row, the time until which it is occupied. */
     const taken: number[] = [];
     for (const step of own) {
       const at = flames.length;
@@ -54,12 +61,15 @@ export function layOutFlames(
   return flames;
 }
 
-/** Whether the handler itself works in a step: calls and sends last as long as what they called. */
+/**
+ * Whether the handler itself executes during a step. Calls and sends do not count, since their bars
+ * last as long as the callee.
+ */
 export function isWork({ works, calledId }: Step): boolean {
   return works && calledId === undefined;
 }
 
-/** Flames of a stretch of time, if there is one. */
+/** Returns the flames that overlap `time`, or all flames if `time` is undefined. */
 export function within<T extends Pick<Flame, "startMs" | "endMs">>(
   flames: readonly T[],
   time: Pick<Flame, "startMs" | "endMs"> | undefined,
@@ -70,7 +80,10 @@ export function within<T extends Pick<Flame, "startMs" | "endMs">>(
   });
 }
 
-/** When any handler works, for an axis; stretches too close to tell apart are joined. */
+/**
+ * Returns the intervals in which any handler executes, as input for the axis. Intervals too close
+ * to tell apart are merged.
+ */
 export function busyTimes(flames: readonly Flame[], startMs: number, endMs: number): Stretch[] {
   const closeMs = (endMs - startMs) * PAUSE_PART;
   const busy: { startMs: number; endMs: number; works: boolean }[] = [];
@@ -87,9 +100,13 @@ export function busyTimes(flames: readonly Flame[], startMs: number, endMs: numb
   return [{ startMs, endMs, works: false }, ...busy];
 }
 
-/** The flames that decided how long the first run took, also inside of its calls. */
+/**
+ * Returns the critical path: the flames that determined the duration of the root run, including
+ * those inside its calls.
+ */
 export function criticalFlames(flames: readonly Flame[]): ReadonlySet<Flame> {
-  // The flame of a send lasts as long as what it started, which the run did not wait for.
+  // Use the step's own end: the flame of a send extends to the callee's end, but the run did not
+  // wait for that.
   const spans = flames.map((flame, at) => {
     return { ...flame, at, endMs: flame.step.endMs ?? flame.endMs };
   });

@@ -1,4 +1,4 @@
-/** How numbers, ids and texts of users are written on every page. */
+/** Formats numbers, ids and user-supplied text for all pages. */
 
 import { formatElapsed } from "#base/elapsed";
 import { formatSize } from "#base/format-size";
@@ -6,12 +6,18 @@ import { plural } from "#base/plural";
 
 export { formatElapsed as formatDuration };
 
-/** A duration that goes on while it is shown: in whole seconds. */
+/**
+ * Formats a duration that keeps growing on screen. From one second up, it is rounded down to whole
+ * seconds.
+ */
 export function formatAge(ms: number): string {
   return formatElapsed(ms < 1_000 ? ms : ms - (ms % 1_000));
 }
 
-/** `1,204,118`. The first use of `Intl` would cost a page more time than all its numbers. */
+/**
+ * Formats a number as `1,204,118`. Avoids `Intl`, whose first use takes longer than formatting all
+ * the numbers of a page.
+ */
 export function formatCount(count: number): string {
   const [whole = "", ...part] = String(Number(count.toFixed(3))).split(".");
   return [whole.replace(/\B(?=(?:\d{3})+$)/g, ","), ...part].join(".");
@@ -19,7 +25,10 @@ export function formatCount(count: number): string {
 
 const MONTHS = "JanFebMarAprMayJunJulAugSepOctNovDec";
 
-/** `27 Dec, 15:07:36.120`, of a time that is already shifted to its zone. */
+/**
+ * Formats a time as `27 Dec, 15:07:36.120`. `atMs` must already be shifted to the displayed time
+ * zone.
+ */
 export function formatMoment(atMs: number, withDay: boolean, withMilliseconds: boolean): string {
   const date = new Date(atMs);
   const time = date.toJSON()?.slice(-13, withMilliseconds ? -1 : -5) ?? "";
@@ -27,23 +36,23 @@ export function formatMoment(atMs: number, withDay: boolean, withMilliseconds: b
   return withDay && time !== "" ? `${date.getUTCDate()} ${month}, ${time}` : time;
 }
 
-/** `1.2 %`, of a part from 0 to 1; never 0 or 100 unless it is. */
+/** Formats a fraction from 0 to 1 as `1.2 %`. It never rounds to 0 or 100. */
 export function formatShare(part: number): string {
   const percent = Number((part * 100).toPrecision(2));
   return `${part < 1 ? Math.min(99, percent) : percent} %`;
 }
 
-/** `4 runs`, `1 run` */
+/** Formats a count with its noun: `4 runs`, `1 run`. */
 export function counted(count: number, one: string, many?: string): string {
   return `${formatCount(count)} ${plural(count, one, many)}`;
 }
 
-/** `120 B`, `4.2 kB`, `5 MB` */
+/** Formats a size: `120 B`, `4.2 kB`, `5 MB`. */
 export function formatBytes(bytes: number): string {
   return formatSize(bytes, "GB");
 }
 
-/** Both ends of an id, which people compare. */
+/** Shortens an id to its first and last characters, which are the ones that people compare. */
 export function shortId(id: string): string {
   const bare = id.replace(/^(?:inv|dp|sub)_1?/, "");
   return bare.length <= 12 ? bare : `${bare.slice(0, 4)}…${bare.slice(-4)}`;
@@ -51,16 +60,19 @@ export function shortId(id: string): string {
 
 const LONG_IDS = /\b((?:sign|inv|sub|dp)_1[\w-]{4})[\w-]{12,}([\w-]{4})/g;
 
-/** A sentence of the server without the middle of ids, which is not read. */
+/** Removes the middle of long ids in a message from the server. */
 export function shortenIds(sentence: string): string {
   return sentence.replaceAll(LONG_IDS, "$1…$2");
 }
 
-/** Control characters and those that change the direction of reading or cannot be seen. */
+/** Matches control characters, invisible characters, and those that change the text direction. */
 const HIDDEN =
   /(?![\t\n])[\p{Cc}\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/gu;
 
-/** A text of a user with everything in it that could not be seen, or would change other texts. */
+/**
+ * Escapes the characters in user-supplied text that are invisible or could affect the surrounding
+ * text.
+ */
 export function visible(text: string): string {
   return text.replace(HIDDEN, (character) => {
     const code = character.codePointAt(0) ?? 0;
@@ -68,7 +80,7 @@ export function visible(text: string): string {
   });
 }
 
-/** The same on one line, cut where no row could show more. */
+/** Escapes invisible characters in user-supplied text, puts it on one line, and truncates it. */
 export function oneLine(text: string, charactersMax = 300): string {
   const beginning = text.slice(0, charactersMax).replace(/[\ud800-\udbff]$/, "");
   return visible(beginning).replaceAll(/\s+/g, " ");
@@ -80,17 +92,17 @@ interface Names {
   readonly handler: string;
 }
 
-/** Of each part, so much stays that it can be told from others. */
+/** The minimum length of a shortened part, so that it can still be distinguished. */
 const PART_MIN = 12;
 
 /**
- * Shortens what is called so that a row shows some of each part: names of packages differ at their
- * end, and keys at both.
+ * Shortens a call target so that a row shows some of its service, key and handler. It keeps the end
+ * of a qualified service name and both ends of a key, because those differ most.
  */
 export function fitTarget({ service, key, handler }: Names, charactersMax: number) {
   const parts = [oneLine(service), typeof key === "string" ? oneLine(key) : "", oneLine(handler)];
   let rest = parts.join("").length - charactersMax;
-  // What tells least comes first.
+  // The calls below shorten the least informative part first.
   const shorten = (index: number, cut: (text: string, length: number) => string): void => {
     const part = parts[index] ?? "";
     if (rest <= 0 || part.length <= PART_MIN) return;
@@ -111,11 +123,11 @@ function withoutPackage(name: string): string {
   return last === "" || last === name ? name : `…${last}`;
 }
 
-/** Without its middle, if it is longer. */
+/** Replaces the middle of `text` with an ellipsis if it is longer than `length`. */
 export function bothEnds(text: string, length: number): string {
   if (text.length <= length) return text;
   const end = Math.floor((length - 1) / 2);
-  // Half of a character would be none.
+  // Do not split a surrogate pair.
   const first = text.slice(0, length - 1 - end).replace(/[\ud800-\udbff]$/, "");
   const last = text.slice(text.length - end).replace(/^[\udc00-\udfff]/, "");
   return `${first}…${last}`;

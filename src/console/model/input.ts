@@ -1,16 +1,22 @@
-/** Inputs of earlier runs, to be changed and sent again. */
+/** Prepares the input of an earlier run, so that the user can edit and resend it. */
 
-/** Text for the form, or bytes that are sent as they are; neither: nothing is known. */
+/**
+ * Either text for the form, or bytes that are sent unchanged. If both are undefined, the input is
+ * unknown.
+ */
 export interface Input {
   readonly text?: string | undefined;
   readonly bytes?: Uint8Array | undefined;
 }
 
-/** Browsers become slow with more than this in a field. */
+/** Browsers become slow when a text field holds more than this. */
 const EDITED_BYTES_MAX = 1_000_000;
 const PIECE_BYTES = 32_768;
 
-/** Only JSON that a field can hold can be changed there. */
+/**
+ * Returns the input as editable text if it is JSON that fits in a text field, and as bytes
+ * otherwise.
+ */
 export function readInput(bytes: Uint8Array): Input {
   if (bytes.length > EDITED_BYTES_MAX) return { bytes };
   try {

@@ -1,4 +1,7 @@
-/** Where the strip draws steps: in turn in a few lanes, so that long ones hide no others. */
+/**
+ * Finds the step under the pointer in a run's overview strip. The strip assigns steps to a few rows
+ * in rotation, so that long steps do not hide others.
+ */
 import type { Step } from "./step.ts";
 
 export const LANES = 6;
@@ -6,11 +9,11 @@ export const LANES = 6;
 interface Spot {
   readonly atMs: number;
   readonly lane: number;
-  /** How far from a step still means it. */
+  /** The maximum distance from a step that still counts as a hit. */
   readonly reachMs: number;
 }
 
-/** The step that is drawn at a spot, or else the one whose time is closest. */
+/** Returns the step that is drawn at a point, or else the step that is closest in time. */
 export function stepAt(steps: readonly Step[], { atMs, lane, reachMs }: Spot): Step | undefined {
   const inLane = closest(
     steps.filter((_, index) => index % LANES === lane),
@@ -20,7 +23,7 @@ export function stepAt(steps: readonly Step[], { atMs, lane, reachMs }: Spot): S
   return isHit ? inLane : closest(steps, atMs);
 }
 
-/** Of several, the last one: it is drawn over the others. */
+/** Returns the step closest to `atMs`. The last step wins a tie, because it is drawn on top. */
 function closest(steps: readonly Step[], atMs: number): Step | undefined {
   return steps.reduce<Step | undefined>((best, step) => {
     return best === undefined || distance(step, atMs) <= distance(best, atMs) ? step : best;

@@ -1,7 +1,10 @@
-/** The filter words of a list, as its page shows and changes them. */
+/** Parses and edits the filter words of the list of runs. */
 import { type Pattern, parseFilter, type State, type Term } from "#core/filter-words/index";
 
-/** A word as it is written, and what it means; undefined if the server will refuse it. */
+/**
+ * A filter word as typed, with its parsed term. `term` is undefined if the server will refuse the
+ * word.
+ */
 export interface ListWord {
   readonly text: string;
   readonly term: Term | undefined;
@@ -17,12 +20,12 @@ export function wordsOf(filter: string): readonly ListWord[] {
   });
 }
 
-/** Times as they were typed, by what they have become. */
+/** Maps absolute time words to the relative words that the user typed. */
 const typedTimes = new Map<string, string>();
 
 /**
- * Words that mean the same in a link tomorrow, and for commands: times are absolute, and a bare
- * text is looked for in inputs and results as well.
+ * Normalizes a filter so that it means the same in a link tomorrow, and on the command line. Times
+ * become absolute, and bare text becomes `contains:`, which also searches inputs and results.
  */
 export function settleWords(filter: string, nowMs: number): string {
   const settled = wordsOf(filter).map(({ text, term }) => {
@@ -39,14 +42,17 @@ export function settleWords(filter: string, nowMs: number): string {
   return [...new Set(settled)].join(" ");
 }
 
-/** With `since:1h` where that was typed: a saved view is about the hour before it is opened. */
+/**
+ * Restores relative times such as `since:1h`, so that a saved view covers the hour before it is
+ * opened.
+ */
 export function asTyped(filter: string): string {
   return wordsOf(filter)
     .map(({ text }) => typedTimes.get(text) ?? text)
     .join(" ");
 }
 
-/** What is to be marked in rows. */
+/** Returns the search patterns to highlight in rows. */
 export function searchedIn(words: readonly ListWord[]): readonly Pattern[] {
   return words.flatMap(({ term }) => {
     if (term === undefined || term.isNot) return [];
@@ -61,14 +67,16 @@ export function searchedIn(words: readonly ListWord[]): readonly Pattern[] {
   });
 }
 
-/** Whether the words let runs in this state through. */
+/** Whether the filter words allow runs in this state. */
 export function allowsState(words: readonly ListWord[], state: State): boolean {
   return words.every(
     ({ term }) => term?.field !== "state" || term.values.includes(state) !== term.isNot,
   );
 }
 
-/** The same filter for one state alone, or for all. */
+/**
+ * Returns the filter with its state words replaced by `state`, or removed if `state` is undefined.
+ */
 export function withState(words: readonly ListWord[], state: State | undefined): string {
   const others = words.filter(({ term }) => term?.field !== "state").map(({ text }) => text);
   return [state ?? "", ...others].join(" ").trim();

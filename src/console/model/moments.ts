@@ -1,8 +1,8 @@
-/** A run as it was at some moment. */
+/** Reconstructs a run as it was at an earlier time. */
 import type { PastValue, StateHistory } from "#core/api-types/views";
 import type { Step } from "./step.ts";
 
-/** When something happened, in order; the first is just before everything. */
+/** Returns the sorted times of all events, preceded by a time just before the first event. */
 export function momentsOf(steps: readonly Step[], others: readonly number[]): readonly number[] {
   const times = new Set(others);
   for (const { startMs, endMs = startMs } of steps) times.add(startMs).add(endMs);
@@ -10,7 +10,10 @@ export function momentsOf(steps: readonly Step[], others: readonly number[]): re
   return [(sorted[0] ?? 0) - 1, ...sorted];
 }
 
-/** The moment before or after another; undefined is the present, which comes last. */
+/**
+ * Returns the event time before or after `atMs`. Undefined stands for the present, which comes
+ * last.
+ */
 export function nextMoment(
   moments: readonly number[],
   atMs: number | undefined,
@@ -21,21 +24,24 @@ export function nextMoment(
   return moments.findLast((each) => each < from) ?? moments[0];
 }
 
-/** Without the result, if that came later. */
+/** Returns the step as it was at `atMs`: without its result, if that arrived later. */
 export function stepAsOf(step: Step, atMs: number): Step {
   if (step.endMs === undefined || step.endMs <= atMs) return step;
   return { ...step, endMs: undefined, result: undefined, failure: undefined };
 }
 
-/** A value of the state at a moment. */
+/** A state entry as it was at an earlier time. */
 export interface ValueThen extends Omit<PastValue, "source"> {
-  /** `written`: while the run was under way. */
+  /** `written` means that the value was written while the run was in progress. */
   readonly source: PastValue["source"] | "written";
-  /** What it is at the end of the run, if it is written after that moment. */
+  /** The value at the end of the run, if the entry is written after the chosen time. */
   readonly becomes?: PastValue["value"];
 }
 
-/** Leaves out names that have no value, then and later. */
+/**
+ * Returns the state as it was at `atMs`. Omits entries that have no value, either then or at the
+ * end of the run.
+ */
 export function stateAsOf({ before, changes }: StateHistory, atMs: number): readonly ValueThen[] {
   const values = new Map<string, ValueThen>(before.map((each) => [each.name, each]));
   for (const { name: changed, value, at, invocation } of changes) {

@@ -1,8 +1,8 @@
-/** What would happen if a node, or a machine with several, stopped now. */
+/** Predicts the effect of losing a node, or a machine that hosts several nodes. */
 
 import { plural } from "#base/plural";
 
-/** A partition, as far as that matters. */
+/** The leader and replicas of a partition. */
 export interface Group {
   readonly partitionId: number;
   readonly leaderNode?: number | undefined;
@@ -11,9 +11,12 @@ export interface Group {
 }
 
 export interface NodeLoss {
-  /** Partitions that elect another leader: their calls wait for a moment. */
+  /** The number of partitions that would elect a new leader, which briefly delays their calls. */
   readonly moving: number;
-  /** Partitions that no node could serve until this one is back. */
+  /**
+   * The number of partitions that would lose their majority, and be unavailable until the node is
+   * back.
+   */
   readonly stopped: number;
 }
 
@@ -31,7 +34,7 @@ export function lossOf(nodeIds: readonly number[], partitions: readonly Group[])
   return { moving, stopped };
 }
 
-/** The same in a sentence. */
+/** Describes the effect of losing a node in a sentence. */
 export function describeLoss({ moving, stopped }: NodeLoss): string {
   const partitions = (count: number) => `${count} ${plural(count, "partition")}`;
   if (stopped > 0) return `${partitions(stopped)} would stand still until it is back`;

@@ -1,7 +1,7 @@
 import type { ListedInvocation } from "#core/api-types/lists";
 import { shortId } from "./format.ts";
 
-/** A value, and the name that it has in its object; empty if it has none. */
+/** A JSON value and its property name. The name is empty if the value has none. */
 export interface Pair {
   readonly name: string;
   readonly value: string;
@@ -10,8 +10,9 @@ export interface Pair {
 const TOKEN = /"((?:\\.|[^"\\])*)"?(\s*:)?|\[\s*\]|\{\s*\}|[^\s"{}[\],:]+/g;
 
 /**
- * The beginning of a payload without the punctuation of JSON, for a row: of `{"order":{"id":7},"it`
- * is left `order id` and `7`. Other texts stay as they are.
+ * Splits the beginning of a JSON payload into names and values, for a list row:
+ * `{"order":{"id":7},"it` begins with the pair `order id` and `7`. Text that is not JSON stays
+ * unchanged.
  */
 export function pairsOf(text: string): readonly Pair[] {
   if (!/^(?:[{["]|…"[\w -]+"\s*:)/.test(text)) return [{ name: "", value: text }];
@@ -28,7 +29,10 @@ export function pairsOf(text: string): readonly Pair[] {
   return pairs;
 }
 
-/** As people know a run: by its first business field, its key, or the beginning of its input. */
+/**
+ * Returns a recognizable name for a run: its first business field, its key, or the beginning of its
+ * input.
+ */
 export function nameOfRun({
   about: [field] = [],
   key,
@@ -37,7 +41,7 @@ export function nameOfRun({
   state,
 }: ListedInvocation): string {
   if (field !== undefined) return `${field.name} ${field.value}`;
-  // All runs of a queue have the same key.
+  // All runs in a queue have the same key, so the key would not tell them apart.
   if (key !== null && state !== "queued") return key;
   const [first] = input ? pairsOf(input) : [];
   return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();

@@ -1,4 +1,4 @@
-/** A call as others would make it: in a shell, or in a program. */
+/** Prints a call as a curl command or as TypeScript code, for the user to copy. */
 
 import { layOutJson, readJsonText } from "#base/json-text";
 import { encodeSegment, isSegment } from "#base/url-path";
@@ -7,9 +7,12 @@ import type { TargetView } from "#core/api-types/views";
 export interface Call extends TargetView {
   /** Address of the ingress. */
   readonly ingress: string;
-  /** Undefined if it is no text, or too long for a command: then it is read from the file. */
+  /**
+   * The input as text. Undefined if it is binary or too long for a command: then the snippet reads
+   * it from `file`.
+   */
   readonly input: string | undefined;
-  /** Name that the input has when it is saved from the page. */
+  /** The file name that the input gets when it is downloaded from the page. */
   readonly file: string;
 }
 
@@ -18,7 +21,7 @@ export function printCurl(call: Call): string {
   const prefix = scope === null ? [] : ["restate", "scope", scope, "call"];
   const path = [...prefix, service, ...(key === null ? [] : [key]), handler];
   const address = quote(`${ingress.replace(/\/$/, "")}/${path.map(encodeSegment).join("/")}`);
-  // Otherwise curl resolves a key such as "..", and calls something else.
+  // Without `--path-as-is`, curl normalizes a key such as ".." and calls another path.
   const url = path.every(isSegment) ? address : `--path-as-is ${address}`;
   if (input === "") return `curl -X POST ${url}`;
   const json = jsonOf(input);
@@ -50,7 +53,10 @@ export function printTypeScript(call: Call): string {
   ].join("\n");
 }
 
-/** On one line, with escapes for all that could not be seen, or would steer a terminal. */
+/**
+ * Returns the input as JSON on one line, with invisible and control characters escaped. Returns
+ * undefined if it is not JSON.
+ */
 function jsonOf(input: string | undefined): string | undefined {
   if (input === undefined) return undefined;
   try {
@@ -66,7 +72,7 @@ function escaped(value: unknown): string {
 
 function printable(json: string): string {
   return json.replaceAll(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, (character) =>
-    // Those outside of the first plane have two units.
+    // Characters outside the Basic Multilingual Plane have two UTF-16 code units.
     Array.from({ length: character.length }, (_, at) => {
       return `\\u${character.charCodeAt(at).toString(16).padStart(4, "0")}`;
     }).join(""),

@@ -1,4 +1,4 @@
-/** A run as text, for letters, tickets and terminals. */
+/** Prints a run as plain text, for emails, bug reports and terminals. */
 import type { FailedAttempt, InvocationView } from "#core/api-types/views";
 import { groupAttempts } from "./attempts.ts";
 import { formatDuration, oneLine } from "./format.ts";
@@ -11,7 +11,7 @@ const VALUE_MAX = 120;
 interface KnownSteps {
   readonly steps: readonly Step[];
   readonly attempts: readonly FailedAttempt[];
-  /** Where the next steps begin; null if these are all. */
+  /** The journal index of the next page of steps, or null if there are no more. */
   readonly next: number | null;
 }
 

@@ -1,4 +1,4 @@
-/** Makes steps of columns, which are how journals travel. */
+/** Converts the columnar format in which the API sends journals to steps. */
 import type { StepColumns, TargetView } from "#core/api-types/views";
 import { factsOfKind } from "#core/journal/step-kinds";
 import type { Payload, Step } from "./step.ts";
@@ -11,7 +11,7 @@ export function readSteps(columns: StepColumns): readonly Step[] {
   const failures = new Map(columns.failures.map((each) => [each.row, each]));
   const called = new Map(columns.called.map((each) => [each.row, each]));
   const until = new Map(columns.until.map((each) => [each.row, each.at]));
-  /** A signal was awaited at the latest since the step before it had ended. */
+  /** Estimates when the wait for a signal began: no later than the end of the previous step. */
   const awaitedSince = (row: number): number => {
     const endedMs = (start_ms[row - 1] ?? Infinity) + (took_ms[row - 1] ?? 0);
     return Math.min(endedMs, start_ms[row] ?? 0);
@@ -41,14 +41,14 @@ export function readSteps(columns: StepColumns): readonly Step[] {
   });
 }
 
-/** `Service / key / handler` */
+/** Formats a target as `Service / key / handler`. */
 export function printTarget(target: Omit<TargetView, "scope"> | null): string {
   if (target === null) return "";
   const { service, key, handler } = target;
   return [service, key, handler].filter((part) => part !== null).join(" / ");
 }
 
-/** @param byteCount negative if the value is no text */
+/** @param byteCount negative if the value is binary */
 function payloadOf(text: string | null | undefined, byteCount = 0): Payload | undefined {
   if (text === null || text === undefined) return undefined;
   const length = Math.abs(byteCount);

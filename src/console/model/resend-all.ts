@@ -1,6 +1,6 @@
 import type { Resent } from "#core/api-types/events";
 
-/** Sends all dead letters that there are now again, one page after the other. */
+/** Resends all current dead letters, page by page. */
 export async function resendAll(
   resendPage: (before: string | undefined) => Promise<Resent>,
 ): Promise<void> {

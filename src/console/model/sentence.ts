@@ -1,12 +1,12 @@
-/** What a page says first. */
+/** The summary sentence at the top of a page. */
 export interface Sentence {
-  /** What matters most. */
+  /** The most important part, which is emphasized. */
   readonly strong: string;
   readonly rest: string;
   readonly tone: "failing" | "failed" | "plain";
 }
 
-/** How loud the sentence about an invocation is. */
+/** Returns the tone, which sets the colour, for the sentence about an invocation in this state. */
 export function toneOf(state: string): Sentence["tone"] {
   if (state === "failed") return "failed";
   return state === "failing" || state === "paused" ? "failing" : "plain";

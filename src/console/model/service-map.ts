@@ -1,11 +1,14 @@
-/** Where services stand on the map: callers left of those they call. */
+/** Lays out the service map, with callers to the left of the services that they call. */
 import type { TrafficRoute } from "#core/api-types/overview";
 
 export interface MapNode {
-  /** The name of a service; that of another source begins with a slash, which no service has. */
+  /**
+   * The name of a service. Other sources of calls begin with a slash, which no service name
+   * contains.
+   */
   readonly id: string;
   readonly column: number;
-  /** From 0 at the top to 1. */
+  /** The vertical position, from 0 at the top to 1 at the bottom. */
   readonly height: number;
 }
 
@@ -13,7 +16,10 @@ export function sourceOf({ by, from }: Pick<TrafficRoute, "by" | "from">): strin
   return from ?? `/${by}`;
 }
 
-/** The same routes in any order give the same map, so that it stands still while numbers change. */
+/**
+ * Positions the nodes of the map. The result does not depend on the order of the routes, so the map
+ * stays still while the numbers change.
+ */
 export function layOutMap(
   routes: readonly Pick<TrafficRoute, "by" | "from" | "to">[],
 ): ReadonlyMap<string, MapNode> {
@@ -24,7 +30,7 @@ export function layOutMap(
   const columnOf = (id: string): number => {
     const known = columns.get(id);
     if (known !== undefined) return known;
-    // A circle of calls ends where it began.
+    // Set a provisional column, which ends the recursion if the calls form a cycle.
     columns.set(id, 0);
     const callers = callersOf(id).sort().map(columnOf);
     const column = id.startsWith("/") ? 0 : Math.max(0, ...callers) + 1;
@@ -34,7 +40,8 @@ export function layOutMap(
   const groups = [...Map.groupBy(ids, columnOf)].sort(([left], [right]) => left - right);
   const nodes = new Map<string, MapNode>();
   for (const [column, [, members]] of groups.entries()) {
-    // Near their callers, so that few lines cross.
+    // Order the services of a column by the average height of their callers, so that few lines
+    // cross.
     const pullOf = (id: string) => {
       const heights = callersOf(id).flatMap((caller) => nodes.get(caller)?.height ?? []);
       return heights.sort().reduce((all, each) => all + each, 0) / Math.max(1, heights.length);
@@ -49,7 +56,10 @@ export function layOutMap(
 
 export type Spot = Omit<MapNode, "id">;
 
-/** Where a line crosses each column from a caller to a service: beside the boxes, not behind. */
+/**
+ * Returns the points at which the line from a caller to a service crosses each column. The line
+ * passes beside boxes, not behind them.
+ */
 export function wayBetween(
   from: Spot,
   to: Spot,

@@ -1,40 +1,40 @@
-/** What a page knows of an invocation, wherever it was read. */
+/** The console's model of the steps of an invocation, independent of the API that supplied them. */
 import type { TargetView } from "#core/api-types/views";
 
-/** A value that a user's code wrote, or the beginning of it. */
+/** A value that user code wrote, possibly truncated. */
 export interface Payload {
-  /** As text; bytes that are none are written in hexadecimal. */
+  /** The value as text, or in hexadecimal if it is binary. */
   readonly text: string;
-  /** Of the whole value, if that is known. */
+  /** The size of the whole value, if known. */
   readonly byteCount: number | undefined;
-  /** False if `text` is not all of it. */
+  /** False if `text` is truncated. */
   readonly isWhole: boolean;
 }
 
-/** One step of a journal: what the handler asked for, and what came of it. */
+/** One step of a journal: a command of the handler, and its result. */
 export interface Step {
-  /** Place in the journal. */
+  /** The index in the journal. */
   readonly index: number;
-  /** In a word: run, call, sleep. */
+  /** The kind as one word, such as run, call or sleep. */
   readonly kind: string;
-  /** Name, target, key or promise; empty if it has none. */
+  /** The step's name, target, key or promise name. Empty if the step has none. */
   readonly name: string;
   readonly startMs: number;
   /** Undefined while there is no result. */
   readonly endMs: number | undefined;
-  /** Whether the handler works meanwhile, or waits. */
+  /** True if the handler executes during the step, false if it waits. */
   readonly works: boolean;
   readonly input: Payload | undefined;
   readonly result: Payload | undefined;
   readonly failure: string | undefined;
-  /** The invocation that it called. */
+  /** The id of the invocation that the step called. */
   readonly calledId: string | undefined;
   readonly called?: TargetView | undefined;
-  /** When a timer is due. */
+  /** The time at which the step's timer fires. */
   readonly wakeAtMs: number | undefined;
 }
 
-/** A value as text; bytes that are none in hexadecimal. */
+/** Decodes bytes as UTF-8 text, or prints them in hexadecimal if they are not valid UTF-8. */
 export function printBytes(bytes: Uint8Array): string {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);

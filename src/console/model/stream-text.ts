@@ -1,11 +1,11 @@
-/** The end of a stream as a page holds it, with its resets applied. */
+/** Keeps the latest messages of a stream for display, and marks those that a reset discarded. */
 import type { StreamMessagePage } from "#core/api-types/streams";
 import { bothEnds, visible } from "./format.ts";
 
 export interface Piece {
-  /** The message as it is written. */
+  /** The message as it was written to the stream. */
   readonly raw: string;
-  /** Its words, if it is a text or has one as `delta` or `text`. */
+  /** The readable text: the message itself if it is a string, or its `delta` or `text` property. */
   readonly words?: string | undefined;
   readonly is?: "discarded" | "reset" | undefined;
 }
@@ -46,7 +46,10 @@ export function withPage(
   return { pieces: pieces.slice(from), isCut, page };
 }
 
-/** A copy, since a part of a text would keep all of it in memory. */
+/**
+ * Shortens and escapes text for display. Returns a copy, because a substring would keep the whole
+ * string in memory.
+ */
 function shown(text: string): string {
   return structuredClone(visible(bothEnds(text, PIECE_CHARACTERS_MAX)));
 }

@@ -1,28 +1,33 @@
-/** What the start page says of causes and failing schedules. */
+/**
+ * Builds the start page's headline and list of problems from failure causes and failing schedules.
+ */
 
 import { plural } from "#base/plural";
 import type { Cause, Summary } from "#core/api-types/lists";
 import type { Change, FailingSchedule } from "#core/api-types/overview";
 import { counted, formatCount } from "./format.ts";
 
-/** A row of the start page. */
+/** A problem listed on the start page. */
 export type Trouble = Cause | FailingSchedule;
 
-/** Changes that are longer ago than this did not come "just before". */
+/** A change counts as "just before" a problem if it happened at most this long before. */
 const BEFORE_MS = 60 * 60_000;
-/** A queue that is younger belongs to a busy key, not to a blocked one. */
+/** A queue younger than this indicates a busy key, not a blocked one. */
 const QUEUED_MS_MIN = 10_000;
 
 export function isCause(trouble: Trouble): trouble is Cause {
   return "state" in trouble;
 }
 
-/** Known, or over: it stays in the list, and no longer raises the alarm. */
+/**
+ * Whether a problem is marked as known or has ended. It then stays in the list, but is no longer
+ * highlighted.
+ */
 export function isQuiet(trouble: Trouble): boolean {
   return trouble.known !== undefined || (isCause(trouble) && trouble.trend === "over");
 }
 
-/** The most urgent first; schedules come before single failures. */
+/** Returns the problems, the most urgent first. Failing schedules rank above failed runs. */
 export function listTroubles(
   { causes, as_of }: Pick<Summary, "causes" | "as_of">,
   schedules: readonly FailingSchedule[],
@@ -36,16 +41,20 @@ export function listTroubles(
   return [...lasting, ...schedules].sort((left, right) => rankOf(left) - rankOf(right));
 }
 
-/** The first sentence of the console, and the line below it. */
+/** The headline of the start page, and the line below it. */
 export interface Headline {
   readonly strong: string;
   readonly rest: string;
-  /** Gives `strong` its colour. */
+  /** The state that determines the colour of `strong`. */
   readonly state: string;
   readonly lead: string;
 }
 
-/** @param isRestWell schedules have been read, and the cluster has no problem */
+/**
+ * Builds the headline from the most urgent problems.
+ *
+ * @param isRestWell the schedules have loaded, and the cluster has no problem
+ */
 export function headlineOf(
   {
     counts,
@@ -60,7 +69,8 @@ export function headlineOf(
   const of = (state: string) =>
     loud.filter(isCause).filter((cause) => (cause.stalled ? "stalled" : cause.state) === state);
   const total = (state: string) => sum(of(state).map(({ count }) => count));
-  // Once there is news, the count has to agree with the chart, which has causes that are over too.
+  // If any failures are active, include causes that have ended too, so that the count matches the
+  // chart.
   const unknown = troubles.filter(isCause).filter((each) => each.state === "failed" && !each.known);
   const failed = of("failed").length === 0 ? 0 : sum(unknown.flatMap(({ history }) => history));
   const keys = of("queued").length;
@@ -87,7 +97,7 @@ export function headlineOf(
       text: `${counted(count, noun)} ${plural(count, one, many)}`,
     }));
   const { queued = 0, waiting = 0, scheduled = 0, running = 0 } = counts;
-  // Without anything worse, a blocked key is the headline.
+  // If there is no worse problem, blocked keys make the headline.
   const isQueueFirst = clauses.length === 0 && keys > 0;
   const others = [
     phrase(queued - (isQueueFirst ? total("queued") : 0), "is queued", "are queued") +
@@ -136,7 +146,10 @@ export function sum(counts: readonly number[]): number {
   return counts.reduce((all, count) => all + count, 0);
 }
 
-/** The last change before a trouble began; one of its own service goes before others. */
+/**
+ * Returns the last change before a problem began. A change to the affected service takes
+ * precedence.
+ */
 export function changeBefore(
   { since, service }: Pick<Trouble, "since" | "service">,
   changes: readonly Change[],
@@ -151,7 +164,7 @@ export function changeBefore(
   );
 }
 
-/** Such as `growing: 60 more in the last 5 minutes`. */
+/** Describes a cause's trend, such as `growing: 60 more in the last 5 minutes`. */
 export function describeTrend({ state, trend, history, count }: Cause): string {
   const recent = history.slice(-6);
   if (trend === "over") return "over: none in the last half hour";

@@ -1,4 +1,4 @@
-/** Steps beside what is usual for them. */
+/** Compares the steps of a run with their usual durations. */
 import type { HandlerSteps, SpentOn, UsualStep } from "#core/api-types/views";
 import { factsOfKind } from "#core/journal/step-kinds";
 import { groupOf } from "#core/journal/step-times";
@@ -8,10 +8,10 @@ const OUTSIDE: Readonly<Partial<Record<SpentOn, string>>> = {
   queue: "in the queue",
   between: "between steps",
 };
-/** Less than this above the usual is noise. */
+/** A step must exceed its usual duration by more than this to count as slow. */
 const SLOWER_MS_MIN = 50;
 
-/** The kind in a word, and the name. */
+/** Returns the labels for a step's kind and name. */
 export function wordsOf({ kind, name }: Pick<UsualStep, "kind" | "name">): [string, string] {
   const outside = OUTSIDE[kind];
   if (outside !== undefined) return ["", outside];

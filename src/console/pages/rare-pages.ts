@@ -1,4 +1,4 @@
-/** Pages that few visits need. They share a script, which `frame/on-demand.tsx` loads. */
+/** Rarely used pages. They share one script, which `frame/on-demand.tsx` loads. */
 export { AuditPage } from "./audit/audit-page.tsx";
 export { DeploymentsPage } from "./deployments/deployments-page.tsx";
 export { EventsPage } from "./events/events-page.tsx";

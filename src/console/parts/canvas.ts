@@ -1,9 +1,10 @@
-/** Pictures in the colours of the page. */
+/** Helpers for drawing on canvases in the colours of the current theme. */
 import { useEffect, useRef } from "preact/hooks";
 import { theme } from "../frame/theme.ts";
 
 const COLOURS = ["ink", "paper", "waiting", "running", "failed"] as const;
-// Otherwise a canvas would read the text behind the name, and not the colour.
+// Register the properties as colours. Otherwise a canvas would read their unresolved text instead
+// of a colour.
 for (const name of COLOURS) {
   const colour = { syntax: "<color>", inherits: true, initialValue: "black" };
   CSS.registerProperty({ name: `--${name}`, ...colour });
@@ -11,7 +12,10 @@ for (const name of COLOURS) {
 
 export type Colours = Readonly<Record<(typeof COLOURS)[number], string>>;
 
-/** The canvas of a picture that is drawn again whenever it, its size or the colours change. */
+/**
+ * Returns a ref for a canvas, and redraws it whenever `shows`, its size or the colour scheme
+ * changes.
+ */
 export function useCanvas(draw: (canvas: HTMLCanvasElement) => void, shows: readonly unknown[]) {
   const canvas = useRef<HTMLCanvasElement>(null);
   useEffect(() => {
@@ -30,7 +34,7 @@ export function useCanvas(draw: (canvas: HTMLCanvasElement) => void, shows: read
   return canvas;
 }
 
-/** Begins a picture: it counts in pixels of the page. */
+/** Clears a canvas, scales it so that coordinates are CSS pixels, and calls `draw`. */
 export function paint(
   canvas: HTMLCanvasElement,
   draw: (context: CanvasRenderingContext2D, colours: Colours, style: CSSStyleDeclaration) => void,

@@ -5,7 +5,7 @@ interface CardProps {
   readonly children: ComponentChildren;
 }
 
-/** A sheet with a caption above it. */
+/** A panel with a caption above it. */
 export function Card({ title, children }: CardProps) {
   return (
     <section>

@@ -4,17 +4,20 @@ import { takeFocus } from "../frame/focus.ts";
 import { Refused } from "./refused.tsx";
 
 interface DeedProps {
-  /** On the button, such as `Cancel`. */
+  /** The button's label, such as `Cancel`. */
   readonly name: string;
-  /** What happens, for deeds that cannot be undone: these ask once, in place. */
+  /**
+   * The consequences of an action that cannot be undone. If set, the button first shows them and
+   * needs a confirmation.
+   */
   readonly warning?: ComponentChildren;
-  /** Why it cannot be done; the button is pale. */
+  /** The reason why the action is unavailable. If set, the button is disabled. */
   readonly obstacle?: string | undefined;
   readonly isGrave?: boolean;
   readonly run: () => Promise<unknown>;
 }
 
-/** A button that changes something, and says what came of it. */
+/** A button that runs an action, and shows the error if it fails. */
 export function Deed({ name, warning, obstacle, isGrave, run }: DeedProps) {
   const state = useSignal<"idle" | "asks" | "runs">("idle");
   const problem = useSignal<unknown>(undefined);

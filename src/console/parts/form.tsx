@@ -4,17 +4,20 @@ import { Refused } from "./refused.tsx";
 
 interface FormProps {
   readonly class?: string;
-  /** On the button that sends it. */
+  /** The label of the submit button. */
   readonly action: string;
   readonly isReady?: boolean;
-  /** Other buttons; one that sends the form as well has a name and a value. */
+  /** Additional buttons. A button that also submits the form needs a name and a value. */
   readonly others?: ComponentChildren;
-  /** Is given what was written, by the names of the fields. What it throws is shown. */
+  /**
+   * Called on submit with a function that returns a field's text by its name. The form shows any
+   * error that it throws.
+   */
   readonly send: (text: (name: string) => string) => unknown;
   readonly children: ComponentChildren;
 }
 
-/** Fields, and below them why the server did not take what was written. */
+/** A form with a submit button, which shows the error if the submission fails. */
 export function Form(props: FormProps) {
   const { action, isReady = true, others, send, children } = props;
   const problem = useSignal<unknown>(undefined);
@@ -60,7 +63,7 @@ export function Form(props: FormProps) {
   );
 }
 
-/** The answer to the first half of a double click may come before the second half. */
+/** Ignores the second click of a double click, which may come after the response to the first. */
 function ignoreSecondClick(event: MouseEvent): void {
   if (event.detail > 1) event.preventDefault();
 }

@@ -5,13 +5,13 @@ import { Form } from "./form.tsx";
 
 interface JsonEditorProps {
   readonly label: string;
-  /** As it is when the editor opens. */
+  /** The initial value. Later changes of this prop are ignored. */
   readonly value: unknown;
   readonly action?: string;
   readonly save: (value: JsonText) => Promise<unknown>;
 }
 
-/** A value as JSON, to be changed; nothing is sent that is none. */
+/** Edits a value as JSON. Invalid JSON is not submitted. */
 export function JsonEditor({ label, value, action = "Save", save }: JsonEditorProps) {
   const { current: first } = useRef(layOutJson(printJson(value), 2));
   return (

@@ -1,6 +1,9 @@
 const DISC = "M8 1a7 7 0 1 0 0 14A7 7 0 0 0 8 1Z";
 
-/** Every state has a shape besides its colour, as paths: some people see only one of them. */
+/**
+ * SVG paths for the icon of each state. States differ in shape as well as colour, for colour-blind
+ * users.
+ */
 const SHAPES: Readonly<Record<string, readonly string[]>> = {
   succeeded: [DISC, "M11.9 5.9l-4.6 5.2L4.2 8.5l1-1.2 2 1.7 3.6-4.1Z"],
   failed: [
@@ -24,17 +27,17 @@ const SAME: Readonly<Record<string, string>> = { scheduled: "waiting", killed: "
 
 interface MarkProps {
   readonly state: string;
-  /** For those who hear the page, if it is not the state. */
+  /** The label for screen readers. Defaults to the state. */
   readonly label?: string;
 }
 
-/** The shape of a state, with its word for those who hear the page. */
+/** The icon of a state, with a label for screen readers. */
 export function Mark({ state, label = state }: MarkProps) {
   const paths = SHAPES[state] ?? SHAPES[SAME[state] ?? "waiting"] ?? [];
   return (
     <svg class={`mark mark-${state}`} viewBox="0 0 16 16" role="img" aria-label={label}>
       <title>{label}</title>
-      {/* What lies in a disc or a triangle is cut out. */}
+      {/* The even-odd rule cuts the inner paths out of the outer shape. */}
       <path class="shape" fill-rule="evenodd" d={paths.join("")} />
     </svg>
   );

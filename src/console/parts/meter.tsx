@@ -1,11 +1,11 @@
 interface MeterProps {
-  /** From 0 to 1. */
+  /** The filled fraction, from 0 to 1. */
   readonly part: number;
-  /** Gives it its colour. */
+  /** The state that determines the bar's colour. */
   readonly state: string;
 }
 
-/** A bar beside a number, which says the same. */
+/** A bar that illustrates the number beside it. Screen readers skip it. */
 export function Meter({ part, state }: MeterProps) {
   return (
     <span class="time-bar" data-state={state} aria-hidden="true">

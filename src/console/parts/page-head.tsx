@@ -9,7 +9,7 @@ interface PageHeadProps extends Sentence {
   readonly children?: ComponentChildren;
 }
 
-/** The sentence of a page as its title. */
+/** The page header, whose title is the page's summary sentence. */
 export function PageHead({ strong, rest, tone, lead, children }: PageHeadProps) {
   return (
     <header class="page-head">
@@ -28,11 +28,11 @@ export function PageHead({ strong, rest, tone, lead, children }: PageHeadProps) 
 
 interface TeachProps {
   readonly children: ComponentChildren;
-  /** The command that makes the first one. */
+  /** A command that creates the first item. */
   readonly command: string;
 }
 
-/** In place of an empty list: what would be in it, and how it gets there. */
+/** Replaces an empty list: explains what the list is for, and how to add the first item. */
 export function Teach({ children, command }: TeachProps) {
   return (
     <div class="sheet teach">

@@ -5,22 +5,22 @@ import { flip } from "../frame/flip.ts";
 import { formatBytes, visible } from "../model/format.ts";
 import type { Payload } from "../model/step.ts";
 
-/** More than this is not laid out as a tree. */
+/** Longer payloads are shown as text, not as a tree. */
 const TREE_CHARACTERS_MAX = 256_000;
 const ITEMS_FIRST = 100;
 const OPEN_DEPTH = 2;
-/** What is shorter is open at any depth. */
+/** Values shorter than this are expanded at any depth. */
 const SHORT_CHARACTERS = 80;
-/** What is shorter stays on one line. */
+/** Values shorter than this stay on one line. */
 const LINE_CHARACTERS = 40;
 
 interface PayloadViewProps {
   readonly payload: Payload;
-  /** Where all of it can be had as a file. */
+  /** The link that downloads the whole value. */
   readonly file?: { readonly href: string; readonly name: string } | undefined;
 }
 
-/** A value as its user wrote it: text stays text. */
+/** Shows a user's payload as a JSON tree or as plain text. It is never interpreted as HTML. */
 export function PayloadView({ payload, file }: PayloadViewProps) {
   const { text, byteCount, isWhole } = payload;
   const asText = useSignal(false);
@@ -64,12 +64,12 @@ function sizeOf(byteCount: number | undefined): string {
   return byteCount === undefined ? "" : formatBytes(byteCount);
 }
 
-/** Only objects and lists are worth a tree. */
+/** Whether the text is a JSON object or array that is short enough to show as a tree. */
 function canBeTree(text: string): boolean {
   return text.length <= TREE_CHARACTERS_MAX && /^\s*[[{]/.test(text) && isJson(text);
 }
 
-/** Numbers are shown as they were written. */
+/** Renders a node of the tree. It works on JSON text, so that numbers appear exactly as written. */
 function Value({ json, depth }: { readonly json: string; readonly depth: number }) {
   const count = useSignal(ITEMS_FIRST);
   const isList = json.startsWith("[");

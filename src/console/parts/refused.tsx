@@ -1,4 +1,6 @@
-/** Why the server did not take something, or why it was not even sent. */
+/**
+ * Shows the error of an action: the server's refusal, or the reason why the request was not sent.
+ */
 export function Refused({ why }: { readonly why: unknown }) {
   if (why === undefined) return null;
   const { message } = why as Error;

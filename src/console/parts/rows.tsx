@@ -4,36 +4,39 @@ import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { useKeys } from "../frame/keys.ts";
 import { useSize } from "./size.ts";
 
-/** Elements are used again for other rows: this many, and never more than are on a screen. */
+/**
+ * The number of row elements, which are reused while scrolling. No more rows than this are rendered
+ * at a time.
+ */
 const RECYCLED = 64;
 const BEYOND = 4;
 const HEAD = 26;
-/** A list is never smaller, unless it has fewer rows. */
+/** The minimum height of the list in pixels, unless its rows need less. */
 const HEIGHT_MIN = 60;
 
 export interface RowsProps<T> {
-  /** What the rows are, for those who hear the page. */
+  /** The name of the list for screen readers. */
   readonly label: string;
   readonly rows: readonly T[];
-  /** Pixels; all rows have the same. */
+  /** The height of every row, in pixels. */
   readonly height: number;
   readonly head?: ComponentChildren;
-  /** Pixels, if its style gives it another height. */
+  /** The height of the header in pixels, if its CSS differs from the default. */
   readonly headHeight?: number;
   readonly class?: string;
   readonly style?: Readonly<Record<string, string>>;
-  /** Pixels, if rows may be wider than what can be seen. */
+  /** The width of the rows in pixels, if they may be wider than the viewport. */
   readonly width?: number;
-  /** Row that is chosen; -1 if none is. */
+  /** The index of the selected row, or -1 if none is selected. */
   readonly chosen: number;
   readonly choose: (row: T, index: number) => void;
   readonly open?: (row: T) => void;
-  /** Hears which rows can be seen. */
+  /** Called with the range of visible rows whenever it changes. */
   readonly onShown?: (from: number, to: number) => void;
   readonly row: (row: T, index: number) => ComponentChildren;
 }
 
-/** A table of any length: only rows that can be seen exist. */
+/** A virtualized table of any length: it renders only the visible rows. */
 export function Rows<T>(props: RowsProps<T>) {
   const { label, rows, height, head, chosen, choose, open, onShown, row } = props;
   const { headHeight = HEAD } = props;
@@ -48,7 +51,7 @@ export function Rows<T>(props: RowsProps<T>) {
   const shown = Math.min(RECYCLED, Math.ceil(room.value / height) + 2 * BEYOND);
   const to = Math.min(count, from.value + shown);
   const seen = useRef("");
-  /** Tells which rows can be seen, in the same turn in which others are drawn. */
+  /** Reports the visible range, in the same render batch that draws the new rows. */
   const tell = (scrolled: number): void => {
     const first = Math.min(Math.max(0, count - 1), Math.floor(scrolled / height));
     const past = Math.min(count, first + Math.ceil(room.peek() / height));
@@ -117,7 +120,7 @@ export function Rows<T>(props: RowsProps<T>) {
   );
 }
 
-/** @param page rows that PageUp and PageDown move */
+/** @param page the number of rows that PageUp and PageDown move by */
 function useRowKeys<T>({ rows, chosen, choose, open }: RowsProps<T>, page: number): void {
   const count = rows.length;
   const at = (index: number): T => rows[index] as T;

@@ -1,4 +1,4 @@
-/** Hands a text to the person as a file. */
+/** Makes the browser download a text as a file. */
 export function saveFile(name: string, text: string): void {
   const address = URL.createObjectURL(new Blob([text]));
   const link = document.createElement("a");

@@ -8,20 +8,20 @@ import { visible } from "../model/format.ts";
 import { Form } from "./form.tsx";
 
 const CONFLICT = 409;
-/** Parts of an address that are about this moment, and not about the view. */
+/** Query parameters that hold transient state, and are not saved with a view. */
 const PASSING = ["at", "operation"];
 
-/** The address that opens a saved view, whatever it shows by then. */
+/** Returns the permanent URL of a saved view, which stays valid if the view is replaced. */
 export function addressOfView(name: string): string {
   return location.origin + to(["views", name]);
 }
 
 interface SaveViewProps {
-  /** Parts of the address that are saved otherwise, such as with relative times. */
+  /** Query parameters to save instead of the current ones, such as a filter with relative times. */
   readonly changes?: Readonly<Record<string, string>> | undefined;
 }
 
-/** A button that saves the present address under a name, for everyone. */
+/** A button that saves the current URL as a named view, for all users. */
 export function SaveView({ changes }: SaveViewProps) {
   const isOpen = useSignal(false);
   const open = (): void => {
@@ -51,7 +51,7 @@ export function SaveView({ changes }: SaveViewProps) {
 
 function Saving({ changes }: SaveViewProps) {
   const saved = useSignal<string | undefined>(undefined);
-  /** A name that has another view: a second try replaces it. */
+  /** A name that another view already has. Submitting it a second time replaces that view. */
   const taken = useSignal<string | undefined>(undefined);
   const close = (
     <button type="button" onClick={(event) => event.currentTarget.closest("dialog")?.close()}>

@@ -7,7 +7,7 @@ import { formatAge, oneLine, shortenIds } from "../model/format.ts";
 import type { Sentence } from "../model/sentence.ts";
 import { now } from "./time.tsx";
 
-/** The answer, before any evidence. */
+/** Shows the summary sentence that precedes the details. */
 export function SentenceLine({ strong, rest, tone }: Sentence) {
   return (
     <>
@@ -25,7 +25,7 @@ interface PartsProps {
   readonly tone: Sentence["tone"];
 }
 
-/** A sentence of the server; what it says of time goes on. */
+/** Shows a sentence from the server, and keeps the durations in it up to date. */
 export function SentenceParts({ parts, tone }: PartsProps) {
   const strong = parts.find(({ is }) => is === "strong")?.text ?? "";
   return (
@@ -65,7 +65,7 @@ function Part({ part, tone }: { readonly part: SentencePart } & Pick<PartsProps,
 
 const ANNOUNCE_MS = 10_000;
 
-/** Those who hear the page are told of changes now and then. */
+/** Announces a text to screen readers once it has been stable for a while. */
 export function Spoken({ text }: { readonly text: string }) {
   const spoken = useRef<HTMLParagraphElement>(null);
   useEffect(() => {
@@ -79,15 +79,15 @@ export function Spoken({ text }: { readonly text: string }) {
 
 interface ProblemProps {
   readonly problem: string | undefined;
-  /** What is on its way, if nothing is shown yet. */
+  /** Names the data being loaded. Set this while there is nothing to show yet. */
   readonly waitsFor?: string;
-  /** It is all of the page, whose outline is shown meanwhile. */
+  /** The data makes up the whole page, so a page outline is shown while it loads. */
   readonly isPage?: boolean;
 }
 
-/** Why something is not shown, or not fresh. */
+/** Shows the error of a request, or a loading notice. */
 export function Problem({ problem, waitsFor, isPage }: ProblemProps) {
-  // The page says it above everything else.
+  // The console already shows a lost connection at the top of the page.
   const isSaid = problem === SILENCE && silentSince.value !== undefined;
   if (problem !== undefined && !isSaid) {
     return (

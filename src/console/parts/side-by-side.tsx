@@ -7,7 +7,7 @@ interface SideBySideProps {
   readonly titles: readonly [string, string];
 }
 
-/** Two versions of a text; what only one of them has is marked. */
+/** Shows two versions of a text side by side, with the differing lines highlighted. */
 export function SideBySide({ old, next, titles }: SideBySideProps) {
   const { before, after, sameFirst, sameLast } = compareLines(old, next);
   const sides = [before, after];

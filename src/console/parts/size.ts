@@ -1,6 +1,9 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 
-/** For the `ref` of an element: its size is told at first, and whenever it changes. */
+/**
+ * Returns a ref for an element, and calls the callback initially and whenever the element's size
+ * changes.
+ */
 export function useSize(hear: (element: HTMLElement) => void) {
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {

@@ -1,14 +1,14 @@
 interface SparklineProps {
   readonly counts: readonly number[];
   readonly label: string;
-  /** The count that has the full height, unless one is higher. */
+  /** The count that gets the full height, unless a higher count occurs. */
   readonly of?: number;
 }
 
 const HEIGHT = 18;
 const STEP = 3;
 
-/** Counts over time, as small as a word. */
+/** A word-sized bar chart of counts over time. */
 export function Sparkline({ counts, label, of = 0 }: SparklineProps) {
   const most = Math.max(1, ...counts);
   const width = counts.length * STEP;

@@ -6,11 +6,11 @@ import { Mark } from "./mark.tsx";
 
 interface StateCountListProps {
   readonly counts: StateCounts;
-  /** Filter words for those that are counted. */
+  /** The filter words that select the counted runs. */
   readonly words: string;
 }
 
-/** How many are in which state; each is a link to them. */
+/** Shows the number of runs in each state, as links to those runs. */
 export function StateCountList({ counts, words }: StateCountListProps) {
   return (
     <span class="counts">

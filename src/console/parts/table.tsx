@@ -1,7 +1,10 @@
 import type { ComponentChildren } from "preact";
 import { useKeys } from "../frame/keys.ts";
 
-/** A title, what its cells show, and their classes: `number`, `grows`, `extra` (not on phones). */
+/**
+ * A table column: its title, a function that renders a cell, and CSS classes such as `number`,
+ * `grows` or `extra` (hidden on phones).
+ */
 export type Column<T> = readonly [
   title: string,
   cell: (row: T) => ComponentChildren,
@@ -13,14 +16,14 @@ interface TableProps<T> {
   readonly rows: readonly T[];
   readonly columns: readonly Column<T>[];
   readonly keyOf: (row: T) => string;
-  /** Colours the edge of a row. */
+  /** Returns the state that colours the edge of a row. */
   readonly stateOf?: (row: T) => string | undefined;
   readonly chosen?: T | undefined;
-  /** By click, or by `j` and `k`. */
+  /** Called when the user selects a row, by clicking or with `j` and `k`. */
   readonly choose?: (row: T) => void;
 }
 
-/** A short table on a sheet, whose columns are as wide as they need to be. */
+/** A table for short lists, whose columns size to their content. */
 export function Table<T>({ label, rows, columns, keyOf, stateOf, chosen, choose }: TableProps<T>) {
   const move = (by: number) => () => {
     const row = rows[rows.indexOf(chosen as T) + by];
@@ -71,7 +74,7 @@ interface MeterProps {
   readonly children: ComponentChildren;
 }
 
-/** A bar in the colour of a state, and its figure. */
+/** A gauge: a bar in the colour of a state, followed by its value. */
 export function Meter({ value, of, state, children }: MeterProps) {
   const width = `${value === 0 ? 0 : Math.min(100, Math.max(4, (100 * value) / of))}%`;
   return (

@@ -11,17 +11,20 @@ interface TargetProps {
     readonly scope?: string | null | undefined;
     readonly state?: string | null;
   };
-  /** Characters for which there is room. */
+  /** The maximum length of the target, in characters. */
   readonly room?: number;
-  /** Writes the key, such as with what a search has found in it. */
+  /** Renders the key, for example with search matches highlighted. */
   readonly write?: (text: string) => ComponentChildren;
 }
 
-/** In the first column of lists. */
+/** The maximum length of a target in the first column of a list, in characters. */
 export const ROOM = 34;
 const ROOM_NARROW = 26;
 
-/** What is called; struck through if it was ended from outside. */
+/**
+ * Shows the service, key and handler of a call. They are struck through if the run was cancelled or
+ * killed.
+ */
 export function Target({ of, write, room = isNarrow.value ? ROOM_NARROW : ROOM }: TargetProps) {
   const { service, key, handler } = fitTarget(of, room);
   const isGone = of.state === "cancelled" || of.state === "killed";

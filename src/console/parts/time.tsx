@@ -2,7 +2,7 @@ import { signal } from "@preact/signals";
 import { zone } from "../frame/theme.ts";
 import { formatAge, formatMoment } from "../model/format.ts";
 
-/** The time, once a second while the page is visible. */
+/** The current time, updated once a second while the tab is visible. */
 export const now = signal(Date.now());
 setInterval(() => {
   if (!document.hidden) now.value = Date.now();
@@ -10,7 +10,7 @@ setInterval(() => {
 
 const DAY_MS = 86_400_000;
 
-/** `15:07:36`, with the day if it is not today. */
+/** Formats a time as `15:07:36`, with the date if it is 12 hours or more from now. */
 export function formatTime(at: number | string, withMilliseconds = false): string {
   const time = typeof at === "string" ? Date.parse(at) : at;
   const isRecent = Math.abs(Date.now() - time) < DAY_MS / 2;
@@ -18,13 +18,13 @@ export function formatTime(at: number | string, withMilliseconds = false): strin
   return formatMoment(time - shiftMs, !isRecent, withMilliseconds);
 }
 
-/** `15:07`; `withDay` adds the day if it is not today. */
+/** Formats a time as `15:07`. `withDay` adds the date if it is 12 hours or more from now. */
 export function formatMinute(at: string, withDay = true): string {
   const minute = formatTime(at).slice(0, -3);
   return withDay ? minute : minute.slice(-5);
 }
 
-/** A moment; its title has all of it, in UTC. */
+/** Shows a time, with the full UTC timestamp as its tooltip. */
 export function Time({ at }: { readonly at: string }) {
   return (
     <time dateTime={at} title={at}>
@@ -33,7 +33,7 @@ export function Time({ at }: { readonly at: string }) {
   );
 }
 
-/** How long ago something was, or how long it takes until then. */
+/** Shows a time relative to now, in the past or the future. */
 export function Ago({ at }: { readonly at: string }) {
   const difference = now.value - Date.parse(at);
   const text = formatAge(Math.abs(difference));

@@ -1,6 +1,9 @@
 import { visible } from "../model/format.ts";
 
-/** The server's warnings about metadata and rules. They quote the text of users. */
+/**
+ * Shows the server's warnings about metadata and rules. They are escaped, because they quote
+ * user-supplied text.
+ */
 export function Warnings({ texts = [] }: { readonly texts: readonly string[] | undefined }) {
   return (
     <>

@@ -5,7 +5,10 @@ import { formatTime } from "../../parts/time.tsx";
 
 const HOUR_MS = 3_600_000;
 
-/** How far back the list may go, in hours. The address has the time, so that a link stays true. */
+/**
+ * The selectable periods, in hours. The URL holds the absolute start time, so that a link keeps its
+ * meaning.
+ */
 const PERIODS = [
   ["1", "last hour"],
   ["24", "last day"],

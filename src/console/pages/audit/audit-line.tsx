@@ -3,7 +3,7 @@ import { oneLine, shortenIds } from "../../model/format.ts";
 import { Mark } from "../../parts/mark.tsx";
 import { Time } from "../../parts/time.tsx";
 
-/** Results, by the marks of runs. */
+/** Maps each audit result to the run state whose icon it uses. */
 const MARKS: Readonly<Record<AuditRow["result"], string>> = {
   done: "succeeded",
   refused: "failed",
@@ -37,7 +37,7 @@ export function who({ identity, proof }: AuditRow): string {
   return identity ?? "a stranger";
 }
 
-/** An operation in words: `cancel invocation`. */
+/** Returns the operation in words, such as `cancel invocation`. */
 export function nameOf({ operation, dry_run }: AuditRow): string {
   return `${operation.replaceAll("_", " ")}${dry_run ? " (dry run)" : ""}`;
 }

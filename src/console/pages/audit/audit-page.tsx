@@ -17,13 +17,14 @@ import { EntryPanel } from "./entry-panel.tsx";
 
 const EVERY_MS = 5_000;
 
-/** Who has changed what, and what was refused. */
+/** The audit log page: lists changes and refused requests, with their callers. */
 export function AuditPage() {
   const { query } = place.value;
   const [text, result, period, at] = ["text", "result", "since", "at"].map(
     (name) => query.get(name) ?? "",
   ) as [string, string, string, string];
-  // Open consoles read payloads all the time, which would push every change off the page.
+  // Show only changes by default. Open consoles read payloads all the time, and those entries would
+  // push the changes off the page.
   const access = query.get("access") ?? (text === "" && result === "" ? "change" : "all");
   const wanted = { text, result, access, since: period };
   const name = JSON.stringify(wanted);

@@ -8,7 +8,7 @@ const INVOCATION = /^inv_1\w{33}$/;
 
 type Pair = readonly [name: string, value: string | number | undefined];
 
-/** Everything that an entry says. */
+/** Shows all fields of an audit entry. */
 export function EntryPanel(row: AuditRow) {
   const { number, target, details, count } = row;
   const facts: readonly Pair[] = [

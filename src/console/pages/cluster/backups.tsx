@@ -3,7 +3,10 @@ import type { ArchiveStatus, BackupFacts, BackupStatus } from "#core/api-types/b
 import { counted, formatAge, formatBytes } from "../../model/format.ts";
 import { Ago, Time } from "../../parts/time.tsx";
 
-/** The last backup, the archive of the log, and what the cluster was restored from. */
+/**
+ * Shows the last backup, the state of the log archive, and the backup that the cluster was restored
+ * from.
+ */
 export function Backups({ backups, restoredFrom }: BackupFacts) {
   return (
     <section class="sheet detail">

@@ -13,7 +13,7 @@ import { HostTable } from "./host-table.tsx";
 
 const EVERY_MS = 2_000;
 
-/** Nodes by partitions, and what would happen without one of them. */
+/** The cluster page: shows nodes and their replicas, and the effect of losing each node. */
 export function ClusterPage() {
   const { state } = useResource("cluster", getCluster, () => EVERY_MS);
   const { value, problem } = state.value;
@@ -43,7 +43,10 @@ export function ClusterPage() {
   );
 }
 
-/** Which services a restored cluster runs, and which it holds; the start page has it as well. */
+/**
+ * Shows which services a restored cluster runs, and which are still paused. The start page uses it
+ * too.
+ */
 export function PauseNotice({ cluster }: { readonly cluster: ClusterOverview | undefined }) {
   if (cluster?.pause === undefined) return null;
   return (
@@ -61,7 +64,7 @@ export function PauseNotice({ cluster }: { readonly cluster: ClusterOverview | u
   );
 }
 
-/** The state of the cluster in a sentence; the start page has it as well. */
+/** Describes the state of the cluster in a sentence. The start page uses it too. */
 export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterOverview): Sentence {
   const down = nodes.filter(({ isAlive }) => !isAlive).map(({ nodeName }) => nodeName);
   const lost = `${down.join(", ")} ${plural(down.length, "is", "are")} down`;
@@ -85,7 +88,10 @@ export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterOv
   return { strong: "The cluster is well", rest: `: ${size}, every replica up.`, tone: "plain" };
 }
 
-/** Machines, and their nodes to be opened; nodes alone where each has its own machine. */
+/**
+ * Lists machines, with an expandable table of their nodes. Lists only nodes if each runs on a
+ * separate machine.
+ */
 function Hosts({ nodes, partitions, answeredBy }: ClusterOverview) {
   const machines = groupByMachine(nodes);
   const facts = { partitions, answeredBy };
@@ -110,7 +116,7 @@ const REPLICAS = {
   behind: ["◐", "is behind"],
   missing: ["×", "is missing"],
 } as const;
-/** Entries that a replica may lack and still count as level. */
+/** The number of log entries that a replica may lag and still count as caught up. */
 const BEHIND_ENTRIES = 1_000;
 
 function Grid({ nodes, partitions }: ClusterOverview) {

@@ -14,7 +14,7 @@ interface HostTableProps extends Pick<ClusterOverview, "partitions" | "answeredB
   readonly hosts: readonly Host[];
 }
 
-/** What each machine or node does, and what would happen without it. */
+/** Lists machines or nodes with their state, and the effect of losing each. */
 export function HostTable({ kind, hosts, partitions, answeredBy }: HostTableProps) {
   const isUp = ({ nodes }: Host) => nodes.every(({ isAlive }) => isAlive);
   const name = ({ name: text, nodes }: Host) => (
@@ -51,7 +51,7 @@ function idsOf(nodes: readonly ClusterNode[]): readonly number[] {
   return nodes.map(({ nodeId }) => nodeId);
 }
 
-/** One word if all nodes are in the same state, else how many are in which. */
+/** Returns one word if all nodes are in the same state, or else the count for each state. */
 function describeStates(nodes: readonly ClusterNode[]): string {
   const states = Map.groupBy(nodes, ({ isAlive, workerState }) => {
     if (!isAlive) return "down";

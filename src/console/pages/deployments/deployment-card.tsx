@@ -21,7 +21,7 @@ import { ReplayCheck } from "./replay-check.tsx";
 
 interface CardProps {
   readonly deployment: DeploymentReply;
-  /** Undefined if it has none, or if the token may not read it. */
+  /** Undefined if the deployment has no release, or if the token may not read releases. */
   readonly release: ReleaseReply | undefined;
   readonly known: Used;
   readonly onChange: () => void;

@@ -1,4 +1,4 @@
-/** Which part a deployment plays: for new calls, in a release, and for the runs that are left. */
+/** Works out how a deployment is used: for new calls, in a release, or by its remaining runs. */
 import type { DeploymentUse } from "#core/api-types/lists";
 import type { DeploymentRights } from "#core/api-types/overview";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
@@ -12,9 +12,9 @@ export interface Loaded {
 }
 
 export interface Used extends Loaded {
-  /** Undefined if it is not known who uses which. */
+  /** The run counts of each deployment, or undefined while they are unknown. */
   readonly uses: readonly DeploymentUse[] | undefined;
-  /** Undefined until they are counted. */
+  /** Tells which deployments are still needed. Undefined until the report has loaded. */
   readonly needs: NeedsReport | undefined;
 }
 
@@ -31,7 +31,7 @@ export function isNewest(name: string, id: string, { services }: Loaded): boolea
   return services.some((service) => service.name === name && service.deployment_id === id);
 }
 
-/** The other deployments that have a service whose new calls this one takes. */
+/** Returns the other deployments of the services whose new calls go to this deployment. */
 function rivalsOf({ id, services }: DeploymentReply, known: Loaded): readonly DeploymentReply[] {
   const newest = services.map(({ name }) => name).filter((name) => isNewest(name, id, known));
   return known.deployments.filter(
@@ -39,14 +39,14 @@ function rivalsOf({ id, services }: DeploymentReply, known: Loaded): readonly De
   );
 }
 
-/** Whether it has taken over a service from older code. */
+/** Whether the deployment has taken over a service from an older deployment. */
 export function replacesOthers(deployment: DeploymentReply, known: Loaded): boolean {
   return rivalsOf(deployment, known).some(
     ({ release }) => release?.state !== "running" && release?.state !== "rolled-back",
   );
 }
 
-/** What keeps a deployment in use. */
+/** Returns the status of a deployment, including the reasons why it is still in use. */
 export function holdOf(deployment: DeploymentReply, known: Used) {
   const { id, services, release } = deployment;
   const counts = known.uses?.find((use) => use.id === id)?.counts;
@@ -68,7 +68,7 @@ export function holdOf(deployment: DeploymentReply, known: Used) {
     isOld,
     isReleasing,
     isRolledBack,
-    /** The running releases that take a share of its calls. */
+    /** The deployments whose running releases take a share of this deployment's calls. */
     challengers: rivalsOf(deployment, known).filter((each) => each.release?.state === "running"),
     runs,
     invocations: use?.invocations ?? runs,

@@ -15,7 +15,9 @@ import { DeploymentCard } from "./deployment-card.tsx";
 import { type Hold, holdOf, type Loaded, type Used } from "./deployment-use.ts";
 import { Register } from "./register.tsx";
 
-/** They change with registrations, and may be long. */
+/**
+ * Deployments are polled slowly: they change only on registration, and the responses can be large.
+ */
 const EVERY_MS = 15_000;
 /** The figures of a running release change with every call. */
 const RUNNING_EVERY_MS = 2_000;
@@ -29,7 +31,10 @@ async function load(signal: AbortSignal): Promise<Loaded> {
   return { deployments, services, rights };
 }
 
-/** Where handlers run, how their releases go, and which of these places may go. */
+/**
+ * The deployments page: shows each deployment, the progress of its release, and whether it can be
+ * removed.
+ */
 export function DeploymentsPage() {
   const { state, refresh: reload } = useResource("deployments", load, () => EVERY_MS);
   const { state: needs, refresh: recount } = useResource("needs", getNeeds, () => EVERY_MS);
@@ -43,7 +48,7 @@ export function DeploymentsPage() {
   };
   if (loaded === undefined) return <Problem problem={problem} waitsFor="deployments" isPage />;
   const { deployments: uses, indexing } = summary.value.value ?? {};
-  // While the index is built, only some runs are counted.
+  // While the index is being built, the run counts are incomplete.
   const value: Used = {
     ...loaded,
     uses: indexing === null ? uses : undefined,
@@ -88,7 +93,10 @@ export function DeploymentsPage() {
   );
 }
 
-/** @param onStale is called when a release has gone further than the list of deployments says */
+/**
+ * @param onStale is called when a release has progressed beyond the state in the list of
+ *   deployments
+ */
 function useReleases(loaded: Loaded | undefined, onStale: () => void) {
   const { deployments = [], rights } = loaded ?? {};
   const isWanted = rights?.may_read_releases === true && deployments.some((each) => each.release);

@@ -6,7 +6,7 @@ import { to } from "../../frame/place.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 
-/** Of each outcome that needs a look. */
+/** The number of example runs shown for each outcome that needs attention. */
 const EXAMPLES_MAX = 5;
 
 const OUTCOMES: Readonly<Record<MoveOutcome, string>> = {
@@ -26,7 +26,7 @@ interface Group {
 
 interface Progress {
   readonly groups: Readonly<Partial<Record<MoveOutcome, Group>>>;
-  /** Runs that no request has reached. */
+  /** The number of runs that no request has processed yet. */
   readonly remaining: number;
 }
 
@@ -36,7 +36,10 @@ interface MoveBackProps {
   readonly onChange: () => void;
 }
 
-/** Moves the runs of a rolled-back deployment to the old code, page by page while this is open. */
+/**
+ * Moves the runs of a rolled-back deployment to the old code, page by page, for as long as this
+ * component is mounted.
+ */
 export function MoveBack({ from, count, onChange }: MoveBackProps) {
   const progress = useSignal<Progress | undefined>(undefined);
   const state = useSignal<"idle" | "busy" | "stopping">("idle");

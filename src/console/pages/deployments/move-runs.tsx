@@ -10,16 +10,19 @@ import { Report } from "./replay-check.tsx";
 interface MoveRunsProps {
   readonly from: string;
   readonly count: number;
-  /** The services of the deployment, by the deployment that has their newest code. */
+  /** The deployment's services, grouped by the deployment that has their newest code. */
   readonly successors: ReadonlyMap<string, readonly string[]>;
 }
 
-/** Moves the runs of an old deployment to the newest code, after checking that they would go on. */
+/**
+ * Moves the runs of an old deployment to the newest code, after a replay has checked that they can
+ * continue there.
+ */
 export function MoveRuns({ from, count, successors }: MoveRunsProps) {
   const reports = useSignal<readonly ReplayReport[]>([]);
   const check = async (): Promise<void> => {
     const found: ReplayReport[] = [];
-    // A node makes only two such checks at a time.
+    // Check one deployment after another: a node runs only two replay checks at a time.
     for (const [deployment, services] of successors) {
       found.push(await replayCalls({ deployment, services }));
     }

@@ -20,7 +20,7 @@ type Stage =
   | Found
   | { readonly kind: "problem"; readonly problem: string };
 
-/** Registers a deployment: first it is shown what that would bring. */
+/** The form that registers a deployment. It first shows the result of a dry run. */
 export function Register({ onDone }: { readonly onDone: () => void }) {
   const stage = useSignal<Stage>({ kind: "idle" });
   const isLambda = useSignal(false);
@@ -40,7 +40,7 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
     <form
       class="register"
       onInput={() => {
-        // "Register" must not send what the fields said earlier.
+        // Discard the preview, so that "Register" cannot send outdated field values.
         if (value.kind === "found") stage.value = { kind: "idle" };
       }}
       onSubmit={(event) => {
@@ -89,7 +89,7 @@ function Preview(props: Found & { readonly onConfirm: () => void }) {
   );
 }
 
-/** The address, and for the ARN of a Lambda function also a role. */
+/** The address field, and a role field if the address is the ARN of a Lambda function. */
 function Fields({
   isLambda,
   isBusy,

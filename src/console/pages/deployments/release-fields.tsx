@@ -3,7 +3,7 @@ import type { ReleaseReply } from "#core/api-types/releases";
 import type { ReleaseWish } from "../../api/services.ts";
 import { Notes, planOf } from "./release.tsx";
 
-/** The part of the registration form that says how many calls a new deployment takes at first. */
+/** The fields of the registration form that set a new deployment's initial share of calls. */
 export function ReleaseFields() {
   const way = useSignal("");
   return (
@@ -66,7 +66,10 @@ export function ReleaseFields() {
   );
 }
 
-/** Undefined if the deployment is to take all calls at once. */
+/**
+ * Reads the release options from the form. Returns undefined if the deployment should take all
+ * calls immediately.
+ */
 export function readReleaseFields(form: FormData): ReleaseWish | undefined {
   const text = (name: string) => String(form.get(name) ?? "");
   const auto_rollback = form.has("auto_rollback");
@@ -81,7 +84,7 @@ export function readReleaseFields(form: FormData): ReleaseWish | undefined {
   };
 }
 
-/** What the dry run of a registration says of the release that was asked for. */
+/** Shows the release that the dry run of a registration would start. */
 export function ReleasePreview({ release }: { readonly release: ReleaseReply | undefined }) {
   if (release?.state !== "running") {
     const why =

@@ -1,17 +1,20 @@
 import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
 import { formatCount, formatDuration, formatShare, visible } from "../../model/format.ts";
 
-/** More handlers than this are folded away. */
+/** With more handlers than this, the figures of each handler are collapsed. */
 const OPEN_MAX = 4;
 
-/** Both sides of a release next to each other: first all handlers together, then each one. */
+/**
+ * Compares the new and the old side of a release: first for all handlers together, then for each
+ * handler.
+ */
 export function Figures({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
   const [first, ...handlers] = figures;
   if (first === undefined) return null;
   if (first.new.calls + first.old.calls === 0)
     return <p class="soft">No call at this share yet.</p>;
   const isFolded = handlers.length > OPEN_MAX;
-  // The sum of one handler would only repeat it.
+  // With a single handler, the total would only repeat its figures.
   const open = isFolded ? [first] : handlers.length === 1 ? handlers : figures;
   return (
     <>

@@ -16,7 +16,7 @@ interface RunningProps {
   readonly onChange: () => void;
 }
 
-/** A running release: its share, how both sides do, and what can be done about it. */
+/** Shows a running release: its share, the figures of both sides, and its controls. */
 export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
   const { percent, waits_for, figures = [], silent_nodes: silent, notes } = release;
   return (
@@ -56,7 +56,7 @@ export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
   );
 }
 
-/** Why a release was rolled back, and the history of any that has ended. */
+/** Shows the history of an ended release, and the reason if it was rolled back. */
 export function EndedRelease({ release: { state, history } }: { readonly release: ReleaseReply }) {
   const last = history.at(-1);
   return (
@@ -105,7 +105,7 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
   const later = steps.filter((each) => each > percent);
   const written = useSignal("");
   const wanted = written.value === "" ? Number.NaN : Number(written.value);
-  // Also after a refusal: the release may have ended meanwhile.
+  // Refresh after a refusal too, because the release may have ended meanwhile.
   const then = (change: () => Promise<unknown>) => () => change().finally(onChange);
   const consequences = [
     `${wanted} % of new calls go here.`,
@@ -161,7 +161,10 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
   );
 }
 
-/** What a promotion does. It asks the node only when an operator is about to confirm it. */
+/**
+ * Describes the effects of a promotion. It queries the node only when an operator is about to
+ * confirm.
+ */
 function Promotion({ id }: { readonly id: string }) {
   const { value, problem } = useResource(id, () => foreseePromotion(id)).state.value;
   const expiry = problem ?? value?.map(describeForecast).join(" ") ?? "Checking what would expire…";

@@ -11,7 +11,9 @@ import { to } from "../../frame/place.ts";
 import { counted, shortId, visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 
-/** Asks which runs would break with some code, and shows at which step. */
+/**
+ * A button that replays runs against other code, and shows which runs would break at which step.
+ */
 export function ReplayCheck({
   name,
   code,
@@ -69,7 +71,7 @@ function verdictOf({
 }
 
 interface BreakageProps {
-  /** Left out on the page of the run itself. */
+  /** Omitted on the page of a single run. */
   readonly handler?: string;
   readonly found: ReplayProblem;
 }
@@ -77,7 +79,8 @@ interface BreakageProps {
 export function Breakage({ handler, found }: BreakageProps) {
   const { count, kind, example, step, recorded, attempted, problem } = found;
   const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
-  // Steps of the same kind and name differ in their values, which only the text has.
+  // If kind and name are equal, the steps differ in their values, which only the problem's text
+  // shows.
   const differs = sides !== undefined && sides[0] !== sides[1];
   const isSource = kind === "schedule" || kind === "subscription";
   return (

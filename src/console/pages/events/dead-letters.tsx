@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<DeadLetter>[] = [
   ["Given up", ({ failed_at: at }) => <Ago at={at} />, "number extra soft"],
 ];
 
-/** The oldest events that a destination has not got. */
+/** Lists the oldest events that could not be delivered to a destination. */
 export function DeadLetters({ name, service, dead }: Deliveries) {
   const load = (signal: AbortSignal) => listDeadLetters(name, signal);
   const { value, problem } = useResource(name, load, () => EVERY_MS).state.value;

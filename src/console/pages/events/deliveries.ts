@@ -4,19 +4,22 @@ import { UNFINISHED } from "#core/filter-words/index";
 import { counted } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 
-/** A destination, and what has become of its events. */
+/** An event destination with its delivery statistics. */
 export interface Deliveries extends DestinationReply {
   readonly state: "failed" | "failing" | "succeeded";
   readonly backlog: number;
   readonly failing: number;
   readonly dead: number;
-  /** In the last hour. */
+  /** Events delivered in the last hour. */
   readonly delivered: number;
-  /** Why attempts fail now. */
+  /** The error with which delivery attempts currently fail. */
   readonly error: string | undefined;
 }
 
-/** An event is a run of the destination's object, so the counts of runs tell it all. */
+/**
+ * Derives delivery statistics from run counts, since each event is a run of the destination's
+ * object.
+ */
 export function deliveriesOf(destination: DestinationReply, summary: Summary): Deliveries {
   const isOwn = ({ service }: { readonly service: string }) => service === destination.service;
   const { counts = {}, last_hour: hour } = summary.handlers.find(isOwn) ?? {};

@@ -7,7 +7,7 @@ import { counted, formatCount, visible } from "../../model/format.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { type Deliveries, placeOf } from "./deliveries.ts";
 
-/** One destination: why it fails, who sends to it, and its dead letters. */
+/** Shows one destination: its current error, its senders and its dead letters. */
 export function DestinationPanel(props: Deliveries & { readonly rules: readonly EventRule[] }) {
   const { name, service, error, backlog, failing, dead, rules } = props;
   const runs = (states: string) => to(["invocations"], { show: `${states} service:${service}` });

@@ -38,7 +38,9 @@ const COLUMNS: readonly Column<Deliveries>[] = [
   ["Dead letters", ({ dead }) => <Count of={dead} tone="failed" />, "number"],
 ];
 
-/** Where outgoing events go, which wait, and which were given up. */
+/**
+ * The events page: lists the destinations of outgoing events, with their backlogs and dead letters.
+ */
 export function EventsPage() {
   const { value, problem } = useResource("events", getEventSettings, () => EVERY_MS).state.value;
   const counts = useResource("summary", getSummary, livePause).state.value;
@@ -46,7 +48,8 @@ export function EventsPage() {
   if (value === undefined || summary === undefined) {
     return <Problem problem={problem ?? counts.problem} waitsFor="destinations" isPage />;
   }
-  // Until then dead letters are not counted, and the page would say that all is well.
+  // Until the index is built, dead letters are not counted, and the page would wrongly report that
+  // all is well.
   if (summary.indexing !== null) return <Indexing indexing={summary.indexing} />;
   const all = value.destinations.map((each) => deliveriesOf(each, summary));
   const chosen =

@@ -5,12 +5,12 @@ import { to } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
 import { type Pair, pairsOf } from "../../model/payload-pairs.ts";
 
-/** What a search looks for. */
+/** Props with the search patterns to highlight. */
 export interface Searched {
   readonly searched?: readonly Pattern[] | undefined;
 }
 
-/** A user's text, with what was searched for marked. */
+/** Shows user-supplied text with the search matches highlighted. */
 export function Marked({ text, searched = [] }: { readonly text: string } & Searched) {
   const ends = [0, ...findText(text, searched).flat(), text.length];
   return (
@@ -23,7 +23,7 @@ export function Marked({ text, searched = [] }: { readonly text: string } & Sear
   );
 }
 
-/** Values with their names, on one line. */
+/** Shows names and values on one line. */
 export function Pairs({ pairs, searched }: { readonly pairs: readonly Pair[] } & Searched) {
   return (
     <>
@@ -40,7 +40,10 @@ export function Pairs({ pairs, searched }: { readonly pairs: readonly Pair[] } &
   );
 }
 
-/** The business fields of a run, or how its input begins; what was found is never out of sight. */
+/**
+ * Shows the business fields of a run, or the beginning of its input. A search match is moved
+ * forward, so that it stays visible.
+ */
 export function About({ of, searched = [] }: { readonly of: Partial<AboutRow> } & Searched) {
   const { about = [], input, found } = of;
   const own = about.length > 0 ? about : input ? pairsOf(input) : [];
@@ -52,7 +55,7 @@ export function About({ of, searched = [] }: { readonly of: Partial<AboutRow> } 
   return <Pairs pairs={pairs} searched={searched} />;
 }
 
-/** Business fields as tags, each of which finds the other runs with its value. */
+/** Shows business fields as tags. Each tag links to a search for its value. */
 export function Fields({
   about,
   searched,

@@ -17,12 +17,15 @@ const VERBS: readonly (readonly [OperationVerb, string, string])[] = [
 ];
 
 interface ChangeManyProps {
-  /** Filter words, or ids that were chosen one by one. */
+  /** The runs to change: those that match filter words, or individually selected ids. */
   readonly selection: { readonly show: string } | { readonly ids: readonly string[] };
   readonly onClose: () => void;
 }
 
-/** First what would happen, then the number has to be confirmed. */
+/**
+ * The form for bulk operations. It previews the effect, and the user then confirms the number of
+ * runs.
+ */
 export function ChangeMany({ selection, onClose }: ChangeManyProps) {
   const verb = useSignal<OperationVerb>("resume");
   const preview = useSignal<OperationPreview | undefined>(undefined);
@@ -87,7 +90,7 @@ export function ChangeMany({ selection, onClose }: ChangeManyProps) {
 
 interface PreviewProps {
   readonly preview: OperationPreview;
-  /** Of what is done. */
+  /** The label of the operation, such as "Cancel". */
   readonly name: string;
   readonly start: (matching: number) => Promise<void>;
 }

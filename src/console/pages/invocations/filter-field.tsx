@@ -8,23 +8,23 @@ import { asTyped, type ListWord, settleWords } from "../../model/list-words.ts";
 import { formatTime } from "../../parts/time.tsx";
 import { WordHelp } from "./word-help.tsx";
 
-/** Shows the runs that these words find. */
+/** Navigates to the list of runs that match these filter words. */
 export function showWords(words: string): void {
   show({ show: settleWords(words, Date.now()), at: undefined }, false);
 }
 
 interface FilterFieldProps {
   readonly words: readonly ListWord[];
-  /** At its right end. */
+  /** Content shown at the right end of the field. */
   readonly children: ComponentChildren;
 }
 
-/** The words of the list as chips, and a field for more. */
+/** Shows the list's filter words as chips, with a text field for adding more. */
 export function FilterField({ words, children }: FilterFieldProps) {
   const field = useRef<HTMLInputElement>(null);
   const typed = useSignal("");
   const isOpen = useSignal(false);
-  /** The chip whose text is in the field. */
+  /** The text of the chip that the user is editing in the field. */
   const edited = useSignal<string | undefined>(undefined);
   const kept = words.filter(({ text }) => text !== edited.value);
   const without = (word?: ListWord) =>
@@ -104,7 +104,7 @@ export function FilterField({ words, children }: FilterFieldProps) {
   );
 }
 
-/** `since 15:07:36`, `not service Payments` */
+/** Renders a filter word, such as `since 15:07:36` or `not service Payments`. */
 function Word({ text, term }: ListWord) {
   const [, not, name, value = ""] = /^(-?)(?:((?:ended-)?[a-z]+):)?(.*)$/is.exec(text) ?? [];
   const time = term && "moment" in term && "time" in term.moment && term.moment.time;

@@ -16,9 +16,12 @@ interface InvocationTableProps extends Searched {
   readonly rows: readonly ListedInvocation[];
   readonly hasMore: boolean;
   readonly readOn: () => Promise<void>;
-  /** Ids that were chosen one by one. */
+  /** The ids of individually selected runs. */
   readonly picked?: Signal<ReadonlySet<string>>;
-  /** Told when the list is being read, so that rows stay where they are. */
+  /**
+   * The table sets this while the user has scrolled down or selected a later row, so that the list
+   * keeps its rows in position.
+   */
   readonly isRead?: Signal<boolean>;
 }
 
@@ -27,7 +30,7 @@ const ROW = 34;
 const ROW_NARROW = 72;
 let isReading = false;
 
-/** A row is one line: whom the run is about, and what is going on. */
+/** Lists runs, one line each, with their business fields and current status. */
 export function InvocationTable(props: InvocationTableProps) {
   const { rows, hasMore, readOn, picked, isRead, searched } = props;
   const chosen = rows.findIndex(({ id }) => id === place.value.query.get("at"));
@@ -109,7 +112,10 @@ function InvocationRow({ row, searched, isPicked }: RowProps & { readonly isPick
   );
 }
 
-/** What every run in such a state says. */
+/**
+ * Matches the generic explanation that every run in a state has, and the final full stop. Rows omit
+ * both.
+ */
 const EXPLANATION = /\.? It goes on when [^.]*\.|\.$/g;
 
 function Says({ row, searched }: RowProps) {
@@ -119,7 +125,8 @@ function Says({ row, searched }: RowProps) {
       <Pairs pairs={pairsOf(found?.in === "result" ? found.text : result)} searched={searched} />
     );
   }
-  // What else is wrong, such as a removed deployment, comes first in its sentence.
+  // Show the error only if the sentence begins with the failure. Another problem, such as a removed
+  // deployment, would come first in it.
   const isError = error !== null && /^(?:Try|Fail)/.test(sentence);
   const text = oneLine(shortenIds(isError ? error : sentence.replace(EXPLANATION, "")));
   return (

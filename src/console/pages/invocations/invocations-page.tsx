@@ -26,16 +26,19 @@ import { OperationLine } from "./operation-line.tsx";
 import { RunPreview } from "./run-preview.tsx";
 import { useList } from "./use-list.ts";
 
-/** Fewer make no line. */
+/** The sparkline is shown only with more data points than this. */
 const BARS_MIN = 12;
 
-/** Runs that match the words in the field, or one of them. */
+/** The runs page: lists the runs that match the filter, or shows a single run. */
 export function InvocationsPage() {
   const [, id] = place.value.path;
   return id === undefined ? <InvocationListPage /> : <RunPage id={id} />;
 }
 
-/** The filter of the address, which is rewritten so that it means the same tomorrow. */
+/**
+ * Returns the filter from the URL, and rewrites the URL with absolute times, so that it means the
+ * same tomorrow.
+ */
 function useFilter(): string {
   const given = place.value.query.get("show") ?? "";
   const filter = useMemo(() => settleWords(given, Date.now()), [given]);
@@ -59,7 +62,8 @@ function InvocationListPage() {
     picked.value = new Set();
     isChanging.value = false;
   }, [filter]);
-  // A search is for one run more often than not. Until all are indexed, the first may be another.
+  // Most searches are for one run, so select the first result. Wait for the index, because the
+  // first result may change until it is complete.
   const first = answer?.indexing === null ? rows[0] : undefined;
   useLayoutEffect(() => {
     if (searched.length > 0 && at === null && !isNarrow.value && first) show({ at: first.id });

@@ -11,7 +11,7 @@ interface HeadProps {
   readonly answer: InvocationList | undefined;
 }
 
-/** `12 failing runs contain sofa`, and of how many. */
+/** The list's title, such as `12 failing runs contain sofa`, followed by the total count. */
 export function ListTitle({ words, answer }: HeadProps) {
   if (answer === undefined) return <h1 class="soft">Runs</h1>;
   const { count, total } = answer;
@@ -41,7 +41,7 @@ export function ListTitle({ words, answer }: HeadProps) {
   );
 }
 
-/** What needs attention comes first. */
+/** The display order of states: those that need attention come first. */
 const ORDER: readonly State[] = [
   "failing",
   "paused",
@@ -55,7 +55,7 @@ const ORDER: readonly State[] = [
   "killed",
 ];
 
-/** How many are in which state; each part is a filter. */
+/** Shows the number of runs in each state. Clicking a segment filters by its state. */
 export function StateBar({ words, answer }: HeadProps) {
   const counts = answer?.states ?? {};
   const states = ORDER.filter((state) => counts[state]);
@@ -72,7 +72,7 @@ export function StateBar({ words, answer }: HeadProps) {
           class={allowsState(words, state) ? "tinted" : "off"}
           data-state={state}
           aria-pressed={isOnly(state)}
-          // A few failures stay visible beside a million successes.
+          // The square root keeps a few failures visible beside a million successes.
           style={{ flexGrow: 10 * Math.sqrt((counts[state] ?? 0) / most) }}
           onClick={() => showWords(withState(words, isOnly(state) ? undefined : state))}
         >

@@ -9,7 +9,7 @@ import { Problem } from "../../parts/sentence.tsx";
 const EVERY_MS = 500;
 const OVER = new Set(["done", "stopped", "failed"]);
 
-/** How far a change of many runs is, and what it was refused. */
+/** Shows the progress of a bulk operation, and why runs were refused. */
 export function OperationLine({ id }: { readonly id: string }) {
   const { state, refresh } = useResource(
     id,

@@ -18,7 +18,7 @@ import { Fields, Marked, type Searched } from "./about.tsx";
 
 interface RunPreviewProps {
   readonly id: string;
-  /** Undefined if the list no longer has it. */
+  /** The run's row, or undefined if the list no longer contains the run. */
   readonly row: ListedInvocation | undefined;
   readonly searched: readonly Pattern[];
   readonly seesPayloads: boolean;
@@ -27,7 +27,7 @@ interface RunPreviewProps {
 const RENEW_MS = 2_000;
 const TITLE_ROOM = 60;
 
-/** The selected run, beside the list: enough to decide what to do, and the buttons for it. */
+/** Shows a summary of the selected run beside the list, with its actions. */
 export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps) {
   const { state, refresh } = useResource(
     `${id} ${seesPayloads}`,
@@ -37,7 +37,7 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
   const { value, problem } = state.value;
   const glimpse = value?.run.id === id ? value : undefined;
   const run = glimpse?.run;
-  // The list hears of changes first.
+  // The list gets updates sooner, so refresh when its row has a different state.
   useEffect(() => {
     if (run !== undefined && run.state !== row?.state) refresh();
   }, [row?.state]);
@@ -97,12 +97,12 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
   );
 }
 
-/** A result may be kept for longer than its journal. */
+/** Returns the result from the list row, since a result may be retained longer than its journal. */
 function keptResult(row: ListedInvocation | undefined): Payload | undefined {
   return row?.result ? { text: row.result, byteCount: undefined, isWhole: true } : undefined;
 }
 
-/** Leads from a queued run to the holder of its key, and from both to the whole queue. */
+/** Links from a queued run to the holder of its key, and from either to the whole queue. */
 function KeyQueue({ run }: { readonly run: InvocationView }) {
   const [wait] = run.waiting_for;
   const holder = wait?.kind === "lock" ? wait.holder : null;
@@ -117,7 +117,7 @@ function KeyQueue({ run }: { readonly run: InvocationView }) {
   );
 }
 
-/** The last steps, each with its share of their time. */
+/** Shows the last steps of a run, each with a bar for its duration. */
 function Steps({ run, steps, hasEarlierSteps }: RunGlimpse) {
   const untilMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
   const startMs = steps[0]?.startMs ?? 0;
@@ -165,7 +165,7 @@ function Excerpt({ title, payload, searched }: ExcerptProps) {
       <pre
         class="excerpt users"
         ref={(box) => {
-          // What was found may be far down.
+          // Scroll to the first match, which may be far down.
           const mark = box?.querySelector("mark");
           if (box && mark && box.scrollTop === 0)
             box.scrollTop = mark.offsetTop - box.clientHeight / 2;

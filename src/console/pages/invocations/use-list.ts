@@ -8,11 +8,11 @@ import { useResource } from "../../frame/resource.ts";
 interface ListOptions {
   readonly words: string;
   readonly sort: string | undefined;
-  /** Rows do not move while they are read. */
+  /** True while the user is reading the list. New rows are then held back. */
   readonly isRead: Signal<boolean>;
 }
 
-/** A list that stays still while it is read. */
+/** Loads a live list of runs, and holds back new rows while the user is reading it. */
 export function useList({ words, sort, isRead }: ListOptions) {
   const { state } = useResource(
     `${words}\n${sort}`,
@@ -41,7 +41,7 @@ export function useList({ words, sort, isRead }: ListOptions) {
   return {
     answer,
     rows,
-    // New ones, above.
+    // The number of new rows that are held back.
     waiting: all.length - rows.length,
     problem,
     hasMore: typeof after === "string",
@@ -52,7 +52,7 @@ export function useList({ words, sort, isRead }: ListOptions) {
       older.value = [...older.value, ...page.invocations];
       nextPage.value = page.next_page;
     },
-    /** Lets the new ones in. */
+    /** Shows the rows that were held back. */
     catchUp: (): void => {
       seen.current = new Set(all.map(({ id }) => id));
       held.value += 1;

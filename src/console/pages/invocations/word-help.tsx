@@ -19,7 +19,7 @@ interface WordHelpProps {
   readonly onPick: (word: string) => void;
 }
 
-/** Words that begin like the last one in the field, while it is written in. */
+/** Suggests filter words that begin with the word that the user is typing. */
 export function WordHelp({ typed, onPick }: WordHelpProps) {
   const last = typed.split(" ").at(-1) ?? "";
   return (
@@ -30,7 +30,7 @@ export function WordHelp({ typed, onPick }: WordHelpProps) {
           class="plain"
           key={word}
           tabIndex={-1}
-          // The field keeps the focus.
+          // Keep the focus in the field.
           onMouseDown={(event) => {
             event.preventDefault();
             onPick(word);

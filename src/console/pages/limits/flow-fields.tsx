@@ -1,11 +1,14 @@
-/** The fields of a rule's form for what it limits besides its concurrency. */
+/** The fields of a rule's form for all limits other than concurrency. */
 import type { FlowChanges, FlowField, FlowSettings } from "#core/api-types/rules";
 
 interface Field {
   readonly label: string;
-  /** What holds while it is empty, or an example. */
+  /** The placeholder: the default that applies while the field is empty, or an example. */
   readonly empty: string;
-  /** Or the value that differs from the default, and its words. */
+  /**
+   * The kind of input. A pair makes a choice between the default and one other value, with that
+   * value's label.
+   */
   readonly takes?: "list" | "count" | readonly [value: string, words: string];
 }
 
@@ -35,7 +38,7 @@ const FIELDS: Readonly<Record<FlowField, Field>> = {
   back_off_on: { label: "Back off on errors with", empty: "such as 429", takes: "list" },
 };
 const NAMES = Object.keys(FIELDS) as FlowField[];
-/** So many are always shown. */
+/** The number of fields that are always visible. */
 const COMMON = 2;
 
 export function FlowFields({ rule = {} }: { readonly rule: FlowSettings | undefined }) {
@@ -76,7 +79,7 @@ function Input({ name, text }: { readonly name: FlowField; readonly text: string
   );
 }
 
-/** What was written into the form; an empty field removes its limit. */
+/** Reads the limits from the form. An empty field removes its limit. */
 export function readFlowFields(text: (name: string) => string): FlowChanges {
   const read = (name: FlowField): unknown => {
     const written = text(name).trim();

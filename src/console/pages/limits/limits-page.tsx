@@ -14,13 +14,16 @@ import { RulePanel, UsageMeter } from "./rule-panel.tsx";
 import { AmountMeter, RuleUsage } from "./rule-usage.tsx";
 
 const EVERY_MS = 2_000;
-/** Queries that take long are repeated less often. */
+/** The pause between polls is at least this many times the duration of the last query. */
 const REST_FACTOR = 20;
-/** It rests longer while the page stays reasonably current. */
+/**
+ * The pause is normally this many times the query's duration, but no longer than `USUAL_MS_MAX`, so
+ * that the page stays current.
+ */
 const USUAL_REST_FACTOR = 100;
 const USUAL_MS_MAX = 10_000;
 
-/** What limits how many calls run at a time, and who waits for what. */
+/** The limits page: shows the flow-control rules, their usage, and the queues of waiting calls. */
 export function LimitsPage() {
   const { state, refresh } = useResource("limits", getLimits, ({ tookMs }) =>
     Math.max(EVERY_MS, Math.min(USUAL_MS_MAX, tookMs * USUAL_REST_FACTOR), tookMs * REST_FACTOR),
@@ -105,7 +108,7 @@ function columnsOf(limits: Limits): readonly Column<Rule>[] {
   ];
 }
 
-/** The slots of a rule, and each of its rates and budgets. */
+/** Shows the usage of a rule's slots, and of each of its rates and budgets. */
 function InUse({ rule, limits }: { readonly rule: Rule; readonly limits: Limits }) {
   const { pattern, disabled, concurrency, rates = [], budgets = [] } = rule;
   const names = disabled ? [] : [...rates, ...budgets];
@@ -134,7 +137,9 @@ function usageOf({ pattern }: Rule, { usages }: Limits) {
   return { running: all?.running ?? 0, waiting, held: all?.held ?? waiting };
 }
 
-/** The rule for which most calls wait, if any do. */
+/**
+ * Returns the rule for which the most calls are waiting, or undefined if no call waits for a rule.
+ */
 function fullest(limits: Limits): Rule | undefined {
   const waitingFor = (rule: Rule) => usageOf(rule, limits).held;
   const reached = limits.rules.filter((rule) => waitingFor(rule) > 0);

@@ -8,12 +8,15 @@ import { Ago } from "../../parts/time.tsx";
 
 interface QueueTableProps {
   readonly queues: readonly Queue[];
-  /** Whether anything waits for a limit, which may also be a permit or a retry. */
+  /**
+   * Whether anything waits for a limit. This includes permits and retries, which the table does not
+   * list.
+   */
   readonly isLimited: boolean;
   readonly onChange: () => void;
 }
 
-/** Where calls wait, the longest queue first, and why. */
+/** Lists the queues of waiting calls, the longest first, with the reason for the wait. */
 export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
   if (queues.length === 0) {
     const text = isLimited
@@ -81,7 +84,10 @@ function Name({ id, service, key, handler, scope, limit_key: limitKey }: Queue) 
   );
 }
 
-/** It leaves out the times: a list keeps its sentences while nothing changes. */
+/**
+ * Shows why a queue's oldest call waits. It omits the times, which go stale because the server
+ * reuses its sentences while nothing changes.
+ */
 function Reason({ first, reason }: Queue) {
   if (first === undefined || reason === undefined) return null;
   return (

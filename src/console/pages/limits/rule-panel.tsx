@@ -8,13 +8,13 @@ import { Meter } from "../../parts/table.tsx";
 import { FlowFields, readFlowFields } from "./flow-fields.tsx";
 
 interface RulePanelProps {
-  /** Undefined for a new one. */
+  /** Undefined while the user creates a new rule. */
   readonly rule: Rule | undefined;
   readonly usages: readonly Usage[];
   readonly onChange: (warnings?: readonly string[]) => void;
 }
 
-/** A rule: who uses it up, and a form that changes it. */
+/** Shows a rule's usage, and a form to edit the rule. */
 export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
   const save = async (text: (name: string) => string): Promise<void> => {
     const pattern = rule?.pattern ?? text("pattern").trim();
@@ -48,7 +48,8 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
         </dl>
       )}
       <Form
-        // A colleague's change shows at once, so that a save cannot undo it unseen.
+        // The key resets the form when another user changes the rule, so that saving cannot
+        // silently undo that change.
         key={rule?.version}
         class="form"
         action={rule === undefined ? "Create" : "Save"}

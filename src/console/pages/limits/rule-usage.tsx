@@ -12,7 +12,7 @@ interface UsageProps {
   readonly rule: Rule;
 }
 
-/** What a rule has in use: over the last minutes, and at each of its busiest levels. */
+/** Shows a rule's usage over the last minutes, and at each of its busiest levels. */
 export function RuleUsage({ usage, rule: { pattern, written } }: UsageProps) {
   const use = usage.rules.find((each) => each.pattern === pattern);
   const history = usage.history.find((each) => each.pattern === pattern);
@@ -122,7 +122,7 @@ function nameOf({ kind, name }: AmountUse): string {
   return `${kind === "rate" ? "Rate" : "Budget"} ${name}`;
 }
 
-/** @param of names the rate or budget, where no heading does */
+/** @param of the name of the rate or budget, if no heading shows it */
 export function AmountMeter({
   used,
   count,

@@ -19,7 +19,7 @@ import { ServiceMap } from "./service-map.tsx";
 
 const ARRIVALS_SHOWN = 40;
 
-/** Calls as they arrive, and the way they take through the services. */
+/** The live page: shows calls as they arrive, and a map of the traffic between services. */
 export function LivePage() {
   const { value, problem } = useResource("traffic", getTraffic, livePause).state.value;
   if (value === undefined) return <Problem problem={problem} waitsFor="the traffic" isPage />;

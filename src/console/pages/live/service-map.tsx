@@ -16,18 +16,21 @@ interface ServiceMapProps {
   readonly chosen: string | null;
 }
 
-/** Pixels that a column and a row need at least. */
+/** The minimum sizes of a column and a row, in pixels. */
 const COLUMN = 190;
 const COLUMN_NARROW = 86;
 const ROW = 84;
-/** Part of a column that its boxes take. */
+/** The fraction of a column's width that its boxes occupy. */
 const BOX = 0.7;
 const SOURCES: Readonly<Record<string, string>> = {
   "/ingress": "Clients",
   "/subscription": "Subscriptions",
 };
 
-/** Services as boxes and calls as lines: thick where there are many, red where they are blocked. */
+/**
+ * Draws services as boxes and calls as lines. Lines are thicker for more calls, and red if calls
+ * are blocked.
+ */
 export function ServiceMap({ routes, chosen }: ServiceMapProps) {
   const nodes = layOutMap(routes);
   const columns = Map.groupBy(nodes.values(), ({ column }) => column);
@@ -71,13 +74,13 @@ export function ServiceMap({ routes, chosen }: ServiceMapProps) {
   );
 }
 
-/** What is blocked is drawn last, on top. */
+/** Sorts blocked routes last, so that they are drawn on top. */
 function byUrgency(left: TrafficRoute, right: TrafficRoute): number {
   const rankOf = ({ blocked, calls }: TrafficRoute) => (blocked > 0 ? 2 : Math.sign(calls));
   return rankOf(left) - rankOf(right);
 }
 
-/** Curves between columns, and straight lines across them. */
+/** Returns an SVG path with curves between columns and straight lines across them. */
 function pathOf(way: readonly Spot[], width: number): string {
   const bend = (width * (1 - BOX)) / 2;
   const parts = way.map(({ column, height }, index) => {

@@ -10,12 +10,15 @@ import { Ago } from "../../parts/time.tsx";
 
 const STEPS_SHOWN = 5;
 const EVERY_MS = 5_000;
-/** A run that rests is read again sooner if its cause has changed. */
+/** A run that is not executing is reloaded after this time, or sooner if its cause changes. */
 const RESTING_MS = 30_000;
 const FORBIDDEN = 403;
 let mayReadSteps = true;
 
-/** A role without payloads gets none, and does not fill the audit log with refusals. */
+/**
+ * Returns no steps if the user's role may not read payloads. It stops trying after the first
+ * refusal, to keep refusals from filling the audit log.
+ */
 async function stepsOf(id: string, signal: AbortSignal): ReturnType<typeof getLastSteps> {
   try {
     return mayReadSteps ? await getLastSteps(id, signal) : [];
@@ -31,7 +34,7 @@ async function readExample(trouble: Trouble, id: string, signal: AbortSignal) {
   return { run, all, trouble, atMs: Date.now() };
 }
 
-/** The last steps of one run of a cause; each time it is read anew, it may be a newer run. */
+/** Shows the last steps of an example run of a cause. A reload may switch to a newer run. */
 export function ExampleRun(shown: { trouble: Trouble; id: string; isHolder: boolean }) {
   const latest = useRef(shown);
   latest.current = shown;

@@ -15,7 +15,10 @@ import { Mark } from "../../parts/mark.tsx";
 const EVERY_MS = 1_000;
 const REGISTER = "stet deployments register http://localhost:9080";
 
-/** A node without runs shows the way to the first one, and ticks off each step. */
+/**
+ * The start page of a node without runs: guides the user to the first call, and ticks off each
+ * step.
+ */
 export function FirstStart({ children }: { readonly children?: ComponentChildren }) {
   const services = useResource("services", listServices, () => EVERY_MS).state.value.value;
   const ingress = useResource("ingress", getIngress).state.value.value;
@@ -70,7 +73,7 @@ export function FirstStart({ children }: { readonly children?: ComponentChildren
 
 const GREETING = { service: "Greeter", key: null, handler: "greet", input: '"Ada"' };
 
-/** Of the simplest public handler. */
+/** Returns an example call of a public handler, preferring services without keys. */
 function firstCallOf(services: readonly ServiceReply[]) {
   const [found] = services
     .toSorted((left, right) => Number(left.ty !== "Service") - Number(right.ty !== "Service"))

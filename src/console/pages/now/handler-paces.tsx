@@ -8,17 +8,17 @@ import { runsLink, showsDay } from "./river.tsx";
 import { TrendLine } from "./trend-line.tsx";
 
 const SHOWN = 20;
-/** The scale of durations, from 1 ms, in powers of ten. */
+/** The width of the logarithmic duration scale in powers of ten, from 1 ms to 1 minute. */
 const POWERS = Math.log10(60_000);
 
 const openOf = ({ counts }: HandlerSummary) => sum(UNFINISHED.map((state) => counts[state] ?? 0));
 const placeOf = (ms: number) => Math.min(1, Math.log10(Math.max(1, ms)) / POWERS) * 100;
 
-/** Handlers side by side: what is in progress, their rate, failures and usual duration. */
+/** Compares handlers in a table: runs in progress, throughput, failures and typical duration. */
 export function HandlerPaces({ summary }: { readonly summary: Summary }) {
   const { handlers } = summary;
   const isDay = showsDay(summary);
-  // Rows that change places every second cannot be read.
+  // Sort by name, because rows that reorder every second are unreadable.
   const shown = handlers
     .slice(0, SHOWN)
     .sort((a, b) => a.service.localeCompare(b.service) || a.handler.localeCompare(b.handler));
@@ -78,7 +78,7 @@ interface PaceRowProps {
   readonly top: number;
   readonly isDay: boolean;
   readonly isChosen?: boolean;
-  /** Its name. */
+  /** The content of the first cell, which names the handler. */
   readonly children: ComponentChildren;
 }
 
@@ -89,7 +89,8 @@ export function PaceRow({ of, top, isDay, isChosen, children }: PaceRowProps) {
   const open = openOf(of);
   const states = UNFINISHED.filter((state) => (counts[state] ?? 0) > 0);
   const said = states.map((state) => `${formatCount(counts[state] ?? 0)} ${state}`).join(", ");
-  // The current minute is not over, and must not look like a drop.
+  // The current minute is incomplete. Draw it at least as high as the previous minute, so that it
+  // does not look like a drop.
   const minutes = [...per_minute.slice(0, -1), Math.max(...per_minute.slice(-2))];
   const rate = of.last_5_minutes.ended / 5;
   return (

@@ -1,7 +1,10 @@
 import type { Indexing as State } from "#core/api-types/lists";
 import { formatCount } from "../../model/format.ts";
 
-/** Shows the progress of the index. Until it is built, pages see only some runs in flight. */
+/**
+ * Shows the progress of building the index. Until it is complete, pages show only some of the
+ * unfinished runs.
+ */
 export function Indexing({ indexing }: { readonly indexing: State | null }) {
   if (indexing === null) return null;
   const { part, invocations } = indexing;

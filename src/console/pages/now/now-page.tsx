@@ -23,7 +23,9 @@ import { TroublePanel } from "./trouble-panel.tsx";
 const EVERY_MS = 5_000;
 const CHANGES_SHOWN = 6;
 
-/** What happened, what is going on, what comes next; and what needs attention. */
+/**
+ * The start page: shows recent, current and upcoming runs, and the problems that need attention.
+ */
 export function NowPage() {
   const { value, problem } = useResource("summary", getSummary, livePause).state.value;
   const cluster = useResource("cluster", getCluster, () => EVERY_MS).state.value.value;
@@ -87,8 +89,9 @@ export function NowPage() {
 }
 
 /**
- * The time at the node, whatever the clock of the browser says. Answers stay the same while nothing
- * happens, and queues grow old meanwhile.
+ * Estimates the node's current time from the timestamps of its responses, regardless of the
+ * browser's clock. The timestamps alone are not enough: responses stay the same while nothing
+ * happens, but queues keep ageing.
  */
 function useNodeTime(stamps: readonly (string | undefined)[]): string {
   const aheadMs = useRef(Number.NEGATIVE_INFINITY);

@@ -3,7 +3,7 @@ import { to } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
 import { Ago } from "../../parts/time.tsx";
 
-/** Releases that are running, and those that were just rolled back. */
+/** Shows a notice for each release that is running or was recently rolled back. */
 export function ReleaseNotices({ releases }: { readonly releases: readonly ReleaseNews[] }) {
   return releases.map(({ deployment_id: id, subject, state, percent, at, reason }) => (
     <p key={id} class="notice release-news users" data-state={STATES[state]}>

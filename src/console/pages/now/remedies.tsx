@@ -1,4 +1,4 @@
-/** What can be done about a cause. */
+/** Buttons for the actions that can fix a cause of failures. */
 
 import type { OperationBody } from "#core/api-types/bulk";
 import type { Cause } from "#core/api-types/lists";
@@ -13,7 +13,7 @@ function onAll(cause: Cause, body: OperationBody): () => Promise<void> {
   return async () => show({ operation: (await startOperation({ ...body, show: cause.show })).id });
 }
 
-/** The one step that helps most, for a row of the list. */
+/** Shows the single most useful action for a problem, in its row of the list. */
 export function Remedy({ trouble }: { readonly trouble: Trouble }) {
   if (!isCause(trouble)) {
     return (
@@ -35,7 +35,7 @@ export function Remedy({ trouble }: { readonly trouble: Trouble }) {
   return <Deed name={name} run={onAll(trouble, { verb: "resume" })} />;
 }
 
-/** All of them, for the panel. */
+/** Shows all actions for a cause, in the detail panel. */
 export function Remedies({ cause }: { readonly cause: Cause }) {
   const { state, count, held_by } = cause;
   const all = count === 1 ? "it" : `all ${formatCount(count)}`;

@@ -11,21 +11,24 @@ interface RiverProps {
   readonly outlook: Outlook | undefined;
 }
 
-/** From the top down. */
+/** The states of runs in progress, in display order from top to bottom. */
 const IN_PROGRESS = ["failing", "paused", "running", "waiting", "queued"] as const;
-/** A single call does not fill the chart. */
+/** The minimum top of the chart's scale, so that a single call does not fill the chart. */
 const TOP_MIN = 4;
 
 export const runsLink = (words: string): string => to(["invocations"], { show: words });
 
-/** Whether the page looks back a day instead of an hour: as chosen, or if the hour is empty. */
+/**
+ * Whether the page shows the last day instead of the last hour: by the user's choice, or because
+ * only the day has ended runs.
+ */
 export function showsDay({ ended }: Summary): boolean {
   const chosen = place.value.query.get("past");
   const isIdle = sum(ended.last_hour.counts) === 0 && sum(ended.last_day.counts) > 0;
   return chosen === null ? isIdle : chosen === "day";
 }
 
-/** Past, present and future on one line. */
+/** Charts completed runs, runs in progress and upcoming work along one time axis. */
 export function River({ summary, outlook }: RiverProps) {
   return (
     <div class="sheet river">
@@ -141,7 +144,8 @@ function Present({ summary: { counts } }: Pick<RiverProps, "summary">) {
 
 function Future({ summary: { due }, outlook }: RiverProps) {
   const { starts, retries, most } = due;
-  // The two answers may be of different minutes.
+  // The summary and the outlook may start at different minutes, so shift the outlook's counts to
+  // match.
   const aligned = (other: OverTime | undefined) => {
     const shift = other ? (Date.parse(starts.from) - Date.parse(other.from)) / other.step_ms : 0;
     return starts.counts.map((_, index) => other?.counts[index + shift] ?? 0);

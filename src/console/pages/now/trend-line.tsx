@@ -1,7 +1,7 @@
 const WIDTH = 100;
 const HEIGHT = 24;
 
-/** Counts over time as a line, in the colour of the state around it. */
+/** Draws counts over time as a line, in the colour of the enclosing element's state. */
 export function TrendLine({ counts, label }: { counts: readonly number[]; label: string }) {
   const top = Math.max(1, ...counts);
   const points = counts.map((count, index) => {

@@ -36,7 +36,7 @@ export function Title({ of }: { readonly of: Trouble }) {
   );
 }
 
-/** Causes and failing schedules, one in a row. */
+/** Lists causes and failing schedules, one per row. */
 export function TroubleList({ troubles, chosen }: TroubleListProps) {
   const isWhole = useSignal(false);
   const at = troubles.indexOf(chosen);

@@ -39,7 +39,10 @@ function doingOf({ stalled, state, count }: Cause) {
   return DOES[stalled ? "stalled" : state][Number(count > 1)];
 }
 
-/** The chosen cause: since when, after which change, who is affected, and what can be done. */
+/**
+ * Shows the selected problem: when it began, the change before it, the affected runs, and the
+ * possible actions.
+ */
 export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
   const cause = isCause(trouble) ? trouble : undefined;
   const [error, next, example] = isCause(trouble)
@@ -149,7 +152,7 @@ function Note({ trouble: { fingerprint, known }, onMark }: Omit<TroublePanelProp
   const isOpen = useSignal(false);
   const problem = useSignal<unknown>(undefined);
   const mark = async (note: string | undefined): Promise<void> => {
-    // It moves in the list, and stays selected.
+    // Marking moves the problem in the list. Put it in the URL, so that it stays selected.
     show({ cause: fingerprint });
     await markKnown(fingerprint, note);
     isOpen.value = false;
@@ -158,7 +161,8 @@ function Note({ trouble: { fingerprint, known }, onMark }: Omit<TroublePanelProp
   if (known !== undefined) return <Deed name="Remove the mark" run={() => mark(undefined)} />;
   if (!isOpen.value) {
     const open = (): void => {
-      // Another cause may come to the top while the note is written.
+      // Keep this problem selected, since another may move to the top while the user writes the
+      // note.
       show({ cause: fingerprint });
       flip(isOpen);
     };

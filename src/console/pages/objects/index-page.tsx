@@ -1,4 +1,7 @@
-/** The objects of a service by the values of its index: filtered, sorted and in pages. */
+/**
+ * Lists the objects of a service with the values of its state index, with filtering, sorting and
+ * paging.
+ */
 import {
   describeIncomplete,
   type ListedObject,
@@ -14,13 +17,13 @@ import { PageHead } from "../../parts/page-head.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 
 const BUILDING_MS = 2_000;
-/** Under encryption, each list reads the state. */
+/** The list is polled slowly, because with encryption each request has to read the state. */
 const USUAL_MS = 15_000;
 const ADVICE = 'Add metadata like stet.index = "status, touched", and register it again.';
-/** Spaces divide conditions, except inside of quotes. */
+/** Matches one condition. Spaces separate conditions, except inside quotes. */
 const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
 
-/** A text says why there is no list, where asking again would not help. */
+/** A string explains why there is no list, in cases where a retry would not help. */
 type Answer = ObjectListWithFields | string;
 
 export function IndexPage() {

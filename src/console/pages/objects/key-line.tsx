@@ -5,22 +5,22 @@ import { to } from "../../frame/place.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import { Mark } from "../../parts/mark.tsx";
 
-/** The list of runs has the later ones. */
+/** The number of queued runs shown. A link to the list of runs leads to the rest. */
 const SHOWN = 5;
 
 interface KeyLineProps {
   readonly object: ObjectView;
-  /** The run whose page it is. */
+  /** The id of the run whose page shows this component. */
   readonly own?: string;
 }
 
-/** Filter words for the runs of an object. */
+/** Returns the filter words that select the runs of an object. */
 export function wordsFor({ service, key, scope }: ObjectName): string {
   const words = `${printWord("service", [service])} ${printWord("key", [key])}`;
   return `${words} ${scope === null ? "-scope:*" : printWord("scope", [scope])}`;
 }
 
-/** Who holds a key, and who waits for it. */
+/** Shows the run that holds an object's key, and the runs that are queued for it. */
 export function KeyLine({ object, own }: KeyLineProps) {
   const { holder, queue, waiting } = object;
   const shown = queue.slice(0, SHOWN);

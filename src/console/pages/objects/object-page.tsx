@@ -32,7 +32,10 @@ function useObject(name: ObjectName) {
   );
 }
 
-/** One object or workflow: what is in it, who holds it, who waits, and what ran. */
+/**
+ * The page of one object or workflow: its state, the holder of its key, its queue and its recent
+ * runs.
+ */
 export function ObjectPage({ name }: ObjectProps) {
   const { state, refresh } = useObject(name);
   const list = to(["objects", name.service]);
@@ -89,7 +92,7 @@ export function ObjectPage({ name }: ObjectProps) {
   );
 }
 
-/** The selected object, beside the list of keys. */
+/** Shows the selected object beside the list of keys. */
 export function ObjectPanel({ name }: ObjectProps) {
   const { state, refresh } = useObject(name);
   const { value, problem } = state.value;

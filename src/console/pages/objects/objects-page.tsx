@@ -50,7 +50,7 @@ function KeyedServices({ service }: { readonly service: string | undefined }) {
   );
 }
 
-/** Many of them would push everything else off the page. */
+/** With more services than this, a dropdown replaces the tabs, which would fill the page. */
 const TABS_MAX = 12;
 
 function Tabs({ names, chosen }: { readonly names: readonly string[]; readonly chosen: string }) {
@@ -103,7 +103,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
   const hasMore = value !== undefined && value.next !== null;
   const at = place.value.query.get("at");
   const named = objects.findIndex((each) => idOf(each) === at);
-  // A telephone has no room beside the list.
+  // A narrow screen has no space for a panel beside the list, so select nothing.
   const chosen = isNarrow.value
     ? -1
     : named >= 0
@@ -111,7 +111,8 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
       : objects.indexOf(busiestOf(objects) as ListedObject);
   const object = objects[chosen];
   const open = (each: ListedObject) => go(toObject({ service, ...each }));
-  // Keys come in no order: the one that is shown stays when others arrive.
+  // Keys arrive in no particular order. Put the shown key in the URL, so that it stays selected
+  // when more arrive.
   useEffect(() => {
     if (object !== undefined && named < 0) show({ at: idOf(object) });
   }, [object === undefined, named]);
@@ -192,12 +193,12 @@ function pauseAfter({ isPartial, pageCount }: KeyList): number {
   return pageCount === 1 ? livePause() : pageCount * MS_PER_PAGE;
 }
 
-/** Scopes have no slashes. */
+/** The id is unambiguous, because a scope contains no slash. */
 function idOf({ key, scope }: ListedObject): string {
   return `${scope ?? ""}/${key}`;
 }
 
-/** With the longest line, or else the first. */
+/** Returns the object with the longest queue, or the first object if none has a queue. */
 function busiestOf(objects: readonly ListedObject[]): ListedObject | undefined {
   return objects.toSorted((left, right) => right.waiting - left.waiting)[0];
 }

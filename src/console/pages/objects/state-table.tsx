@@ -16,7 +16,10 @@ interface StateTableProps {
   readonly onChange: () => void;
 }
 
-/** The state of an object, value by value; a change never overwrites another one. */
+/**
+ * Shows and edits the state of an object, value by value. An edit never overwrites a concurrent
+ * change.
+ */
 export function StateTable({ object, onChange }: StateTableProps) {
   const { state, state_bytes, has_more_state } = object;
   const adds = useSignal(false);
@@ -75,13 +78,15 @@ export function StateTable({ object, onChange }: StateTableProps) {
 interface ValueProps {
   readonly object: ObjectView;
   readonly value: StateValue;
-  /** Hears of a change, and whether it is written already. */
+  /** Called after a change. `isWritten` is false if the change is still queued for the key. */
   readonly hear: (isWritten: boolean) => void;
 }
 
 function Value({ value, object, hear }: ValueProps) {
   const { name, value: text, bytes, is_text, is_whole } = value;
-  /** The object as it was when editing began: its version has to be the same when it is saved. */
+  /**
+   * The object as it was when editing began. Saving succeeds only if its version is still the same.
+   */
   const edited = useSignal<ObjectView | undefined>(undefined);
   const path = ["stet", "objects", object.service, object.key, "state", name];
   const file = path.every(isSegment)

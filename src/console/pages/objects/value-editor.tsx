@@ -9,17 +9,20 @@ import { Form } from "../../parts/form.tsx";
 import { SideBySide } from "../../parts/side-by-side.tsx";
 
 interface ValueEditorProps {
-  /** As it was when editing began. */
+  /** The object as it was when editing began. */
   readonly object: ObjectView;
   readonly name: string;
-  /** @param isWritten false if the change waits in line for the key */
+  /** @param isWritten false if the change is queued for the key */
   readonly onSaved: (isWritten: boolean) => void;
 }
 
 const STATE_CHANGED = 409;
 const ROWS_MAX = 24;
 
-/** Changes a value in two steps: write it, then see it beside the old one and save. */
+/**
+ * Edits a state value in two steps: the user writes it, then compares it with the old value and
+ * saves.
+ */
 export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
   const seen = useSignal(object);
   const text = useSignal(print(object, name));
@@ -78,7 +81,7 @@ export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
   );
 }
 
-/** Empty if there is no such value any more. */
+/** Returns a state value formatted for editing, or an empty string if it no longer exists. */
 function print({ state }: ObjectView, name: string): string {
   const value = state.find((each) => each.name === name)?.value;
   if (value === undefined) return "";

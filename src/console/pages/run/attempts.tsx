@@ -3,10 +3,13 @@ import { type AttemptGroup, groupAttempts } from "../../model/attempts.ts";
 import { counted, formatDuration, visible } from "../../model/format.ts";
 import { now } from "../../parts/time.tsx";
 
-/** Frames of libraries and of the platform: rarely where the mistake is. */
+/**
+ * Matches stack frames of libraries and of the runtime, which are dimmed because the bug is rarely
+ * there.
+ */
 const FOREIGN_FRAME = /node_modules|\(?node:|site-packages|\/usr\/|<anonymous>/;
 
-/** Failed attempts: the newest first, equal ones as one. */
+/** Lists failed attempts, the newest first, with consecutive equal failures grouped. */
 export function Attempts({ attempts }: { readonly attempts: readonly FailedAttempt[] }) {
   return (
     <section class="attempts" data-state="failing">

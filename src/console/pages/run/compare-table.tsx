@@ -18,14 +18,17 @@ import { PairValues } from "./pair-values.tsx";
 interface CompareTableProps {
   readonly run: InvocationView;
   readonly steps: readonly Step[];
-  /** Id of the run beside it. */
+  /** The id of the run to compare with. */
   readonly other: string;
 }
 
-/** In place of an id: no run was found to compare with. */
+/** Used instead of an id if no run was found to compare with. */
 export const NO_OTHER = "none";
 const EVERY_MS = 3_000;
-/** Characters that are kept before a difference, which a narrow cell has to show. */
+/**
+ * The number of characters kept before a difference, so that the difference is visible in a narrow
+ * cell.
+ */
 const LEAD_IN = 16;
 
 async function load(id: string, signal: AbortSignal) {
@@ -37,7 +40,7 @@ async function load(id: string, signal: AbortSignal) {
   return { run, journal };
 }
 
-/** A run beside another one: where do they begin to differ? */
+/** Compares two runs side by side, and shows where they first differ. */
 export function CompareTable({ run, steps, other }: CompareTableProps) {
   const { state } = useResource(
     other,
@@ -111,7 +114,7 @@ function tookAll({ started_at: start, ended_at: end }: InvocationView): string {
   return start && end ? `${formatDuration(Date.parse(end) - Date.parse(start))} in all` : "";
 }
 
-/** Names the step of both whose times differ most. */
+/** Names the step whose duration differs most between the two runs. */
 function describeTimes(pairs: readonly StepPair[]): string {
   const gap = ({ left, right }: StepPair) =>
     left?.endMs && right?.endMs ? Math.abs(took(left) - took(right)) : 0;

@@ -5,7 +5,7 @@ import { completeWait } from "../../api/calls.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { Form } from "../../parts/form.tsx";
 
-/** Gives a run what it waits for, or tells it that this will not come. */
+/** A form that resolves or rejects the awakeable or promise that a run waits for. */
 export function CompleteWait({ id, wait }: { readonly id: string; readonly wait: WaitingFor }) {
   if (wait.kind !== "awakeable" && wait.kind !== "promise") return null;
   const what =
@@ -15,18 +15,23 @@ export function CompleteWait({ id, wait }: { readonly id: string; readonly wait:
 }
 
 interface ResultFormProps {
-  /** On the buttons that send a value, and a failure. */
+  /**
+   * The label of the button that sends a value. `failing` labels the button that sends a failure.
+   */
   readonly action: string;
   readonly failing: string;
-  /** What the field begins with, in a form that was asked for: it takes the focus. */
+  /**
+   * The initial text of the field. Set for a form that the user opened explicitly, whose field then
+   * takes the focus.
+   */
   readonly first?: string;
   readonly send: (result: Pick<CompleteBody, "value" | "failure">) => Promise<unknown>;
   readonly others?: ComponentChildren;
-  /** What will happen. */
+  /** Text that explains the effect of submitting the form. */
   readonly children?: ComponentChildren;
 }
 
-/** A value or a failure, entered by hand. */
+/** A form in which the user enters a value or a failure by hand. */
 export function ResultForm({ action, failing, first, send, others, children }: ResultFormProps) {
   const read = async (text: (name: string) => string): Promise<void> => {
     const value = text("value").trim();

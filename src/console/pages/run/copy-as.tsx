@@ -9,10 +9,12 @@ import { copyText } from "../../frame/copy.ts";
 import { to } from "../../frame/place.ts";
 import { type Call, printCurl, printTypeScript } from "../../model/print-call.ts";
 
-/** Longer ones are no part of a command. */
+/** A longer input is not inlined in the command, which reads it from a file instead. */
 const INPUT_BYTES_MAX = 20_000;
 
-/** Takes a run elsewhere: its call for a shell or a program, or all of it as text. */
+/**
+ * A menu that copies a run's call as a shell command or as code, or shows the whole run as text.
+ */
 export function CopyAs({ run }: { readonly run: InvocationView }) {
   const menu = useRef<HTMLDetailsElement>(null);
   const said = useSignal("");
@@ -73,7 +75,7 @@ function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Repeats what has ended; shows what has not. */
+/** Returns the CLI command that restarts an ended run, or describes an unfinished one. */
 function commandFor({ id, state }: InvocationView): string {
   return `stet invocations ${ENDED.includes(state) ? "restart-as-new" : "describe"} ${id}`;
 }

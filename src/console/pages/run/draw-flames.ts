@@ -10,10 +10,11 @@ const LABELLED_PIXELS = 28;
 interface Drawing {
   readonly axis: Axis;
   readonly chosen: Flame | undefined;
-  /** The others are pale. */
+  /** The flames on the critical path. All other flames are drawn pale. */
   readonly critical: ReadonlySet<Flame>;
 }
 
+/** Draws a flame chart on a canvas. Work on the critical path and failed steps are solid. */
 export function drawFlames(
   canvas: HTMLCanvasElement,
   flames: readonly Flame[],

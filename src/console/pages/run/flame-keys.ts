@@ -3,10 +3,10 @@ import { useKeys } from "../../frame/keys.ts";
 import { go, show, to } from "../../frame/place.ts";
 import type { Flame } from "../../model/flames.ts";
 
-/** Time that is shown; undefined for all of it. */
+/** The visible time range, or undefined to show the whole run. */
 export type Zoom = Pick<Flame, "startMs" | "endMs"> | undefined;
 
-/** Walks through flames by keyboard. */
+/** Registers the keyboard shortcuts that navigate and zoom the flame chart. */
 export function useFlameKeys(
   flames: readonly Flame[],
   chosen: Signal<number>,
@@ -41,7 +41,7 @@ function leave(): void {
   show({ flames: undefined });
 }
 
-/** Opens what a step called, or else the run that it belongs to. */
+/** Opens the run that a step called, or else the run that the step belongs to. */
 export function openRun(flame: Flame | undefined): void {
   if (flame !== undefined) go(to(["invocations", flame.step.calledId ?? flame.runId]));
 }

@@ -15,7 +15,7 @@ import { openRun, useFlameKeys, type Zoom } from "./flame-keys.ts";
 import { TimeMarks } from "./time-marks.tsx";
 
 const EVERY_MS = 3_000;
-/** Called runs that are read at first. */
+/** The number of called runs loaded at first, and added each time the user requests more. */
 const RUNS = 200;
 
 interface FlamesProps {
@@ -23,7 +23,10 @@ interface FlamesProps {
   readonly steps: readonly Step[];
 }
 
-/** A run with all that it called, over time: each call has its steps below it. */
+/**
+ * Shows a flame chart of a run and all the runs that it called. The callee's steps appear below
+ * each call.
+ */
 export function Flames({ run, steps }: FlamesProps) {
   const width = useSignal(0);
   const chosen = useSignal(-1);
@@ -39,7 +42,8 @@ export function Flames({ run, steps }: FlamesProps) {
     const endMs = flames.reduce((last, flame) => Math.max(last, flame.endMs), originMs + 1);
     const shown = zoom.value ?? { startMs: originMs, endMs };
     const busy = busyTimes(flames, shown.startMs, shown.endMs);
-    // Waiting alone is what there is to see, until it is known who worked meanwhile.
+    // Fold idle time only once some work is known. Until then, the waits are all that the chart can
+    // show.
     const folds = busy.some((each) => each.works && each.endMs > each.startMs);
     return layOut(busy, { width: width.value, originMs, folds });
   }, [flames, width.value, zoom.value]);
@@ -82,7 +86,10 @@ export function Flames({ run, steps }: FlamesProps) {
   );
 }
 
-/** Reads what a run has called, and goes on while it runs or more is asked for. */
+/**
+ * Loads the runs that a run called. It keeps loading while the run is unfinished, or when the user
+ * requests more.
+ */
 function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal<Zoom>) {
   const latest = useRef({ run, steps });
   latest.current = { run, steps };
@@ -102,7 +109,7 @@ function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal
     runsMax.current += RUNS;
     refresh();
   };
-  // The view is closer now: what is in it comes first.
+  // After a zoom, load more runs, beginning with those in view.
   useEffect(() => {
     if (zoom.value !== undefined && (found.current?.leftCount ?? 0) > 0) readOn();
   }, [zoom.value]);
@@ -114,7 +121,7 @@ interface RestProps {
   readonly readOn: () => void;
 }
 
-/** What is not shown, and why. */
+/** Tells the user how many called runs are not shown, and why. */
 function Rest({ runs: { called, leftCount, lostCount }, readOn }: RestProps) {
   return (
     <>

@@ -19,7 +19,10 @@ import type { Step } from "../../model/step.ts";
 export interface FollowedRun {
   readonly run: InvocationView | undefined;
   readonly journal: Journal | undefined;
-  /** What the latest finished run of the handler did after as many steps. */
+  /**
+   * The steps of the handler's latest successful run, which the page uses to predict the next
+   * steps.
+   */
   readonly example: { readonly id: string; readonly steps: readonly Step[] } | undefined;
   readonly problem: string | undefined;
 }
@@ -38,7 +41,7 @@ function hideRefused(error: unknown): Journal {
   throw error;
 }
 
-/** Loads a run and goes on with it, step by step, until it has ended. */
+/** Loads a run and its journal, and keeps both up to date until the run ends. */
 export function useRun(id: string): Signal<FollowedRun> {
   const state = useSignal<FollowedRun>(NOTHING);
   const heard = useSignal<Heard | undefined>(undefined);
@@ -56,6 +59,11 @@ export function useRun(id: string): Signal<FollowedRun> {
   return state;
 }
 
+/**
+ * Keeps one run and its journal up to date for `useRun`. It loads both, then subscribes to the
+ * run's change stream and merges new steps by their index. It polls instead if the stream fails, if
+ * many tabs are open, or if the user may not read the journal.
+ */
 class RunFollower {
   readonly #id: string;
   readonly #tell: (change: Partial<FollowedRun>) => void;
@@ -82,7 +90,7 @@ class RunFollower {
     clearTimeout(this.#exampleTimer);
   }
 
-  /** @param follows false if changes cannot be followed: then it is loaded again and again */
+  /** @param follows false if the change stream is unavailable, in which case the run is polled */
   async #load(follows: boolean): Promise<void> {
     const { signal } = this.#closing;
     let isOver = false;
@@ -96,7 +104,7 @@ class RunFollower {
       this.#tries = run.tries;
       this.#usual = run.usual === undefined ? {} : { usual: run.usual };
       this.#tell({ run, journal, problem: undefined });
-      // A page can do without it.
+      // The example is optional, so do not wait for it.
       if (!isOver && journal !== HIDDEN) void this.#loadExample(run);
     } catch (error) {
       this.#tell({ problem: (error as Error).message });
@@ -104,7 +112,7 @@ class RunFollower {
       return;
     }
     if (isOver || signal.aborted) return;
-    // A stream would keep a connection for itself.
+    // Poll if many tabs are open, because a stream would occupy one of their shared connections.
     if (follows && !isCrowded() && this.#journal !== HIDDEN) this.#follow();
     else this.#again(follows);
   }
@@ -146,7 +154,7 @@ class RunFollower {
     this.#tell({ run: { ...run, ...this.#usual }, problem: undefined });
     if (run.tries === this.#tries && !ENDED.includes(run.state)) return;
     this.#tries = run.tries;
-    // Attempts that failed are told with the journal; its last part is enough.
+    // Failed attempts come with every page of the journal, so requesting its end is enough.
     const from = this.#journal?.length ?? 0;
     getJournal(this.#id, from, this.#closing.signal).then(
       ({ attempts }) => {

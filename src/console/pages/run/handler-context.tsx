@@ -9,7 +9,10 @@ import { showsDay } from "../now/river.tsx";
 const EVERY_MS = 15_000;
 const SHOWN = 6;
 
-/** Is it only this run? How its handler does, and the others of its service. */
+/**
+ * Shows statistics of the run's handler and the service's other handlers, to reveal whether a
+ * problem affects more than this run.
+ */
 export function HandlerContext({ run: { service, handler } }: { readonly run: InvocationView }) {
   const summary = useResource(
     "summary",

@@ -1,26 +1,31 @@
-/** Rows of the table of steps: what happened, what is awaited, and what came next last time. */
+/**
+ * Builds the rows of the step table: recorded steps, current waits, and the steps expected from an
+ * earlier run.
+ */
 import type { FailedAttempt, WaitingFor } from "#core/api-types/views";
 import { stepAsOf } from "../../model/moments.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
 
 export interface Line {
-  /** The run whose journal it is from: calls unfold in place. */
+  /**
+   * The run whose journal contains the step. For the steps of an expanded call, this is the callee.
+   */
   readonly runId: string;
   readonly depth: number;
-  /** In links. */
+  /** Identifies the row in URLs. */
   readonly id: string;
   readonly kind: string;
   readonly name: string;
-  /** State of the step, as marks have it; undefined for what may come. */
+  /** The step's state, which selects its icon. Undefined for a step that is only expected. */
   readonly state: string | undefined;
   readonly step: Step | undefined;
   readonly wait: WaitingFor | undefined;
-  /** Those that failed at this step. */
+  /** The attempts that failed at this step. */
   readonly attempts: readonly FailedAttempt[];
-  /** How long it took last time, if it has not begun. */
+  /** For an expected step, its duration in the earlier run. */
   readonly usualMs: number | undefined;
-  /** Of how many steps it tells, if of several. */
+  /** The number of repeated steps folded into this row, if there are several. */
   readonly repeats?: number;
 }
 
@@ -29,10 +34,10 @@ interface Known {
   readonly depth?: number;
   readonly steps: readonly Step[];
   readonly waits: readonly WaitingFor[];
-  /** What followed last time. */
+  /** The steps that came next in an earlier run. */
   readonly next: readonly Step[];
   readonly attempts: readonly FailedAttempt[];
-  /** Kind, name or result has to contain it. */
+  /** Search text that a row's kind, name or result must contain. */
   readonly words: string;
   readonly onlyFailed: boolean;
 }
@@ -66,7 +71,8 @@ export function linesOf(known: Known): Line[] {
   const awaited = waits
     .filter(({ kind, step_index: index }) => kind !== "retry" && !places.has(index ?? -1))
     .map((known): Line => {
-      // A journal does not say since when a signal is awaited: at the latest since its last step.
+      // The journal does not record when the wait for a signal began, so use the end of the last
+      // step.
       const lastMs = steps.at(-1)?.endMs;
       const wait = {
         ...known,
@@ -98,7 +104,7 @@ function stateOf(step: Step, failures: number): string {
   return step.works ? "running" : "waiting";
 }
 
-/** As it was at a moment, if one is given: what began later has no state. */
+/** Returns the row as it was at `atMs`, if given. A step that began later has no state. */
 export function lineAsOf(line: Line, atMs: number | undefined): Line {
   if (atMs === undefined || line.state === undefined) return line;
   const startMs = line.step?.startMs ?? Date.parse(line.wait?.since ?? "");
@@ -110,7 +116,7 @@ export function lineAsOf(line: Line, atMs: number | undefined): Line {
   return { ...line, step, attempts, state: stateOf(step, attempts.length) };
 }
 
-/** Steps of the same kind one after the other, whose names differ in numbers only, as one line. */
+/** Merges consecutive steps of the same kind into one row if their names differ only in numbers. */
 export function foldRepeats(lines: readonly Line[]): readonly Line[] {
   const folded: Line[] = [];
   for (const line of lines) {
@@ -133,13 +139,13 @@ export function foldRepeats(lines: readonly Line[]): readonly Line[] {
   return folded;
 }
 
-/** Puts the steps of calls that are unfolded below them. */
+/** Inserts the steps of each expanded call below the call's row. */
 export function unfoldCalls(
   lines: readonly Line[],
   unfolded: ReadonlyMap<string, readonly Line[]>,
 ): readonly Line[] {
   if (unfolded.size === 0) return lines;
-  // Once for each run: two that wait for each other would have no end.
+  // Expand each run only once, or two runs that wait for each other would recurse forever.
   const left = new Map(unfolded);
   const unfold = (line: Line): readonly Line[] => {
     const id = line.step?.calledId ?? "";
@@ -150,11 +156,11 @@ export function unfoldCalls(
   return lines.flatMap(unfold);
 }
 
-/** What is awaited, in a few words. */
+/** Returns a short label for the thing that a run waits for. */
 export function nameOf(wait: WaitingFor): string {
   switch (wait.kind) {
     case "awakeable":
-      // They have the beginning in common.
+      // Show the end of the id, because the awakeable ids of a run begin alike.
       return `awakeable …${wait.awakeable.slice(-AWAKEABLE_END)}`;
     case "promise":
       return `promise ${wait.promise}`;

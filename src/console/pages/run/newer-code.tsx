@@ -12,14 +12,20 @@ import { Breakage } from "../deployments/replay-check.tsx";
 
 const EVERY_MS = 15_000;
 
-/** The deployment that takes the new calls of a run's service, and the release of the run's own. */
+/**
+ * Returns the deployment that takes new calls of the run's service, and the release state of the
+ * run's own deployment.
+ */
 async function findLatest({ service, deployment }: InvocationView, signal: AbortSignal) {
   const { deployment_id: latest } = await getService(service, signal);
   const all = latest === deployment ? [] : await listDeployments(signal);
   return { latest, release: all.find(({ id }) => id === deployment)?.release?.state };
 }
 
-/** For an unfinished run on older or rolled-back code: would the latest go on with it? */
+/**
+ * For an unfinished run on older or rolled-back code, offers a check of whether the latest
+ * deployment could continue it.
+ */
 export function NewerCode({ run }: { readonly run: InvocationView }) {
   const { state } = useResource(
     `${run.service} ${run.deployment}`,
@@ -30,7 +36,8 @@ export function NewerCode({ run }: { readonly run: InvocationView }) {
   // The new side of a running release is newer than the latest deployment.
   if (latest === undefined || latest === run.deployment || release === "running") return null;
   const facts = { run, deployment: latest, isRolledBack: release === "rolled-back" };
-  // A check holds for the steps that it has seen.
+  // The key resets the check when steps are added, since its result is valid only for the steps
+  // that it replayed.
   return <Check key={`${latest} ${run.step_count}`} {...facts} />;
 }
 

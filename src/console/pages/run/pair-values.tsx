@@ -12,7 +12,7 @@ interface PairValuesProps {
   readonly ids: readonly [string, string];
 }
 
-/** All that the selected step took and gave, in both runs. */
+/** Shows the full input and result of the selected step in both runs. */
 export function PairValues({ pair: { left, right }, ids: [own, other] }: PairValuesProps) {
   const { value, problem } = useResource(
     [other, left?.index, left?.endMs, right?.index, right?.endMs].join(),

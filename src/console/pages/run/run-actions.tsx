@@ -5,7 +5,10 @@ import { go, place, to } from "../../frame/place.ts";
 import { Deed } from "../../parts/deed.tsx";
 import { obstacleOf } from "./step-deeds.tsx";
 
-/** What can be done with a run now. Whatever ends something asks once. */
+/**
+ * Shows the actions available for a run in its current state. Actions that end the run need a
+ * confirmation.
+ */
 export function RunActions({ run }: { readonly run: InvocationView }) {
   const { id, state } = run;
   const change = (name: Change) => () => changeInvocation(id, name);
@@ -47,7 +50,7 @@ export function RunActions({ run }: { readonly run: InvocationView }) {
   );
 }
 
-/** Opens the form beside the steps, also from a list. */
+/** Opens the rerun form on the run's page. Lists of runs call this too. */
 export function offerRerun(id: string): void {
   go(to(["invocations", id], { again: "yes" }), { replace: place.peek().path[1] === id });
 }

@@ -1,4 +1,4 @@
-/** What stands below the steps of a run. */
+/** The cards below the steps of a run: input, result, state, critical path and recent runs. */
 import type { ComponentChildren } from "preact";
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import type { InvocationView, PathStep, TimingView } from "#core/api-types/views";
@@ -33,7 +33,7 @@ interface RunCardsProps {
   readonly journal: Journal;
   readonly timing: TimingView | undefined;
   readonly atMs: number | undefined;
-  /** Comes first. */
+  /** Content shown before the cards. */
   readonly children?: ComponentChildren;
 }
 
@@ -50,7 +50,7 @@ export function RunCards({ run, journal, timing, atMs, children }: RunCardsProps
 
 function PayloadCards({ run, journal: { steps }, atMs }: Omit<RunCardsProps, "timing">) {
   const [input] = steps;
-  // The node tells nothing of the objects of a service that is no longer registered.
+  // The node has no information about the objects of a service that is no longer registered.
   const isGone = run.missing_code?.elsewhere === null;
   const isInLine = !isGone && ((run.behind ?? 0) > 0 || run.waiting_for[0]?.kind === "lock");
   return (
@@ -85,7 +85,10 @@ function PayloadCards({ run, journal: { steps }, atMs }: Omit<RunCardsProps, "ti
   );
 }
 
-/** The form of the service. It reads the input itself: histories and logs keep addresses. */
+/**
+ * Returns the link to the service's call form. The link holds the run's id instead of its input,
+ * because URLs end up in browser histories and logs.
+ */
 function formFor({ id, service, handler, key, scope, limit_key }: InvocationView): string {
   const call = { handler, key: key ?? undefined, scope: scope ?? undefined };
   return to(["services", service], { ...call, limit_key: limit_key ?? undefined, again: id });
@@ -107,7 +110,7 @@ function Outcome({ run, step }: { readonly run: InvocationView; readonly step: S
   );
 }
 
-/** A result may be kept longer than the journal. */
+/** Loads the result separately, since it may be retained longer than the journal. */
 function KeptResult({ id }: { readonly id: string }) {
   const { value, problem } = useResource(id, (signal) => getOutcome(id, signal)).state.value;
   if (value === undefined) return <Problem problem={problem} waitsFor="the result" />;
@@ -133,7 +136,10 @@ function LineCard({ run: { id, service, key, scope } }: { readonly run: Invocati
   );
 }
 
-/** The longest parts, in their order; what lies below a call that is left out is as well. */
+/**
+ * Shows the longest steps of the critical path, in their order. If a call is omitted, so are the
+ * steps inside it.
+ */
 function PathCard({ path }: { readonly path: readonly PathStep[] }) {
   const longest = path.toSorted((left, right) => right.took_ms - left.took_ms);
   const shown = new Set(longest.slice(0, PATH_STEPS_MAX));

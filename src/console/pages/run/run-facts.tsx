@@ -21,7 +21,7 @@ interface RunFactsProps {
   readonly journal: Journal;
 }
 
-/** What is known of the run as a whole, while no step is chosen. */
+/** The panel with details of the run as a whole, shown while no step is selected. */
 export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
   const { key, deployment, waiting_for: waits } = run;
   const [wait] = waits;
@@ -53,7 +53,7 @@ export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
             : "This run"}
       </h2>
       {wait !== undefined && waits.length === 1 && (
-        // What is written is for this one alone.
+        // The key resets the form, so that a value typed for one wait is never sent to another.
         <CompleteWait key={nameOf(wait)} id={run.id} wait={wait} />
       )}
       {attempts.length > 0 && <Attempts attempts={attempts} />}

@@ -14,7 +14,7 @@ import { Fields } from "../invocations/about.tsx";
 import { CopyAs } from "./copy-as.tsx";
 import { RunActions } from "./run-actions.tsx";
 
-/** Of a key in the title. */
+/** The maximum length of the key in the title. */
 const KEY_CHARACTERS = 60;
 const NEW_MS = 60_000;
 const AGAIN_MS = 1_000;
@@ -33,7 +33,7 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
     id,
     (signal) => listInvocations({ show: `id:${id}`, limit: 1, about: true }, signal),
     ({ invocations, indexing }) => {
-      // A run may be newer than the index.
+      // A new run may not be in the index yet, so retry for a while.
       const mayCome = indexing !== null || Date.now() < Date.parse(run.created_at) + NEW_MS;
       return invocations.length === 0 && mayCome ? AGAIN_MS : undefined;
     },
@@ -83,7 +83,10 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
   );
 }
 
-/** A journal does not say since when a signal is awaited: at the latest since its last step. */
+/**
+ * Describes how long a run has waited for a signal. The journal does not record when the wait
+ * began, so this uses the end of the last step.
+ */
 function describeWait(run: InvocationView, last: Step | undefined): readonly SentencePart[] {
   const [wait] = run.waiting_for;
   const isSignal = wait?.kind === "awakeable" || wait?.kind === "signal";

@@ -29,12 +29,12 @@ import { type Shown, Strip } from "./strip.tsx";
 import { type Travel, useTravel } from "./time-line.tsx";
 import { useUnfoldedCalls } from "./unfolded-calls.ts";
 
-/** With fewer steps, the strip would say what the rows say. */
+/** With fewer steps, the overview strip would add nothing to the rows. */
 const STRIP_STEPS_MIN = 30;
-/** They are lower than the panel beside them. */
+/** A table with at most this many rows is shorter than the panel beside it. */
 const FEW_LINES_MAX = 7;
 
-/** What a run did, does, and waits for. */
+/** The page of one run: its steps so far, its current status, and what it waits for. */
 export function RunPage({ id }: { readonly id: string }) {
   const { run, journal, example, problem } = useRun(id).value;
   if (run === undefined || journal === undefined) {
@@ -182,7 +182,7 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
   );
 }
 
-/** What can be done with a run, whichever step is chosen. */
+/** Registers the shortcuts for a run that do not depend on the selected step. */
 function useRunKeys(run: InvocationView): void {
   useKeys([
     { key: "Escape", does: "back", run: leave },
@@ -211,19 +211,24 @@ function useRunKeys(run: InvocationView): void {
   ]);
 }
 
-/** Puts the run beside the one that it is a restart of, or the last one that succeeded. */
+/**
+ * Compares the run with the run that it restarted, or else with the handler's last successful run.
+ */
 async function compare(run: InvocationView): Promise<void> {
   const found = run.restarted_from ?? (await findExample(run, new AbortController().signal));
   const other = found === undefined || found === "later" ? NO_OTHER : found;
   show({ with: other, step: undefined, flames: undefined }, false);
 }
 
-/** What came next last time; signals come from others. */
+/**
+ * Returns the steps that came next in the example run. Signals are omitted, because they come from
+ * outside the handler.
+ */
 function followingIn(example: FollowedRun["example"], count: number): readonly Step[] {
   return (example?.steps ?? []).slice(count).filter(({ kind }) => kind !== "signal");
 }
 
-/** First from what is chosen on the page, then from the run. */
+/** Handles Escape: clears the selection on the page, or leaves the page if nothing is selected. */
 function leave(): void {
   const chosen = ["step", "at", "again", "with", "pair"];
   if (!chosen.some((name) => place.peek().query.has(name))) goBack(to(["invocations"]));
@@ -234,7 +239,7 @@ function callerOf(run: InvocationView): string {
   return to(["invocations", run.called_by?.id ?? ""]);
 }
 
-/** The line of a step, or the next one while that is not shown. */
+/** Returns the index of a step's row, or of the next row if the step is hidden. */
 function lineOf(lines: readonly Line[], wanted: Step): number {
   const own = lines.findIndex(({ step }) => step === wanted);
   if (own >= 0) return own;

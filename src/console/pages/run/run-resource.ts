@@ -4,7 +4,7 @@ import { type Resource, useResource } from "../../frame/resource.ts";
 
 const EVERY_MS = 3_000;
 
-/** Something that follows from a run: loaded again when the run has moved on, and only then. */
+/** Loads data derived from a run, and reloads it only when the run has made progress. */
 export function useOfRun<T>(
   run: InvocationView,
   load: (id: string, signal: AbortSignal) => Promise<T>,
@@ -16,7 +16,7 @@ export function useOfRun<T>(
     run.id,
     async (signal, known) => {
       const now = progress.current;
-      // What a queued run will find depends on those before it.
+      // Always reload for a queued run: the state that it will see depends on the runs ahead of it.
       if (known !== undefined && loadedAt.current === now && run.state !== "queued") return known;
       const value = await load(run.id, signal);
       loadedAt.current = now;

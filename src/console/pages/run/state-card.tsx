@@ -1,4 +1,4 @@
-/** State and promises, as they were before a run or at some moment of it. */
+/** Shows state and promises as they were before a run, or at a chosen time during it. */
 import type { InvocationView, PastValue } from "#core/api-types/views";
 import { getStateHistory } from "../../api/run.ts";
 import { to, toObject } from "../../frame/place.ts";
@@ -11,7 +11,10 @@ import { Problem } from "../../parts/sentence.tsx";
 import { formatTime } from "../../parts/time.tsx";
 import { useOfRun } from "./run-resource.ts";
 
-/** Those that the run changes come first. */
+/**
+ * The maximum number of entries shown. If the state has more, those that the run changes come
+ * first.
+ */
 const SHOWN_MAX = 50;
 const SOURCES: Readonly<Record<ValueThen["source"], string>> = {
   read: "read by this run",
@@ -101,7 +104,7 @@ function Text({ value }: Pick<PastValue, "value">) {
   return <>{visible(value.text) + (value.is_whole ? "" : `… (${formatBytes(value.bytes)})`)}</>;
 }
 
-/** What the run has waited for from outside; it does not know of others. */
+/** Shows the promises and signals that the run awaited. The journal records no others. */
 export function PromiseCard({
   steps,
   atMs,

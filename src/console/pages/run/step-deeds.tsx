@@ -1,4 +1,4 @@
-/** Running again from a step, and results that are entered by hand. */
+/** Actions on a step: rerun from it, or enter its result by hand. */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { layOutJson, readJsonText } from "#base/json-text";
@@ -29,7 +29,7 @@ interface StepDeedsProps {
   readonly steps: readonly Step[];
 }
 
-/** Why a run cannot be run again; undefined if it can. */
+/** Returns the reason why a run cannot be rerun, or undefined if it can. */
 export function obstacleOf(run: InvocationView): string | undefined {
   if (run.service_type === "workflow") return "A workflow runs once for each key";
   if (run.ended_at === null) return "It has not ended yet";
@@ -78,7 +78,10 @@ export function StepDeeds(props: StepDeedsProps) {
 
 type FormProps = StepDeedsProps & { readonly others: ComponentChildren };
 
-/** Keeps what is above a step, and runs the rest again: it says first what that is. */
+/**
+ * The form that reruns from a step, keeping the earlier results. It lists the steps that will run
+ * again.
+ */
 export function RunAgain({ run, step, steps, others }: FormProps) {
   const { value: input, problem } = useEditable(run.id, steps[0]);
   const { rerun, objection } = useRerun(run);
@@ -138,7 +141,10 @@ function showing(text: string) {
   return { defaultValue: text, rows: Math.min(12, text.split("\n").length + 1) };
 }
 
-/** The result of a step as JSON to edit; null if it is something else, or too long. */
+/**
+ * Loads a step's result as editable JSON. The value is null if the result is not JSON or is too
+ * long.
+ */
 function useEditable(id: string, step: Step | undefined) {
   const load = async (): Promise<string | null> => {
     const byteCount = step?.result?.byteCount ?? 0;
@@ -159,7 +165,10 @@ function repeated(steps: readonly Step[], from: number): string {
   return `In a new run, ${count} will run again: ${names.join(", ")}${more}.`;
 }
 
-/** Starts the new run. If the state has changed, `objection` shows how, and lets people insist. */
+/**
+ * Starts the rerun. If the server refuses because the state has changed, `objection` shows the
+ * changes and lets the user force it.
+ */
 function useRerun({ id }: InvocationView) {
   const refused = useSignal<{ body: RerunBody; message: string } | undefined>(undefined);
   const start = async (body: RerunBody) => go(to(["invocations", await rerunInvocation(id, body)]));

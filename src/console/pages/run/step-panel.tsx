@@ -13,14 +13,14 @@ import { StreamLink } from "./stream-link.tsx";
 
 interface StepPanelProps {
   readonly run: InvocationView;
-  /** As it was at the moment that is shown. */
+  /** The selected row, as it was at the displayed time. */
   readonly line: Line;
-  /** The steps of the run, as they are now. */
+  /** The current steps of the run, regardless of the displayed time. */
   readonly steps: readonly Step[];
   readonly usual: UsualStep | undefined;
 }
 
-/** All that is known of the chosen step, and what can be done from it. */
+/** Shows the details of the selected step, and its actions. */
 export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
   const { step, kind, name, attempts, wait } = line;
   const own = line.depth === 0 ? steps.find(({ index }) => index === step?.index) : undefined;

@@ -6,7 +6,7 @@ import { formatBytes } from "../../model/format.ts";
 import { type Payload, printBytes, type Step } from "../../model/step.ts";
 import { PayloadView } from "../../parts/payload.tsx";
 
-/** Longer values are loaded on request. */
+/** Values longer than this are loaded only when the user requests them. */
 export const LOADED_BYTES = 256_000;
 
 interface StepPayloadProps {
@@ -15,7 +15,7 @@ interface StepPayloadProps {
   readonly which: "input" | "result";
 }
 
-/** What went into a step, or came out: all of it, if it is not too long. */
+/** Shows the input or result of a step. It loads the whole value unless that is too long. */
 export function WholePayload({ id, step, which }: StepPayloadProps) {
   const payload = step[which];
   const whole = useSignal<Payload | undefined>(undefined);
@@ -26,7 +26,7 @@ export function WholePayload({ id, step, which }: StepPayloadProps) {
   };
   useEffect(() => {
     whole.value = undefined;
-    // The beginning is shown in any case.
+    // Errors are ignored, since the beginning of the value is shown anyway.
     if (!isWhole && byteCount <= LOADED_BYTES) load().catch(() => undefined);
   }, [id, step.index, isWhole, byteCount]);
   if (payload === undefined) return <p class="soft">empty</p>;
@@ -49,7 +49,7 @@ export function WholePayload({ id, step, which }: StepPayloadProps) {
   );
 }
 
-/** The same with a title, if the step has it. */
+/** Shows the input or result of a step under a heading, or nothing if the step has none. */
 export function StepPayload(props: StepPayloadProps) {
   const { step, which } = props;
   if (step[which] === undefined) return null;

@@ -12,9 +12,9 @@ import { type Line, lineAsOf } from "./lines.ts";
 
 const BAR_PIXELS_MIN = 3;
 const INDENT_PIXELS = 16;
-/** Characters beside the kind of a step. */
+/** The number of characters available for the name of a call's target. */
 const NAME_ROOM = 28;
-/** Failed tries are marked if they are this far apart. */
+/** A failed attempt gets its own cross only if it is more than this many pixels from the next. */
 const CROSS_PIXELS = 8;
 const RECORDED = "Its result is recorded: this step will never run again";
 
@@ -23,11 +23,14 @@ interface StepRowProps {
   readonly axis: Axis;
   readonly unfold: (line: Line) => void;
   readonly nowMs: number;
-  /** The moment that is shown, and where its line is. */
+  /** The time that the page shows. `lineX` is the position of its cursor, in pixels. */
   readonly atMs: number | undefined;
   readonly lineX: number;
   readonly usual: HandlerSteps | null | undefined;
-  /** The finished run that the first expected step was read from. */
+  /**
+   * The id of the finished run that the expected steps come from. Set only on the first expected
+   * row.
+   */
   readonly lastTime: string | undefined;
 }
 
@@ -77,7 +80,9 @@ export function StepRow(props: StepRowProps) {
   );
 }
 
-/** The time of a step; up to its last failed try in the colour of failing. */
+/**
+ * Draws a step's duration as a bar. The part up to its last failed attempt has the failing colour.
+ */
 function Bar({ line, stretch, axis }: Pick<StepRowProps, "line" | "axis"> & { stretch: Stretch }) {
   const [left, right] = [axis.x(stretch.startMs), axis.x(stretch.endMs)];
   const failures = line.attempts.map(({ at }) => axis.x(Date.parse(at)));
@@ -116,7 +121,8 @@ function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
     return <span class="tone-failing step-words">failed {times}</span>;
   }
   if (wait?.kind === "awakeable" || wait?.kind === "promise") {
-    // Choosing the row shows how; what is typed next is the value.
+    // The click selects the row, which opens the form. Focus its field so that the user can type
+    // the value.
     return (
       <button
         type="button"

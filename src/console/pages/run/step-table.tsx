@@ -12,7 +12,7 @@ import { StepRow, stretchOf } from "./step-row.tsx";
 import { TimeHandle, type Travel } from "./time-line.tsx";
 import { TimeMarks } from "./time-marks.tsx";
 
-/** Rows of long runs are lower. */
+/** A table with more rows than this uses a smaller row height. */
 const ROOMY_LINES_MAX = 12;
 const MEASURED_LINES = 100;
 
@@ -30,7 +30,7 @@ interface StepTableProps {
   readonly onShown: (from: number, to: number) => void;
 }
 
-/** Steps with results, and a lane of time for those that can be seen. */
+/** The table of steps with their results, and a timeline scaled to the visible rows. */
 export function StepTable(props: StepTableProps) {
   const { run, lines, chosen, choose, unfold, folds, exampleId, usual, travel } = props;
   const originMs = Date.parse(run.started_at ?? run.created_at);
@@ -97,7 +97,7 @@ export function StepTable(props: StepTableProps) {
   );
 }
 
-/** About as much as the first names need: results get the rest. */
+/** Estimates the width of the name column from the first rows. Results get the remaining width. */
 function namePixels(lines: readonly Line[]): number {
   const widths = lines.slice(0, MEASURED_LINES).map(({ name, depth, step }) => {
     return 7.5 * name.length + 16 * depth + (step?.calledId === undefined ? 0 : 40);
@@ -108,6 +108,6 @@ function namePixels(lines: readonly Line[]): number {
 function openCalled({ step }: Line): void {
   const id = step?.calledId;
   if (id !== undefined) go(to(["invocations", id]));
-  // Everything else is done beside the steps.
+  // For other steps, focus the actions in the side panel.
   else moveFocus(".run-panel textarea, .run-panel .deeds button");
 }

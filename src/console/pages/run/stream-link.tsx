@@ -6,12 +6,15 @@ import { to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 
 interface StreamLinkProps {
-  /** As the handler has named it. */
+  /** The stream's name as the handler wrote it. */
   readonly stream: string;
   readonly caller: TargetView | undefined;
 }
 
-/** The journal does not say that a stream has inherited a scope, so this reads `stet.scope`. */
+/**
+ * Links to a stream. The journal does not record that a stream inherited a scope, so this reads the
+ * service's `stet.scope`.
+ */
 export function StreamLink({ stream, caller }: StreamLinkProps) {
   const { service = "", scope = null } = caller ?? {};
   const { state } = useResource(`${service} ${scope}`, async (signal) =>

@@ -4,7 +4,7 @@ import { LANES, stepAt } from "../../model/lanes.ts";
 import type { Step } from "../../model/step.ts";
 import { paint, useCanvas } from "../../parts/canvas.ts";
 
-/** Thin steps are hard to hit. */
+/** A click within this many pixels of a step selects it, since thin steps are hard to hit. */
 const REACH_PIXELS = 4;
 const BLOCK_PIXELS = 3;
 
@@ -12,12 +12,15 @@ export type Shown = Readonly<Record<"from" | "to", number | undefined>>;
 
 interface StripProps {
   readonly steps: readonly Step[];
-  /** What the rows below show. Scrolling them renders only the strip again. */
+  /**
+   * The time range of the visible rows. It is a signal, so that scrolling re-renders only the
+   * strip.
+   */
   readonly shown: ReadonlySignal<Shown>;
   readonly onPick: (step: Step) => void;
 }
 
-/** Every step over time, however many there are. */
+/** An overview strip that shows all steps of a run over time, however many there are. */
 export function Strip({ steps, shown, onPick }: StripProps) {
   const { from, to } = shown.value;
   const startMs = steps[0]?.startMs ?? 0;
@@ -59,7 +62,8 @@ function drawSteps(
   const pixelOf = (atMs: number) => Math.floor((clientWidth * (atMs - startMs)) / lengthMs);
   paint(canvas, (context, { running, waiting, failed }) => {
     const colours = [waiting, running, failed];
-    // Thousands of steps share their pixels with the one before them: these are drawn once.
+    // Thousands of steps can share the same pixels. Track how far each row and colour is drawn, to
+    // draw each pixel only once.
     const drawnTo = new Int32Array(LANES * colours.length);
     let drawn = -1;
     for (let index = 0; index < steps.length; index++) {

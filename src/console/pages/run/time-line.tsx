@@ -6,16 +6,16 @@ import type { Axis } from "../../model/axis.ts";
 import { momentsOf, nextMoment } from "../../model/moments.ts";
 import { formatTime } from "../../parts/time.tsx";
 
-/** The moment that the page shows. */
+/** The time cursor, with which the user views a run as it was at an earlier time. */
 export interface Travel {
-  /** Undefined: the present. */
+  /** The displayed time, or undefined for the present. */
   readonly atMs: number | undefined;
-  /** Just before its first step, and the end of its last one. */
+  /** The cursor's range: from just before the first step to the end of the last step. */
   readonly endsMs: readonly [number, number];
-  /** While the line is dragged; the address gets the moment at the end. */
+  /** Moves the cursor during a drag. The URL is updated only when the drag ends. */
   drag(atMs: number): void;
   go(atMs: number | undefined): void;
-  /** To the moment before or after, with its step. */
+  /** Moves the cursor to the previous or next event, and selects its step. */
   move(direction: -1 | 1): void;
 }
 
@@ -50,11 +50,11 @@ export function useTravel({ steps, attempts }: Journal): Travel {
 interface HandleProps {
   readonly travel: Travel;
   readonly axis: Axis;
-  /** Of the line, in pixels. */
+  /** The position of the cursor, in pixels. */
   readonly x: number;
 }
 
-/** The handle of the line; all of the lane's head takes the pointer. */
+/** The drag handle of the time cursor. The whole header of the timeline responds to the pointer. */
 export function TimeHandle({ travel, axis, x }: HandleProps) {
   const { atMs, endsMs, drag, go, move } = travel;
   const [first, last] = endsMs;

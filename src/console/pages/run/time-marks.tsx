@@ -1,7 +1,7 @@
 import type { Axis } from "../../model/axis.ts";
 import { formatDuration } from "../../model/format.ts";
 
-/** Names the times along an axis, and how long what is folded took. */
+/** Labels the ticks of an axis, and the durations of its folded periods. */
 export function TimeMarks({ axis }: { readonly axis: Axis }) {
   return (
     <>

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { getJournal } from "../../api/run.ts";
 import { type Line, linesOf } from "./lines.ts";
 
-/** Calls whose steps are shown below them, by the id of what they called. */
+/** Tracks the calls that are expanded in the step table, with their rows by the callee's id. */
 export function useUnfoldedCalls() {
   const unfolded = useSignal<ReadonlyMap<string, readonly Line[]>>(new Map());
   const idOf = (line: Line | undefined): string => line?.step?.calledId ?? "";
@@ -19,7 +19,7 @@ export function useUnfoldedCalls() {
       unfolded.value = new Map([...unfolded.value, [runId, lines]]);
     },
     fold(line: Line | undefined): void {
-      // From a step inside as well.
+      // If the row is a step inside an expanded call, collapse that call.
       const runId = unfolded.value.has(idOf(line)) ? idOf(line) : (line?.runId ?? "");
       const left = new Map(unfolded.value);
       left.delete(runId);

@@ -9,7 +9,10 @@ import { Form } from "../../parts/form.tsx";
 
 const EXAMPLES = { cron: "0 3 * * *", every: "15m" } as const;
 
-/** The few things that a schedule needs; everything else can be edited once it is there. */
+/**
+ * The form for a new schedule. It has only the essential fields; the user can edit the rest
+ * afterwards.
+ */
 export function NewSchedule({ onCreate }: { readonly onCreate: () => void }) {
   const { state } = useResource("services", listServices);
   const kind = useSignal<"cron" | "every">("cron");

@@ -19,7 +19,7 @@ interface PanelProps {
   readonly onChange: () => void;
 }
 
-/** One schedule: when it is due, and what came of it. */
+/** Shows one schedule: its next due time, its actions and its recent results. */
 export function SchedulePanel({ name, onChange }: PanelProps) {
   const { state, refresh } = useResource(
     name,
@@ -83,7 +83,7 @@ export function SchedulePanel({ name, onChange }: PanelProps) {
   );
 }
 
-/** When it is due, or why it is not. */
+/** Says when the schedule is next due, or why it is not. */
 function Answer({ next, sentence, idle_reason }: ScheduleReply) {
   const reason = idle_reason ?? sentence;
   if (next === null) return <p>{visible(reason.charAt(0).toUpperCase() + reason.slice(1))}.</p>;
@@ -94,7 +94,7 @@ function Answer({ next, sentence, idle_reason }: ScheduleReply) {
   );
 }
 
-/** Why the last time did not go well. */
+/** Shows why the last firing did not succeed. */
 function Trouble({ results: [last] }: ScheduleReply) {
   if (last === undefined || last.reason === null) return null;
   return (

@@ -13,11 +13,13 @@ import { NewSchedule } from "./new-schedule.tsx";
 import { SchedulePanel } from "./schedule-panel.tsx";
 
 const EVERY_MS = 5_000;
-/** Thousands are not asked for again and again. */
+/**
+ * The poll interval grows by this much per schedule, so that long lists are reloaded less often.
+ */
 const MS_FOR_EACH = 10;
 const RESULTS_SHOWN = 10;
 
-/** When handlers are called by themselves, and what came of it. */
+/** The schedules page: lists schedules with their next times and recent results. */
 export function SchedulesPage() {
   const [, name] = place.value.path;
   return <ScheduleList name={name} />;
@@ -31,7 +33,7 @@ function ScheduleList({ name }: { readonly name: string | undefined }) {
   const { state, refresh } = useResource("schedules", listSchedules, everyMs);
   const { value, problem } = state.value;
   if (value === undefined) return <Problem problem={problem} waitsFor="schedules" isPage />;
-  // A telephone has room for the list, or for one schedule.
+  // A narrow screen fits either the list or one schedule.
   const shown = name ?? (isNarrow.value ? undefined : (value.find(isTroubled) ?? value[0])?.name);
   const isListed = value.length > 0 && !(isNarrow.value && shown !== undefined);
   return (
@@ -108,7 +110,7 @@ function isTroubled(schedule: ScheduleReply): boolean {
   return schedule.state === "stopped" || isFailing(schedule);
 }
 
-/** States of schedules, by the marks of runs. */
+/** Maps the states and outcomes of schedules to the run states whose icons they use. */
 export const MARKS: Readonly<Record<string, string>> = {
   active: "scheduled",
   stopped: "failing",
@@ -117,7 +119,7 @@ export const MARKS: Readonly<Record<string, string>> = {
   missed: "cancelled",
 };
 
-/** It goes on, and its last call has failed. */
+/** Whether the schedule is active and its last call failed. */
 function isFailing({ state, failures_in_row: failures }: ScheduleReply): boolean {
   return state === "active" && failures > 0;
 }

@@ -13,8 +13,8 @@ import { Form } from "../../parts/form.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 
 /**
- * Calls a handler, and opens the run. The link may bring handler, key and input, or `again`: the
- * run whose input is sent once more.
+ * A form that calls a handler and opens the new run. The URL may preset the handler, key and input,
+ * or name a run in `again` whose input is resent.
  */
 export function CallForm({ service }: { readonly service: ServiceReply }) {
   const { query } = place.value;

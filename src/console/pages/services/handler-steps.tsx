@@ -9,7 +9,9 @@ import { Meter } from "../../parts/meter.tsx";
 import { Problem } from "../../parts/sentence.tsx";
 
 const EVERY_MS = 15_000;
-/** While there is none: the index may still be built. */
+/**
+ * The poll interval while there are no samples, which may mean that the index is still being built.
+ */
 const SOON_MS = 2_000;
 
 interface HandlerStepsProps {
@@ -17,7 +19,7 @@ interface HandlerStepsProps {
   readonly handler: string;
 }
 
-/** The steps of a handler, sorted by the time that they take. */
+/** Shows the steps of a handler, sorted by the time that they take. */
 export function StepTimes({ service, handler }: HandlerStepsProps) {
   const { value, problem } = useResource(
     `${service}/${handler}`,

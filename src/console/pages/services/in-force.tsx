@@ -2,7 +2,7 @@ import type { ServiceReport } from "#core/api-types/registry";
 import { visible } from "../../model/format.ts";
 import { Card } from "../../parts/card.tsx";
 
-/** What the metadata of a service does, in words. */
+/** Describes the effects of a service's metadata in words. */
 export function InForce({ service }: { readonly service: ServiceReport }) {
   if (service.in_force === undefined) return null;
   const subjects = Map.groupBy(service.in_force, ({ subject }) => subject);

@@ -21,9 +21,9 @@ import { StepTimes } from "./handler-steps.tsx";
 import { InForce } from "./in-force.tsx";
 import { SettingTable } from "./setting-table.tsx";
 
-/** They change with registrations, and may be long. */
+/** Services are polled slowly: they change only on registration, and the response can be large. */
 const EVERY_MS = 15_000;
-/** Some services have hundreds of handlers. */
+/** The number of handlers shown at first. Some services have hundreds. */
 const SHOWN = 20;
 const KINDS = { Service: "Service", VirtualObject: "Object", Workflow: "Workflow" } as const;
 const NO_PACE = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: null };
@@ -122,7 +122,7 @@ interface ServiceProps {
   readonly summary: Summary | undefined;
 }
 
-/** Those that have done most come first. */
+/** Returns the summaries of a service's handlers, those with the most runs first. */
 function handlersOf({ service: { name: service, handlers }, summary }: ServiceProps) {
   const own = summary?.handlers.filter((each) => each.service === service) ?? [];
   const pace = { last_5_minutes: NO_PACE, last_hour: NO_PACE, last_day: NO_PACE };
@@ -143,7 +143,7 @@ interface HandlersProps extends ServiceProps {
 function Handlers({ service, summary, chosen, children }: HandlersProps) {
   const all = handlersOf({ service, summary });
   const isWhole = useSignal(all.length <= SHOWN + 1);
-  // Rows that change places every second cannot be read.
+  // Sort by name, because rows that reorder every second are unreadable.
   const shown = (isWhole.value ? all : all.slice(0, SHOWN)).toSorted((left, right) =>
     left.handler.localeCompare(right.handler),
   );
@@ -174,7 +174,10 @@ function Handlers({ service, summary, chosen, children }: HandlersProps) {
   );
 }
 
-/** The one that is named, or else the one that has succeeded most often. */
+/**
+ * Returns the handler whose step times are shown: the one in the URL, or else the one with the most
+ * successful runs.
+ */
 function timedHandler(props: ServiceProps): string | undefined {
   const succeeded = ({ counts }: HandlerSummary) => counts.succeeded ?? 0;
   const [busiest] = handlersOf(props).sort((left, right) => succeeded(right) - succeeded(left));

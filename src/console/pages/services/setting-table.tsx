@@ -28,7 +28,10 @@ interface SettingTableProps {
   readonly onChange: () => void;
 }
 
-/** What holds for calls of a service, and who said so; most of it can be changed here. */
+/**
+ * Shows the effective settings of a service and the source of each. The user can change most of
+ * them here.
+ */
 export function SettingTable({ service, onChange }: SettingTableProps) {
   const { state, refresh } = useResource(service, (signal) => getSettings(service, signal));
   const { value, problem } = state.value;
@@ -165,7 +168,7 @@ function ValueField({ name, value, save }: ValueFieldProps) {
         try {
           await save(text("value"));
         } catch (error) {
-          // Before it stands where in the request that was.
+          // Remove the prefix of the message, which only gives the field's path in the request.
           throw new Error((error as Error).message.split(`${name}: `).at(-1));
         }
       }}

@@ -1,4 +1,4 @@
-/** The statements that were run in this browser, the newest first. */
+/** Stores the SQL statements that were run in this browser, the newest first. */
 import { signal } from "@preact/signals";
 
 const NAME = "stet-sql-history";
@@ -9,7 +9,7 @@ export const statements = signal(read());
 
 export function remember(statement: string): void {
   if (statement.length > CHARACTERS_MAX) return;
-  // Another tab may have added some.
+  // Reread the storage, since another tab may have added statements.
   const earlier = [...read(), ...statements.peek()];
   write([...new Set([statement, ...earlier])].slice(0, STATEMENTS_MAX));
 }
@@ -32,6 +32,6 @@ function write(all: readonly string[]): void {
   try {
     localStorage.setItem(NAME, JSON.stringify(all));
   } catch {
-    // A browser that keeps nothing has them until the page is closed.
+    // Without local storage, the history lasts until the page is closed.
   }
 }

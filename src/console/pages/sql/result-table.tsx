@@ -10,7 +10,7 @@ const CHARACTER_PIXELS = 7.6;
 const SAMPLE = 200;
 const CHARACTERS_MAX = 60;
 
-/** Rows of any statement. Ids of runs are links. */
+/** Shows the result rows of a SQL statement. Ids of runs become links. */
 export function ResultTable({ rows }: { readonly rows: readonly Row[] }) {
   const chosen = useSignal(-1);
   const columns = useMemo(() => columnsOf(rows).map((name) => columnOf(name, rows)), [rows]);

@@ -18,7 +18,10 @@ interface SidePanelProps {
   readonly onPick: (text: string) => void;
 }
 
-/** Earlier statements, and tables with their columns; a click writes a column into the field. */
+/**
+ * Lists earlier statements, and the tables with their columns. Clicking a column inserts its name
+ * into the editor.
+ */
 export function SidePanel({ schema, onPick }: SidePanelProps) {
   return (
     <aside class="sheet detail sql-side" aria-label="History and tables">

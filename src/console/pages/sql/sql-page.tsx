@@ -35,7 +35,10 @@ type Answer =
   | { readonly kind: "problem"; readonly problem: string }
   | ({ readonly kind: "rows"; readonly tookMs: number } & Found);
 
-/** Statements, their answers, and what may be asked. The statement is the link. */
+/**
+ * The SQL page: an editor, its results and the schema. The statement is part of the URL, so that it
+ * can be shared.
+ */
 export function SqlPage() {
   const statement = place.value.query.get("q") ?? "";
   const field = useRef<HTMLTextAreaElement>(null);

@@ -9,16 +9,19 @@ interface StatementFieldProps {
   readonly run: (statement: string) => void;
 }
 
-/** Writes in place of the selection, so that Ctrl Z takes it back. */
+/** Replaces the selection with `text`, in a way that Ctrl+Z can undo. */
 export function write(field: HTMLTextAreaElement | null, text: string): void {
   field?.focus();
   document.execCommand("insertText", false, text);
 }
 
-/** A field for SQL that completes names, and leafs through earlier statements. */
+/** The SQL editor, with name completion and a history of earlier statements. */
 export function StatementField({ field, schema, run }: StatementFieldProps) {
   const offer = useSignal<Completion | undefined>(undefined);
-  /** -1 until an arrow is pressed: Enter still begins a new line then. */
+  /**
+   * The selected suggestion. It is -1 until the user presses an arrow key, and Enter still inserts
+   * a new line until then.
+   */
   const chosen = useSignal(-1);
   const close = (): void => {
     offer.value = undefined;
@@ -97,7 +100,10 @@ export function StatementField({ field, schema, run }: StatementFieldProps) {
   );
 }
 
-/** Lines do not wrap and all letters are equally wide, so a position follows from the text. */
+/**
+ * Returns the CSS position below a character. It can be computed from the text, because the font is
+ * monospaced and lines do not wrap.
+ */
 function placeBelow({ value, scrollLeft, scrollTop }: HTMLTextAreaElement, at: number) {
   const lines = value.slice(0, at).split("\n");
   return {

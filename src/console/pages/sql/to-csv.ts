@@ -1,11 +1,11 @@
 type Row = Readonly<Record<string, unknown>>;
 
-/** Names of all columns: rows leave out what is null. */
+/** Returns the names of all columns. It reads every row, because rows omit null values. */
 export function columnsOf(rows: readonly Row[]): readonly string[] {
   return [...new Set(rows.flatMap((row) => Object.keys(row)))];
 }
 
-/** One line for each row, after one with the names. */
+/** Formats rows as CSV, with a header line. */
 export function toCsv(rows: readonly Row[]): string {
   const columns = columnsOf(rows);
   const lines = rows.map((row) => columns.map((name) => cellOf(row[name])).join(","));
@@ -14,12 +14,13 @@ export function toCsv(rows: readonly Row[]): string {
 
 function cellOf(value: unknown): string {
   const text = textOf(value);
-  // Spreadsheets take these for formulas, and users write them into names.
+  // Spreadsheets treat cells that begin with these characters as formulas, and cells may contain
+  // user input.
   const safe = /^[=+\-@\t\r]/.test(text) && typeof value !== "number" ? `'${text}` : text;
   return /[",\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
 }
 
-/** A value of an answer as one text. */
+/** Formats a value of a result row as text. */
 export function textOf(value: unknown): string {
   if (value === null || value === undefined) return "";
   return typeof value === "object" ? JSON.stringify(value) : String(value);

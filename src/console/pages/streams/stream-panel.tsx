@@ -11,9 +11,9 @@ import { Problem } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const EVERY_MS = 2_000;
-/** Messages gather meanwhile. */
+/** The pause between polls of a stream that is up to date, so that messages arrive in batches. */
 const PAUSE_MS = 150;
-/** Pixels from the end within which the text scrolls along. */
+/** The text scrolls with new messages while the user is within this many pixels of the end. */
 const NEAR_END = 40;
 const TITLE_CHARACTERS = 100;
 
@@ -44,7 +44,7 @@ export function StreamPanel({ stream, close, onDeleted }: StreamPanelProps) {
       {value !== undefined && (
         <>
           <Facts {...value} />
-          {/* A stream that is created again starts anew. */}
+          {/* The key resets the messages when the stream is recreated. */}
           <Messages key={value.created_at} stream={stream} known={problem} />
           <div class="buttons">
             <Deed
@@ -91,7 +91,7 @@ function Facts(stream: StreamDetails) {
   );
 }
 
-/** @param known a problem that the panel shows already */
+/** @param known an error that the panel already shows */
 function Messages({ stream, known }: { stream: string; known: string | undefined }) {
   const { value, problem } = useResource<StreamText>(
     stream,

@@ -11,13 +11,16 @@ import { Problem } from "../../parts/sentence.tsx";
 import { StreamPanel } from "./stream-panel.tsx";
 
 const ROW = 34;
-/** Between two looks, for each hundred streams. */
+/** The poll interval for each hundred streams in the list. */
 const EVERY_MS = 5_000;
 const SLOW_MS = 60_000;
 const NAME_ROOM = 44;
 const MARKS = { open: "waiting", writing: "running", closed: "succeeded" } as const;
 
-/** The streams, and beside them the chosen one as it is written. */
+/**
+ * The streams page: lists streams, and shows the messages of the selected stream as they are
+ * written.
+ */
 export function StreamsPage() {
   const { path, query } = place.value;
   const [, stream] = path;
@@ -26,7 +29,8 @@ export function StreamsPage() {
   const { state, refresh } = useResource(
     prefix,
     (signal) => listStreams(prefix, hundreds.peek(), signal),
-    // A search that has given up has cost the node much.
+    // Poll slowly after a search that stopped before its page was full, since that is expensive for
+    // the node.
     (list) => (list.next_page && list.streams.length < 100 ? SLOW_MS : EVERY_MS) * hundreds.peek(),
   );
   const { value, problem } = state.value;

@@ -11,7 +11,10 @@ import { Ago } from "../../parts/time.tsx";
 
 const EVERY_MS = 2_000;
 const MESSAGE_LENGTH_MAX = 400;
-/** A broker that is away troubles every stream alike. */
+/**
+ * Only a few problems are shown, because an unreachable broker causes the same problem on every
+ * stream.
+ */
 const TROUBLES_SHOWN = 3;
 const MARKS = {
   starting: "waiting",
@@ -21,7 +24,10 @@ const MARKS = {
   held: "paused",
 };
 
-/** Which topics and tables become calls, how far behind they are, and why. */
+/**
+ * The subscriptions page: shows each Kafka topic or outbox table that is turned into calls, with
+ * its lag and problems.
+ */
 export function SubscriptionsPage() {
   const { state, refresh } = useResource("subscriptions", listSubscriptions, () => EVERY_MS);
   const { value, problem } = state.value;

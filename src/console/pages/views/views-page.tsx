@@ -13,7 +13,7 @@ import { Ago } from "../../parts/time.tsx";
 
 const EVERY_MS = 5_000;
 
-/** All saved views. With a name in the path, it goes on to that view. */
+/** Lists all saved views. If the path names a view, the page redirects to it. */
 export function ViewsPage() {
   const { state, refresh } = useResource("views", listViews, () => EVERY_MS);
   const { value: views, problem } = state.value;
@@ -84,7 +84,7 @@ function columns(refresh: () => void): readonly Column<SavedView>[] {
   ];
 }
 
-/** The filter or the query of a link, else the link. */
+/** Returns the filter or the SQL statement of a link, or else the link itself. */
 function contentOf(link: string): string {
   const query = new URLSearchParams(link.split("?")[1]);
   return query.get("show") ?? query.get("q") ?? `/${link}`;
