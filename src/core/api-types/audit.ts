@@ -1,9 +1,9 @@
-/** An entry as it is shown: members in the order of the text that is stored. */
+/** An audit log entry as the API returns it. Its members are in the order of the stored text. */
 export interface AuditRow {
   readonly number: number;
-  /** Hash of the entry before. */
+  /** The hash of the previous entry. */
   readonly previous: string;
-  /** When it began, in ISO 8601. */
+  /** The time at which the request began, in ISO 8601. */
   readonly time: string;
   readonly node: number;
   readonly port: string;
@@ -14,30 +14,36 @@ export interface AuditRow {
   readonly roles?: string;
   readonly address?: string;
   readonly target?: string;
-  /** What else the operation records, such as the roles of a new token. */
+  /** Additional data that the operation records, such as the roles of a new token. */
   readonly details?: Readonly<Record<string, string>>;
-  /** The request only asked what would happen. */
+  /** The request was a dry run. */
   readonly dry_run?: true;
   readonly request_id?: string;
-  /** Of the operation `restore_cluster`: from where, as of when, and of which cluster. */
+  /**
+   * The location of the backup, for the operation `restore_cluster`. The next two members give the
+   * restored time and the source cluster.
+   */
   readonly restored_place?: string;
   readonly restored_moment?: string;
   readonly restored_cluster?: string;
-  /** `refused`: they may not do that; `unknown`: the node ended before the request did. */
+  /**
+   * `refused`: the caller was not authorized. `unknown`: the node stopped before the request
+   * finished.
+   */
   readonly result: "done" | "refused" | "failed" | "unknown";
   readonly error?: string;
   readonly count?: number;
   readonly hash: string;
 }
 
-/** Entries that were asked for, the newest first. */
+/** A page of audit log entries, the newest first. */
 export interface AuditPage {
   readonly entries: readonly AuditRow[];
-  /** Where to go on; null if nothing older is left. */
+  /** The `before` value that requests the next page, or null if there are no older entries. */
   readonly next_before: number | null;
 }
 
-/** A place in the audit log: number and hash of an entry. */
+/** A position in the audit log: the number and hash of an entry. */
 export interface AuditPlace {
   readonly number: number;
   readonly hash: string;
@@ -51,15 +57,18 @@ export interface AuditHead {
   readonly end: AuditPlace | null;
 }
 
-/** Entries that stand for no single request: a restore, and refusals beyond the budget. */
+/**
+ * Operations whose entries have no single client: a restore, and the summary of refusals beyond the
+ * logging budget.
+ */
 const WITHOUT_CLIENT: ReadonlySet<string> = new Set(["restore_cluster", "others"]);
 
-/** Where the request came from; undefined if the entry has no client. */
+/** Returns the address that the request came from, or undefined if the entry has no client. */
 export function originOf({ address, operation }: AuditRow): string | undefined {
   return address ?? (WITHOUT_CLIENT.has(operation) ? undefined : "socket");
 }
 
-/** The details in one line, such as `roles: reader; services: Shop*`. */
+/** Formats the details on one line, such as `roles: reader; services: Shop*`. */
 export function printDetails({ details = {} }: AuditRow): string {
   return Object.entries(details)
     .map(([name, text]) => `${name}: ${text}`)

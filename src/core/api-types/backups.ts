@@ -1,42 +1,45 @@
-/** What operators ask about backups and are told, as JSON. Times are ISO 8601, in UTC. */
+/** The JSON requests and responses of the operators' backup API. Times are ISO 8601, in UTC. */
 
 /** A complete backup. */
 export interface BackupSummary {
   readonly name: string;
-  /** It contains everything that was acknowledged before this moment. */
+  /** The backup contains everything that was acknowledged before this time. */
   readonly time: string;
   readonly durationMs: number;
-  /** Of all its parts. */
+  /** The total size of the backup's parts. */
   readonly bytes: number;
-  /** Of the parts that it did not find in the backup before it. */
+  /** The size of the parts that were not reused from the previous backup. */
   readonly writtenBytes: number;
   readonly partitionCount: number;
-  /** Version of the node that made it. */
+  /** The version of the node that made the backup. */
   readonly build: string;
-  /** Stored format of the cluster. */
+  /** The cluster's storage format version. */
   readonly format: number;
 }
 
-/** A restore can go to any moment from `from` to `until`. */
+/** A time range in which a point-in-time restore is possible. */
 export interface RestoreWindow {
   readonly from: string;
   readonly until: string;
 }
 
-/** The backups of one cluster; the answer to `backups.list`. */
+/** The backups of one cluster: the response to `backups.list`. */
 export interface BackupList {
-  /** The folder of that cluster, which `restore-from` accepts. */
+  /** The cluster's backup folder, in the form that `restore-from` accepts. */
   readonly location: string;
   readonly clusterName: string;
   readonly clusterFingerprint: string;
-  /** Oldest first, as the windows are. */
+  /** Sorted oldest first, as is `windows`. */
   readonly backups: readonly BackupSummary[];
   readonly windows: readonly RestoreWindow[];
-  /** The folders of the clusters that this one has replaced; only the cluster itself tells them. */
+  /**
+   * The backups of the clusters that this cluster has replaced. Present only if the list comes from
+   * the cluster itself.
+   */
   readonly inherited?: readonly BackupList[] | undefined;
 }
 
-/** Also the request of `backups.delete`, and its answer. */
+/** The name of a backup. This is also the request and response of `backups.delete`. */
 export interface BackupName {
   readonly name: string;
 }
@@ -46,7 +49,7 @@ export interface RunningBackup {
   readonly startedAt: string;
   readonly partitionsDone: number;
   readonly partitionCount: number;
-  /** Of the partitions that are done. */
+  /** The size of the partitions that are done. */
   readonly bytes: number;
 }
 
@@ -58,15 +61,15 @@ export interface BackupFailure {
 
 /** The continuous archive of the log. */
 export interface ArchiveStatus {
-  /** The newest moment that is in the store; missing before the first write. */
+  /** The latest time that the archive covers. Missing before the first write. */
   readonly until?: string | undefined;
-  /** Since when changes wait for the store; missing while none do. */
+  /** The time since which changes have been waiting to be archived. Missing if none are waiting. */
   readonly waitingSince?: string | undefined;
-  /** Why the last attempt has failed, if it has. */
+  /** The error of the last attempt, if it failed. */
   readonly failure?: string | undefined;
 }
 
-/** The answer to `backups.status`. Every node also knows it as of a few seconds ago. */
+/** The response to `backups.status`. Every node also has a copy that is a few seconds old. */
 export interface BackupStatus {
   readonly location: string;
   /** Time between automatic backups; missing if there are none, as in a paused cluster. */
@@ -76,66 +79,84 @@ export interface BackupStatus {
   readonly count: number;
   readonly last?: BackupSummary | undefined;
   readonly running?: RunningBackup | undefined;
-  /** The last backup has failed; the next one that succeeds removes this. */
+  /** Present if the last backup failed. The next successful backup clears it. */
   readonly failure?: BackupFailure | undefined;
   /** Missing unless the log is archived. */
   readonly archive?: ArchiveStatus | undefined;
   /** The archive has had a gap within the last day, and no operator has made a backup since. */
   readonly gap?: { readonly time: string; readonly reason: string } | undefined;
-  /** Another copy of the cluster has written to the folder last, so this one writes nothing. */
+  /**
+   * Another copy of the cluster was the last to write to the folder, so this cluster writes
+   * nothing.
+   */
   readonly isTaken?: true | undefined;
-  /** Why the backups lack the last change of keys, tokens or secrets, if they do. */
+  /**
+   * The error that kept the last change of keys, tokens or secrets from being backed up, if any.
+   */
   readonly keysFailure?: string | undefined;
-  /** The backups of the clusters that this one has replaced, which `count` leaves out. */
+  /** The backups of the clusters that this cluster has replaced. `count` does not include them. */
   readonly inherited?:
     | { readonly destination: string; readonly heir: string; readonly count: number }
     | undefined;
 }
 
-/** What a restored cluster has started from: `backup` in the answer to `cluster.restored`. */
+/**
+ * The backup that a restored cluster started from: `backup` in the response to `cluster.restored`.
+ */
 export interface RestoredBackup {
   readonly location: string;
   readonly name: string;
-  /** The moment that was restored; later than the backup, if the log was applied. */
+  /**
+   * The point in time that was restored. It is later than the backup if the log archive was
+   * applied.
+   */
   readonly time: string;
 }
 
-/** The document that has it; only a cluster that has started from a backup has one. */
+/**
+ * The name of the cluster document that holds the `RestoredBackup`. Only a restored cluster has it.
+ */
 export const RESTORED_DOCUMENT = "backups/restored";
 
-/** The document with the `FolderBook`. No backup has it: a restored cluster begins its own. */
+/**
+ * The name of the cluster document that holds the `FolderBook`. Backups exclude it, so a restored
+ * cluster starts a new one.
+ */
 export const FOLDERS_DOCUMENT = "backups/folders";
 
-/** The folder of a cluster that this one has replaced. */
+/** The backup folder of a cluster that this cluster has replaced. */
 export interface InheritedFolder {
   readonly fingerprint: string;
   readonly location: string;
-  /** All its backups have expired, and it is gone. */
+  /** All backups in the folder have expired, and the folder was removed. */
   readonly isRemoved?: true;
 }
 
-/** What a cluster knows of its folders. */
+/** A cluster's record of the backup folders that it owns or has inherited. */
 export interface FolderBook {
-  /** By the location of its own folder: the tokens that `owner.json` may have there. */
+  /** The tokens that `owner.json` may contain, by the location of the cluster's own folder. */
   readonly tokens: Readonly<Record<string, readonly string[]>>;
-  /** Undefined until a restored cluster has decided whether it replaces its original. */
+  /** Undefined until a restored cluster has decided whether it replaces the source cluster. */
   readonly inherited?: readonly InheritedFolder[];
-  /** The heartbeat of the original when the restore began. */
+  /** The source cluster's heartbeat when the restore began. */
   readonly heartbeat?: { readonly version: string; readonly seenAtMs: number } | undefined;
-  /** A hash of its keys, tokens and revocations then. Earlier releases have noted none. */
+  /**
+   * A hash of the source cluster's keys, tokens and revocations when the restore began. Earlier
+   * versions did not record it.
+   */
   readonly keysDigest?: string | undefined;
 }
 
-/** What the answer to `cluster.status` has about backups. */
+/** The backup members of the response to `cluster.status`. */
 export interface BackupFacts {
-  /** Missing unless the node that answers has a destination. */
+  /** Missing unless the responding node has a backup destination. */
   readonly backups?: BackupStatus | undefined;
   readonly restoredFrom?: RestoredBackup | undefined;
 }
 
-/** What `stet backup verify --start` finds in a restored node. */
+/** The counts that `stet backup verify --start` finds in a restored node. */
 export interface RestoredContents {
-  /** By status. */
+  /** The number of invocations in each status. */
   readonly invocations: Readonly<Record<string, number>>;
   readonly stateKeys: number;
   readonly promises: number;

@@ -1,6 +1,6 @@
 /**
- * Operations on many invocations, as `/stet/operations` takes and answers them. Types only, so that
- * the console and commands share them.
+ * The requests and responses of `/stet/operations`, which changes many invocations in bulk. This
+ * file has only types, so that the console and the CLI can share it.
  *
  * | request | answer |
  * |---|---|
@@ -12,46 +12,49 @@
  */
 import type { ShortInvocation } from "./lists.ts";
 
-/** What is done to each invocation; the words of `PATCH /invocations/{id}/…`. */
+/** The action applied to each invocation, named as in `PATCH /invocations/{id}/…`. */
 export type OperationVerb = "cancel" | "kill" | "pause" | "resume" | "restart-as-new" | "purge";
 
-/** Body of `POST /stet/operations`. One of `show`, `ids` and `failed_in` says which invocations. */
+/**
+ * The body of `POST /stet/operations`. One of `show`, `ids` and `failed_in` selects the
+ * invocations.
+ */
 export interface OperationBody {
   readonly verb: OperationVerb;
-  /** The words of `GET /stet/invocations?show=`. */
+  /** Filter words, as in `GET /stet/invocations?show=`. */
   readonly show?: string | undefined;
-  /** At most 10,000. */
+  /** At most 10,000 invocation ids. */
   readonly ids?: readonly string[] | undefined;
-  /** Id of an earlier operation: those that it could not change. */
+  /** The id of an earlier operation. Selects the invocations that it could not change. */
   readonly failed_in?: string | undefined;
-  /** Answers what would happen, and changes nothing. */
+  /** Returns a preview and changes nothing. */
   readonly dry_run?: boolean | undefined;
   /** Invocations per second, 200 if absent; from 1 to 5,000. */
   readonly per_second?: number | undefined;
   /** `keep`, `latest` or an id, for `resume` (`keep` if absent) and `restart-as-new` (`latest`). */
   readonly deployment?: string | undefined;
-  /** Nothing is changed, and the answer is 409, if more than this number match by now. */
+  /** If more invocations than this match, the server changes nothing and responds with 409. */
   readonly at_most?: number | undefined;
 }
 
-/** Answer of a dry run. */
+/** The response to a dry run. */
 export interface OperationPreview {
   readonly verb: OperationVerb;
   readonly matching: number;
-  /** Those of them that would be refused, by reason, the most frequent first. */
+  /** The matching invocations that would be refused, grouped by reason, the most frequent first. */
   readonly refusals: readonly OperationRefusals[];
-  /** Up to ten that would be changed, the oldest first. */
+  /** Up to ten invocations that would be changed, the oldest first. */
   readonly examples: readonly OperationExample[];
 }
 
-/** Invocations that are not changed for one and the same reason. */
+/** Invocations that an operation leaves unchanged for the same reason. */
 export interface OperationRefusals {
-  /** Of the errors in `docs/errors.md`, such as `INVOCATION_ALREADY_COMPLETED`. */
+  /** An error code from `docs/errors.md`, such as `INVOCATION_ALREADY_COMPLETED`. */
   readonly code: string;
-  /** A sentence that fits all of them. */
+  /** A message that applies to all invocations of the group. */
   readonly reason: string;
   readonly count: number;
-  /** Up to ten of them. */
+  /** The ids of up to ten of these invocations. */
   readonly ids: readonly string[];
 }
 
@@ -60,24 +63,24 @@ export type OperationExample = ShortInvocation;
 export interface Operation {
   readonly id: string;
   readonly verb: OperationVerb;
-  /** As it was asked for; null if it was by ids. */
+  /** The filter words of the request, or null if it selected by ids. */
   readonly show: string | null;
   /**
-   * `waiting` until the one before it on this node is over; `done` when all were tried, `stopped`
-   * by `DELETE`, `failed` if it could not go on: then `problem` says why.
+   * `waiting`: an earlier operation on this node has not finished. `done`: all invocations were
+   * tried. `stopped`: ended by `DELETE`. `failed`: could not continue, for the reason in `problem`.
    */
   readonly state: "waiting" | "running" | "done" | "stopped" | "failed";
   readonly problem: string | null;
   readonly per_second: number;
-  /** Those that matched when it was asked for. */
+  /** The number of invocations that matched when the operation was requested. */
   readonly matching: number;
-  /** Those that were tried so far: `changed` and all in `refusals`. */
+  /** The number of invocations tried so far: `changed` plus the counts in `refusals`. */
   readonly tried: number;
   readonly changed: number;
   readonly refusals: readonly OperationRefusals[];
   /**
-   * Filter words that list all that were refused; null if there are none, or more than 100. Then
-   * `failed_in` with the id of this operation finds them, up to 10,000.
+   * Filter words that list the refused invocations, or null if there are none or more than 100. Up
+   * to 10,000 can be selected by passing this operation's id as `failed_in`.
    */
   readonly failed_show: string | null;
   readonly created_at: string;

@@ -1,9 +1,12 @@
-/** The change feed as the admin API shows it; commands read these types as well. */
+/** The admin API's types for the change feed. The CLI uses them too. */
 
 export interface DestinationStatus {
-  /** Changes that it has not got yet. */
+  /** The number of changes not yet delivered to the destination. */
   readonly waiting: number;
-  /** Changes that the retention removed before it got them; it stops until they are skipped. */
+  /**
+   * The number of changes that retention removed before they were delivered. Delivery stops until
+   * they are skipped.
+   */
   readonly lost: number;
 }
 
@@ -11,16 +14,16 @@ export type FeedStatus =
   | { readonly enabled: false }
   | {
       readonly enabled: true;
-      /** Null: all services. */
+      /** The services whose changes are recorded, or null for all services. */
       readonly services: readonly string[] | null;
       readonly retention: string;
       readonly max_bytes: number;
       readonly open_ingress: boolean;
-      /** Changes that are kept, and their size. */
+      /** The number of retained changes. `bytes` is their size. */
       readonly changes: number;
       readonly bytes: number;
       readonly oldest_time: string | null;
-      /** The place after the newest change. */
+      /** The position after the newest change. */
       readonly cursor: string;
       readonly kafka:
         | (DestinationStatus & { readonly cluster: string; readonly topic: string })
@@ -31,7 +34,7 @@ export type FeedStatus =
     };
 
 export interface ExportedFile {
-  /** Below the destination. */
+  /** The file's path, relative to the destination. */
   readonly path: string;
   readonly changes: number;
   readonly bytes: number;

@@ -5,7 +5,7 @@ export interface DestinationReply {
   readonly type: "webhook" | "kafka";
   /** The virtual object whose invocations deliver the events. */
   readonly service: string;
-  /** Only a webhook has this member and the next two. */
+  /** Only webhooks have `origin`, `header_names` and `old_secrets_expire_at`. */
   readonly origin?: string;
   readonly header_names?: readonly string[];
   readonly old_secrets_expire_at?: readonly string[];
@@ -18,7 +18,7 @@ export interface DestinationReply {
   readonly retention: string;
   /** A generated secret is shown once, in the reply to the request that generated it. */
   readonly secret?: string | undefined;
-  /** After a rotation, these backup locations do not have the new secret yet. */
+  /** The backup locations that do not have the new secret yet, after a rotation. */
   readonly backups_pending?: readonly string[];
 }
 
@@ -60,7 +60,10 @@ export interface DeadLetterList {
 /** `POST /stet/events/destinations/{name}/dead-letters/resend` */
 export interface Resent {
   readonly resent: number;
-  /** Counts the events whose key was destroyed. Nodes of earlier releases leave it out. */
+  /**
+   * The number of events dropped because their key was destroyed. Nodes of earlier versions omit
+   * it.
+   */
   readonly dropped?: number;
   readonly refused: readonly { readonly id: string; readonly message: string }[];
   /** Send this back to continue with the next page. */

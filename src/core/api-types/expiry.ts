@@ -1,6 +1,11 @@
-/** When objects expire, as the admin API, the commands and the console say it. */
+/**
+ * Types and texts about the expiry of objects, shared by the admin API, the CLI and the console.
+ */
 
-/** A forecast counts the objects that expire within each of these times, and the rest. */
+/**
+ * The buckets of a forecast. It counts the objects that expire within each span, and those that
+ * expire later.
+ */
 export const EXPIRY_SPANS = [
   ["an hour", 60 * 60_000],
   ["a day", 24 * 60 * 60_000],
@@ -9,32 +14,40 @@ export const EXPIRY_SPANS = [
   ["a year", 365 * 24 * 60 * 60_000],
 ] as const;
 
-/** The numbers of one page of a forecast. Those of all pages add up. */
+/** The counts of one page of a forecast. The totals are the sums over all pages. */
 export interface ExpiryCounts {
-  /** Objects with state. Each is also in `at_once` or in one place of `later`. */
+  /**
+   * The number of objects with state. Each is also counted in `at_once` or in one entry of `later`.
+   */
   readonly objects: number;
-  /** Those that have been idle for long enough already. */
+  /** The number of objects that have already been idle long enough to expire immediately. */
   readonly at_once: number;
-  /** The others, unless they are written again: by `EXPIRY_SPANS`, and then the rest. */
+  /**
+   * The number of objects that will expire unless written again: one entry for each of
+   * `EXPIRY_SPANS`, and a last one for the rest.
+   */
   readonly later: readonly number[];
-  /** A partition still walks over its objects after a change, and lets none expire until then. */
+  /**
+   * A partition is still scanning its objects after a change. None of them expires until the scan
+   * ends.
+   */
   readonly is_walking: boolean;
 }
 
 /** `GET /stet/services/{service}/expiry` */
 export interface ExpiryForecast extends ExpiryCounts {
   readonly service: string;
-  /** The time that the numbers are for; null if the objects never expire. */
+  /** The idle time that the counts assume, or null if the objects never expire. */
   readonly expires_after: string | null;
-  /** The handler that runs first, and may keep an object. */
+  /** The handler that runs before an object expires, and may keep it. */
   readonly on_expiry: string | null;
-  /** Null if all objects are counted. */
+  /** The cursor of the next page, or null if all objects are counted. */
   readonly next_page: string | null;
 }
 
-/** In the view of an object that has state, if its service has an expiry. */
+/** The expiry of one object. Present in its view if it has state and its service has an expiry. */
 export interface ObjectExpiry {
-  /** Unless it is written again, or in use then. */
+  /** The time at which the state expires, unless it is written again or is in use at that time. */
   readonly at: string;
   readonly handler: string | null;
   readonly is_walking: boolean;
@@ -49,7 +62,7 @@ export function addCounts(left: ExpiryCounts, right: ExpiryCounts): ExpiryCounts
   };
 }
 
-/** Reads the pages behind the first, and adds them up. */
+/** Reads the remaining pages of a forecast, and adds their counts to the first. */
 export async function finishForecast(
   first: ExpiryForecast,
   read: (query: { expires_after: string; after: string }, objects: number) => Promise<unknown>,
@@ -63,7 +76,9 @@ export async function finishForecast(
   return sum;
 }
 
-/** Such as `Chat has 120 objects. 20 expire at once, 100 within 7 days.` */
+/**
+ * Describes a forecast in words: how many objects a service has, and how many would expire when.
+ */
 export function describeForecast(forecast: ExpiryForecast): string {
   const { service, objects, at_once, later, expires_after, on_expiry } = forecast;
   const number = (count: number) => count.toLocaleString("en");

@@ -2,26 +2,29 @@
 
 export const IMPORT_PATH = "/stet/import";
 
-/** Of one request. */
+/** The maximum number of rows in one request. */
 export const IMPORT_ROWS_MAX = 1_024;
 export const IMPORT_ENTRIES_MAX = 32_768;
 
-/** Only a cluster whose import is `complete` can be released. `abandoned` is final. */
+/** A cluster can be resumed only when its import is `complete`. `abandoned` is final. */
 export const IMPORT_STAGES = ["copying", "complete", "abandoned"] as const;
 
 /** `PUT /stet/import/{import}` */
 export interface ImportProgress {
   readonly id: string;
   readonly stage: (typeof IMPORT_STAGES)[number];
-  /** Describes the source once it stands still. A repeated import must find the same. */
+  /**
+   * Describes the source server once it has stopped changing. A repeated import must find the same
+   * description.
+   */
   readonly standstill?: string | undefined;
 }
 
 /** `GET /stet/import` */
 export interface ImportStatus {
-  /** The import for which the cluster is paused, as long as no service is released. */
+  /** The import that the cluster is paused for. Present until the first service is resumed. */
   readonly import?: ImportProgress | undefined;
-  /** Why no import can begin. */
+  /** The reason why no import can begin, if any. */
   readonly obstacle?: string | undefined;
 }
 
@@ -31,12 +34,12 @@ export type RowName<Id = string> =
   | {
       readonly kind: "invocation" | "entries";
       readonly id: Id;
-      /** The entries of the journal that belong to the row. */
+      /** The first journal entry that belongs to the row. `count` is the number of entries. */
       readonly from: number;
       readonly count: number;
     };
 
 export interface DigestsReply {
-  /** One for each name, or null if the cluster lacks the row. */
+  /** One digest for each requested row, or null if the cluster lacks the row. */
   readonly digests: readonly (string | null)[];
 }

@@ -1,48 +1,59 @@
-/** What `GET /stet/summary` and `GET /stet/invocations` answer. Types only: pages import them. */
+/**
+ * The responses of `GET /stet/summary` and `GET /stet/invocations`. This file has only types, so
+ * that the console can import it.
+ */
 import type { State } from "#core/filter-words/index";
 
-/** How far the index is that counts and lists are made from. */
+/** The progress of building the invocation index, which counts and lists are computed from. */
 export interface Indexing {
-  /** From 0 to 1. */
+  /** The completed fraction, from 0 to 1. */
   readonly part: number;
-  /** Invocations that were read so far; 0 for a token with limits. */
+  /** The number of invocations indexed so far. Always 0 for a restricted token. */
   readonly invocations: number;
 }
 
-/** How many invocations are in which state; states without any are left out. */
+/** The number of invocations in each state. States without any are omitted. */
 export type StateCounts = Readonly<Partial<Record<State, number>>>;
 
 /** `GET /stet/summary` */
 export interface Summary {
-  /** Times are texts such as `2026-12-22T08:30:00.000Z`. */
+  /** All times are ISO 8601 strings, such as `2026-12-22T08:30:00.000Z`. */
   readonly as_of: string;
-  /** Null: everything is counted. Otherwise only what is in flight, until the index is built. */
+  /** Null once the index is built. Until then, only unfinished invocations are counted. */
   readonly indexing: Indexing | null;
   /** Set while the index is behind: later changes may be missing. */
   readonly behind_since?: string;
-  /** All in a few words: "4 keep failing, 5 wait for their turn." */
+  /** A one-sentence summary, such as "4 keep failing, 5 wait for their turn." */
   readonly sentence: string;
   readonly counts: StateCounts;
-  /** Those with most in flight first, at most 500. */
+  /** At most 500 handlers, those with the most unfinished invocations first. */
   readonly handlers: readonly HandlerSummary[];
-  /** True if there are more handlers. */
+  /** True if `handlers` is truncated. */
   readonly has_more_handlers: boolean;
-  /** Deployments that unfinished invocations run on, or will; at most 200. */
+  /** The deployments that unfinished invocations run on or will run on, at most 200. */
   readonly deployments: readonly DeploymentUse[];
-  /** What is wrong or stuck, grouped; what matters most first, at most 200. */
+  /**
+   * Failing or stuck invocations, grouped by cause. At most 200 causes, the most important first.
+   */
   readonly causes: readonly Cause[];
-  /** The last hour by minutes, and the last day by half hours; the last step is not over yet. */
+  /**
+   * Ended invocations per minute of the last hour, and per half hour of the last day. The last
+   * interval is still incomplete.
+   */
   readonly ended: { readonly last_hour: Ended; readonly last_day: Ended };
   readonly due: Due;
 }
 
-/** When invocations have ended. */
+/** The number of invocations that ended in each interval. */
 export interface Ended extends OverTime {
-  /** Of `counts`, those that did not succeed. */
+  /** For each entry of `counts`, the number that did not succeed. */
   readonly failed: readonly number[];
 }
 
-/** What starts in each of the next 30 minutes; `GET /stet/outlook` has sleeps and schedules. */
+/**
+ * The work that is due in each of the next 30 minutes. Sleeps and schedules are in `GET
+ * /stet/outlook`.
+ */
 export interface Due {
   /** Calls that were sent with a delay. */
   readonly starts: OverTime;
@@ -57,7 +68,7 @@ export interface Due {
   } | null;
 }
 
-/** A handler, over all keys. */
+/** The statistics of a handler, over all keys. */
 export interface HandlerSummary {
   readonly service: string;
   readonly handler: string;
@@ -69,81 +80,94 @@ export interface HandlerSummary {
   readonly per_minute: readonly number[];
 }
 
-/** What has ended in a stretch of time. */
+/** Statistics of the invocations that ended in a time window. */
 export interface Pace {
   readonly ended: number;
-  /** Of them, those that did not succeed. */
+  /** The number of ended invocations that did not succeed. */
   readonly failed: number;
   readonly per_second: number;
-  /** From the first attempt to the end, in milliseconds; null if none has ended. */
+  /** The median duration from the first attempt to the end, or null if no invocation has ended. */
   readonly median_ms: number | null;
   readonly p95_ms: number | null;
 }
 
-/** How runs of a handler usually go, those that succeed. */
+/** Statistics of a handler's successful invocations. */
 export interface UsualRun {
-  /** Half of the latest 100 took less, from the first attempt to the end. */
+  /** The median duration of the latest 100, from the first attempt to the end. */
   readonly median_ms: number;
-  /** The latest of them, apart from the one that is looked at. */
+  /** The id of the latest successful invocation, other than the one being viewed. */
   readonly latest: string | null;
 }
 
-/** A deployment, and what keeps it in use. */
+/** A deployment with the counts of its unfinished invocations. */
 export interface DeploymentUse {
   readonly id: string;
-  /** Invocations that run on it to their end. */
+  /** The invocations that will run on this deployment until they end. */
   readonly counts: StateCounts;
 }
 
-/** Invocations that have the same problem. */
+/** A group of invocations that have the same problem. */
 export interface Cause {
   /**
-   * `failing`, `paused` and `failed` with an error, `queued` behind a key that is held, `waiting`
-   * for something else while their deployment was removed.
+   * `failing`, `paused` and `failed`: the invocations share an error. `queued`: they wait for a key
+   * that is held. `waiting`: they are suspended, and their deployment was removed.
    */
   readonly state: "failing" | "paused" | "failed" | "queued" | "waiting";
   /**
-   * Set for the `stalls` of the outlook. They are named after their oldest call, `message` says who
-   * holds what, `history` is empty, and `show` lists only that call and the first holders.
+   * Set for the `stalls` of the outlook. A stall takes its service and handler from its oldest
+   * call. Its `message` names the holders, its `history` is empty, and its `show` lists only that
+   * call and the first holders.
    */
   readonly stalled?: "limit" | "group";
-  /** The same for the same problem, also tomorrow. */
+  /** A stable identifier: the same problem has the same fingerprint over time. */
   readonly fingerprint: string;
   readonly count: number;
   readonly service: string;
   /** For `queued`, the handler that holds the key. */
   readonly handler: string | null;
-  /** The key that is held; null for others. */
+  /** For `queued`, the key that is held. Otherwise null. */
   readonly key: string | null;
-  /** The scope of that key, if it has one. */
+  /** The scope of `key`, if it has one. */
   readonly scope?: string;
-  /** Where they have begun, if that was removed; if there are several, one of them. */
+  /**
+   * The removed deployment that the invocations started on, if any. If there are several, this is
+   * one of them.
+   */
   readonly lost_deployment: string | null;
   /** The invocation that holds the key. */
   readonly held_by: string | null;
-  /** Name of the step at which it fails, if it has one. */
+  /** The name of the step at which the invocations fail, if it has one. */
   readonly step: string | null;
-  /** The error; what differs between them, such as numbers, is `…`. Null for `queued`. */
+  /**
+   * The error message, with the parts that vary, such as numbers, replaced by `…`. Null for
+   * `queued`.
+   */
   readonly message: string | null;
-  /** When the first of them got into this state. */
+  /** The time at which the first of the invocations entered this state. */
   readonly since: string;
-  /** For each minute of `ended.last_hour`: how many there were; for `failed`, how many failed. */
+  /**
+   * The size of the group in each minute of `ended.last_hour`. For `failed`, the number that failed
+   * in that minute.
+   */
   readonly history: readonly number[];
-  /** Over the last five minutes. `over`: none has failed for half an hour. */
+  /**
+   * The trend over the last five minutes. `over` means that no invocation has failed for half an
+   * hour.
+   */
   readonly trend: "growing" | "steady" | "recovering" | "over";
-  /** Missing unless an operator has marked it. */
+  /** Present if an operator has marked the cause as known. */
   readonly known?: KnownNote;
   readonly first_at: string;
   readonly last_at: string;
-  /** When the next attempt of any of them starts. */
+  /** The earliest next attempt of any invocation in the group. */
   readonly next_try_at: string | null;
-  /** The newest three. */
+  /** The ids of the three newest invocations. */
   readonly ids: readonly string[];
-  /** Filter words that list all of them. */
+  /** Filter words that list all invocations of the group. */
   readonly show: string;
 }
 
-/** What an operator has said of a cause, by `PUT /stet/known-causes/{fingerprint}`. */
+/** An operator's note on a cause, set by `PUT /stet/known-causes/{fingerprint}`. */
 export interface KnownNote {
   readonly note: string;
   readonly by: string | null;
@@ -151,69 +175,78 @@ export interface KnownNote {
   readonly until: string;
 }
 
-/** What operations find. */
+/** A page of the invocation ids that a bulk operation selects. */
 export interface IdPage {
   readonly ids: readonly string[];
-  /** Null at the end. */
+  /** The cursor of the next page, or null on the last page. */
   readonly next_page: string | null;
 }
 
 /** `GET /stet/invocations?show=&sort=&after=&limit=` */
 export interface InvocationList {
   readonly as_of: string;
-  /** Null: all are looked at. Otherwise only those in flight, until the index is built. */
+  /** Null once the index is built. Until then, only unfinished invocations are listed. */
   readonly indexing: Indexing | null;
   /** Set while the index is behind: later changes may be missing. */
   readonly behind_since?: string;
   readonly invocations: readonly ListedInvocation[];
-  /** Give it as `after` for the next ones; null at the end. */
+  /** Pass this as `after` to get the next page. Null on the last page. */
   readonly next_page: string | null;
-  /** How many match. */
+  /** The number of invocations that match the filter. */
   readonly count: number;
-  /** How many there are. */
+  /** The number of all invocations, regardless of the filter. */
   readonly total: number;
-  /** How many match all words but those for states. */
+  /** The number of matches in each state, ignoring the filter's state words. */
   readonly states: StateCounts;
   /**
-   * Whether `contains:` looks at inputs and results: not for roles that see no payloads, nor where
-   * contents are encrypted or the search is turned off. Missing while the index is built.
+   * Whether `contains:` searches inputs and results. It does not if the role may not read payloads,
+   * if contents are encrypted, or if the search is turned off. Missing while the index is being
+   * built.
    */
   readonly searches_payloads?: boolean;
-  /** A sentence that says why `contains:` has not looked at them. */
+  /** Explains why `contains:` did not search inputs and results. */
   readonly search_notice?: string;
-  /** When those that match were accepted; null with `after`. */
+  /**
+   * A histogram of when the matching invocations were accepted. Null if the request has `after`.
+   */
   readonly over_time: OverTime | null;
 }
 
-/** Counts for a small chart. */
+/** A time series of counts, for a small chart. */
 export interface OverTime {
   readonly from: string;
   readonly step_ms: number;
-  /** At most 60. */
+  /** One count per interval, at most 60. */
   readonly counts: readonly number[];
 }
 
-/** A business field: a value of the input, by the name that its service gives it. */
+/** A business field: a value from the input, with the name that the service gives it. */
 export interface AboutField {
   readonly name: string;
-  /** A text without its quotes; anything else as JSON. */
+  /** A string without its quotes, or any other value as JSON. */
   readonly value: string;
 }
 
-/** What an invocation is about; with `about=true`, for roles that see payloads. */
+/**
+ * The business fields and payload previews of an invocation. Included with `about=true`, for roles
+ * that may read payloads.
+ */
 export interface About {
   readonly about: readonly AboutField[];
-  /** The beginnings of its payloads as text; null if there is none, or it is no longer kept. */
+  /**
+   * The beginning of the input as text, or null if there is none or it is no longer retained.
+   * `result` is the same for the result.
+   */
   readonly input: string | null;
   readonly result: string | null;
-  /** The place where a text of the filter is first found, with some characters around it. */
+  /** The first match of the filter's search text, with some surrounding characters. */
   readonly found: { readonly in: "input" | "result"; readonly text: string } | null;
 }
 
-/** An invocation as one line. */
+/** One row of a list of invocations. */
 export interface ListedInvocation extends IndexedInvocation, Partial<About> {}
 
-/** What the index knows of an invocation. */
+/** The fields of an invocation that the index stores. */
 export interface IndexedInvocation {
   readonly id: string;
   readonly state: State;
@@ -221,21 +254,26 @@ export interface IndexedInvocation {
   readonly key: string | null;
   readonly handler: string;
   readonly scope: string | null;
-  /** What is going on, as its own page says it: `Try 23 failed at “call bank”: refused.` */
+  /**
+   * The invocation's status in words, as on its own page: `Try 23 failed at “call bank”: refused.`
+   */
   readonly sentence: string;
   readonly created_at: string;
-  /** When its first attempt began. */
+  /** The start of the first attempt. */
   readonly started_at: string | null;
-  /** When its state changed last. */
+  /** The time of the last change of state. */
   readonly modified_at: string;
-  /** When it is to start, if it is scheduled. */
+  /** The planned start time, if the invocation is scheduled. */
   readonly start_at: string | null;
   readonly ended_at: string | null;
-  /** From the first attempt to its end, or until now; null if it has not begun. */
+  /**
+   * The time from the first attempt to the end, or until now. Null if the invocation has not
+   * started.
+   */
   readonly took_ms: number | null;
-  /** Steps that are recorded. */
+  /** The number of recorded steps. */
   readonly step_count: number;
-  /** Attempts since it runs or waits for the next one. */
+  /** The number of attempts so far, while the invocation is running or waiting for a retry. */
   readonly tries: number | null;
   readonly next_try_at: string | null;
   /** First line of the last error, without its code. */
@@ -243,30 +281,33 @@ export interface IndexedInvocation {
   /** Name of the step at which the last attempt failed. */
   readonly step: string | null;
   readonly deployment: string | null;
-  /** The invocation that called it. */
+  /** The id of the calling invocation. */
   readonly called_by: string | null;
 }
 
-/** An invocation in a few words. */
+/** The few fields that identify an invocation in examples. */
 export type ShortInvocation = Pick<
   ListedInvocation,
   "id" | "state" | "service" | "key" | "handler" | "scope" | "created_at"
 >;
 
-/** Invocations that match, by what decides whether they can be changed; for the server itself. */
+/**
+ * The matching invocations, grouped by the properties that decide whether an operation can change
+ * them. Only the server uses this.
+ */
 export interface InvocationGroups {
-  /** Null: all are looked at. */
+  /** Null once the index is built and all invocations are counted. */
   readonly indexing: Indexing | null;
   readonly groups: readonly InvocationGroup[];
 }
 
-/** Invocations about which the same is known. */
+/** Invocations that have the same status, workflow flag and journal flag. */
 export interface InvocationGroup {
-  /** As in `sys_invocation`. */
+  /** The status as in `sys_invocation`. */
   readonly status: string;
   readonly is_workflow: boolean;
   readonly has_journal: boolean;
   readonly count: number;
-  /** The oldest ten. */
+  /** The ten oldest invocations of the group. */
   readonly examples: readonly ShortInvocation[];
 }

@@ -1,7 +1,9 @@
-/** Lists of objects, as handlers, clients, commands and the console ask for them and get them. */
+/**
+ * Requests and responses for listing objects, shared by handlers, clients, the CLI and the console.
+ */
 import type { IndexValue } from "#core/model/object-settings";
 
-/** A range has only values of the type of its bounds. */
+/** A condition on one field. A range matches only values of the same type as its bounds. */
 export interface ObjectFilter {
   readonly eq?: IndexValue;
   readonly gt?: string | number;
@@ -12,12 +14,12 @@ export interface ObjectFilter {
 }
 
 export interface ObjectListQuery {
-  /** By field. A plain value stands for `eq`. */
+  /** The conditions, by field name. A plain value is short for `eq`. */
   readonly where?: Readonly<Record<string, IndexValue | ObjectFilter>>;
   /** A field or `key`, with `-` before it for a descending order. */
   readonly sort?: string;
   readonly limit?: number;
-  /** From the page before. */
+  /** The `cursor` of the previous page. */
   readonly cursor?: string;
 }
 
@@ -33,9 +35,12 @@ export interface ObjectList {
   readonly cursor: string | null;
   /** The index is still being built. */
   readonly building: boolean;
-  /** False if objects may be missing for that reason, or because their state is not JSON. */
+  /**
+   * False if objects may be missing, because the index is still being built or their state is not
+   * JSON.
+   */
   readonly complete: boolean;
-  /** One such object, and the field of the condition that Stet could not check. */
+  /** An object whose state is not JSON, and the field whose condition Stet could not check. */
   readonly unreadable?: Pick<ListedObject, "scope" | "key"> & { readonly field: string };
 }
 
@@ -48,7 +53,7 @@ export function describeIncomplete({ complete, unreadable }: ObjectList): string
   return `Objects may be missing, since the state for ${field} of ${object} is not JSON`;
 }
 
-/** What the admin API answers. */
+/** The object list as the admin API returns it, with the names of the indexed fields. */
 export interface ObjectListWithFields extends ObjectList {
   readonly fields: readonly string[];
 }

@@ -43,11 +43,14 @@ export interface KeyReport {
   /** The nodes have destroyed the keys of these scopes, but there is no receipt yet. */
   readonly destroying?: readonly string[];
   readonly publicKey?: string;
-  /** Says what the cluster waits for before it encrypts. */
+  /** Describes what the cluster is waiting for before it starts to encrypt. */
   readonly reason?: string | undefined;
-  /** These backups and snapshots do not have the last change of the keys yet. */
+  /** The backups and snapshots that do not have the last change of the keys yet. */
   readonly pending?: readonly string[];
-  /** These will never get it, because the cluster does not write to them. */
+  /**
+   * The backups and snapshots that will never get the last change of the keys, because the cluster
+   * does not write to them.
+   */
   readonly notReached?: readonly string[];
 }
 
@@ -61,7 +64,7 @@ export interface DestructionReport extends SignedReceipt {
 /** `keys.encrypt` */
 export interface EncryptReply {
   readonly partitionCount: number;
-  /** Counts the objects whose state is encrypted now. */
+  /** The number of objects whose state this request encrypted. */
   readonly encrypted: number;
   /** Counts the objects that were skipped, because a call holds them or their state is large. */
   readonly waiting: number;
@@ -69,10 +72,13 @@ export interface EncryptReply {
   readonly after?: string;
 }
 
-/** How the replicas of a partition compare. */
+/** The result of comparing the replicas of a partition. */
 export interface VerifiedPartition {
   readonly partitionId: number;
-  /** The command says `unknown` if the leader does not answer, or is too old to give a verdict. */
+  /**
+   * The CLI reports `unknown` if the leader does not respond, or if its version is too old to
+   * compare replicas.
+   */
   readonly kind: "equal" | "diverged" | "undecided" | "unknown";
   /** The number of replicas that are equal. */
   readonly count?: number;
@@ -94,7 +100,7 @@ export interface SnapshotRow {
   readonly partitionId: number;
   readonly snapshotId: string;
   readonly appliedIndex: number;
-  /** Of two snapshots of a partition, the one with the later term is newer, whatever the index. */
+  /** The Raft term. A partition's snapshot with a later term is newer, whatever its index. */
   readonly term: number | undefined;
   readonly createdAt: string;
   readonly bytes: number | undefined;
@@ -105,24 +111,26 @@ export interface SnapshotRow {
 
 export type SnapshotTime = Pick<SnapshotRow, "partitionId" | "createdAt">;
 
-/** `cluster.restored`: what a restore has lost. */
+/** The response to `cluster.restored`, which reports the data that a restore lost. */
 export interface RestoreReply {
-  /** Missing if the cluster was not restored from snapshots, or an earlier release restored it. */
+  /**
+   * Missing if the cluster was not restored from snapshots, or if an earlier version restored it.
+   */
   readonly snapshots?: {
     readonly oldest: SnapshotTime;
     readonly newest: SnapshotTime;
     readonly passedOver: readonly string[];
   };
-  /** Each sentence says what has become of a subscription. */
+  /** Sentences that each describe the effect of the restore on a subscription. */
   readonly notes?: readonly string[];
   /** Missing unless the cluster has started from a backup. */
   readonly backup?: RestoredBackup | undefined;
   /** Invocations that wait for a result which will never come. */
   readonly lostWaits: {
     readonly count: number;
-    /** The ids of some of them. */
+    /** The ids of some of these invocations. */
     readonly invocations: readonly string[];
-    /** The share of the search that is done. Below 1, there may be more. */
+    /** The completed fraction of the search. Below 1, more invocations may be found. */
     readonly part: number;
   };
 }

@@ -1,43 +1,52 @@
-/** What the routes answer that are made for the console. Types only: pages import them. */
+/**
+ * The responses of the routes that serve the console. This file has only types, so that the console
+ * can import it.
+ */
 import type { Cause, Indexing, KnownNote, OverTime, StateCounts } from "./lists.ts";
 
-/** `GET /stet/outlook`: what the index of invocations does not know. */
+/** `GET /stet/outlook`: the data for the start page that is not in the invocation index. */
 export interface Outlook {
   readonly as_of: string;
   /** Sleeps that end in each of the next 30 minutes. */
   readonly timers: OverTime;
-  /** Calls that schedules make in the same minutes. */
+  /** Calls that schedules make in each of the next 30 minutes. */
   readonly scheduled_calls: OverTime;
-  /** False if there are more of either than were counted, or if a partition did not answer. */
+  /**
+   * False if some timers or scheduled calls were not counted, because there are too many or a
+   * partition did not respond.
+   */
   readonly is_whole: boolean;
   /** The schedules that are due next, at most 5. */
   readonly next_schedules: readonly NextSchedule[];
   /** Schedules whose last call failed, at most 20; those that failed most often first. */
   readonly failing_schedules: readonly FailingSchedule[];
-  /** Limits and groups at which calls stand still, at most 50. Earlier builds leave it out. */
+  /** Limits and groups at which calls make no progress, at most 50. Earlier versions omit it. */
   readonly stalls?: readonly Cause[];
-  /** Of the last 7 days, the newest first; at most 50. */
+  /** The changes of the last 7 days, the newest first; at most 50. */
   readonly changes: readonly Change[];
-  /** Those rolled back in the last day, then those that are running; at most 5. */
+  /** The releases rolled back in the last day, followed by the running ones; at most 5. */
   readonly releases: readonly ReleaseNews[];
 }
 
-/** A gradual release that the first page points to. */
+/** A gradual release that the console's start page mentions. */
 export interface ReleaseNews {
   readonly deployment_id: string;
-  /** Its services, such as `Cart, Orders, Stock and 2 more`. */
+  /** The services of the release, such as `Cart, Orders, Stock and 2 more`. */
   readonly subject: string;
   readonly state: "running" | "rolled-back";
   readonly percent: number;
-  /** When it last changed, and why. */
+  /** The time of the release's last change. `reason` says why it changed. */
   readonly at: string;
   readonly reason?: string | undefined;
 }
 
-/** `GET /stet/deployments/rights`: what the client may do, so that pages offer only that. */
+/**
+ * `GET /stet/deployments/rights`: the client's permissions, so that the console offers only
+ * permitted actions.
+ */
 export interface DeploymentRights {
   readonly may_read_releases: boolean;
-  /** Register and remove deployments, and change releases. */
+  /** Whether the client may register and remove deployments, and change releases. */
   readonly may_change: boolean;
   readonly may_move_back: boolean;
 }
@@ -49,23 +58,23 @@ export interface NextSchedule {
 
 export interface FailingSchedule {
   readonly name: string;
-  /** For marking it as known. */
+  /** Identifies the problem when an operator marks it as known. */
   readonly fingerprint: string;
   readonly known?: KnownNote;
   readonly failures_in_row: number;
-  /** It makes no more calls until it is resumed. */
+  /** The schedule makes no more calls until it is resumed. */
   readonly is_stopped: boolean;
   readonly reason: string | null;
-  /** The oldest failure in this row that the schedule remembers. */
+  /** The time of the oldest of the consecutive failures that the schedule still has on record. */
   readonly since: string;
   readonly last_at: string;
   readonly next_at: string | null;
-  /** The call that failed last; null if none could be made. */
+  /** The id of the last failed call, or null if no call could be made. */
   readonly invocation: string | null;
   readonly service: string;
 }
 
-/** Something that an operator or a pipeline has done. */
+/** A change that an operator or a deployment pipeline made. */
 export interface Change {
   readonly at: string;
   readonly kind:
@@ -76,11 +85,11 @@ export interface Change {
     | "schedule"
     | "operation"
     | "action";
-  /** Such as `Deployment dp_… took over Payments`. */
+  /** A description, such as `Deployment dp_… took over Payments`. */
   readonly text: string;
-  /** Services that it affects; empty if that is not known. */
+  /** The affected services, or empty if they are unknown. */
   readonly services: readonly string[];
-  /** Null without an audit log, or for clients that may not read it. */
+  /** The author of the change. Null without an audit log, or if the client may not read it. */
   readonly by: string | null;
 }
 
@@ -90,7 +99,9 @@ export interface Traffic {
   readonly indexing: Indexing | null;
   /** Set while the index is behind: later changes may be missing. */
   readonly behind_since?: string;
-  /** Used in the last day, or by unfinished invocations; the busiest first, at most 300. */
+  /**
+   * The routes used in the last day or by unfinished invocations, the busiest first; at most 300.
+   */
   readonly routes: readonly TrafficRoute[];
 }
 
@@ -100,12 +111,15 @@ export interface TrafficRoute {
   /** The service that calls; null for other sources. */
   readonly from: string | null;
   readonly to: string;
-  /** Accepted in the last minute. */
+  /** The number of calls accepted in the last minute. */
   readonly calls: number;
-  /** Of them, those that have failed. */
+  /** The number of `calls` that have failed. */
   readonly failed: number;
-  /** Unfinished ones, however old. */
+  /** The unfinished calls by state, regardless of their age. */
   readonly counts: StateCounts;
-  /** Of them, those that keep failing, are paused, or have been queued for more than 10 s. */
+  /**
+   * The number of unfinished calls that keep failing, are paused, or have been queued for more than
+   * 10 s.
+   */
   readonly blocked: number;
 }

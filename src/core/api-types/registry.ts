@@ -21,32 +21,41 @@ export interface ServiceName {
   readonly revision: number;
 }
 
-/** One thing that metadata does, in words. */
+/** One effect of a service's metadata, in words. */
 export interface InForce {
-  /** `Chat`, or `Chat/say` if it holds for only that handler. */
+  /** The service, such as `Chat`, or `Chat/say` if the effect applies only to that handler. */
   readonly subject: string;
   /** Such as "state expires after 6 minutes without a write". */
   readonly text: string;
 }
 
-/** What the `stet.*` metadata of a service does. An empty list is left out. */
+/** The effects of a service's `stet.*` metadata. Empty lists are omitted. */
 export interface ServiceReport {
   readonly in_force?: readonly InForce[] | undefined;
-  /** Metadata that has no effect or is unclear, and limits that only one side names. */
+  /**
+   * Warnings about metadata that has no effect or is unclear, and about limits that only the rules
+   * or only the services name.
+   */
   readonly warnings?: readonly string[] | undefined;
-  /** Only in the answer to a change, or to its dry run. */
+  /** Present only in the response to a change or to its dry run. */
   readonly missed_calls?: MissedCalls | undefined;
 }
 
-/** The unfinished calls of a service that keep the values with which Stet accepted them. */
+/**
+ * The unfinished calls that a metadata change does not affect, because they keep the values from
+ * when Stet accepted them.
+ */
 interface MissedCalls {
-  /** What has changed, such as `stet.cost`. */
+  /** The metadata keys that changed, such as `stet.cost`. */
   readonly metadata: readonly string[];
   /** Null if Stet could not count them in time. */
   readonly count: number | null;
 }
 
-/** The lines that a registration prints. Services may share a warning, which is said once. */
+/**
+ * Returns the lines to print after a registration. A warning that several services share appears
+ * once.
+ */
 export function printReports(services: readonly (ServiceReport & { readonly name?: string })[]) {
   const warnings = new Set(services.flatMap((service) => service.warnings ?? []));
   for (const { name = "the service", missed_calls: missed } of services) {
@@ -67,7 +76,7 @@ function describeMissedCalls(service: string, { metadata, count }: MissedCalls):
   return count === null ? `Any ${text}; Stet could not count them` : `${count} ${text}`;
 }
 
-/** The text of a service's `stet.scope`. */
+/** Returns the value of a service's `stet.scope` metadata. */
 export function scopeMetadataOf(service: ServiceReply | undefined): string | undefined {
   return (service?.["metadata"] as Readonly<Record<string, string>> | undefined)?.["stet.scope"];
 }
@@ -94,9 +103,12 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
   readonly max_protocol_version: number;
   readonly sdk_version?: string | undefined;
   readonly services: readonly Service[];
-  /** The first page of a count for each service whose objects the change lets expire sooner. */
+  /**
+   * The first page of an expiry forecast for each service whose objects would expire sooner after
+   * the change.
+   */
   readonly expiry?: readonly ExpiryForecast[] | undefined;
-  /** Only if it was registered with a share. */
+  /** Present only if the deployment was registered with a share of calls, as a gradual release. */
   readonly release?: Release | undefined;
 }
 

@@ -1,10 +1,13 @@
 /** The replies of `/stet/releases`. A release is named by the id of its deployment. */
 import type { ExpiryForecast } from "./expiry.ts";
 
-/** `superseded`: another deployment of its services was registered without a share. */
+/**
+ * The state of a gradual release. `superseded` means that another deployment of its services was
+ * registered without a share.
+ */
 export type ReleaseState = "running" | "promoted" | "rolled-back" | "superseded";
 
-/** What the calls on one side of a release did. */
+/** The outcomes of the calls on one side of a release, new or old. */
 export interface SideFigures {
   readonly calls: number;
   /** Calls with a failed attempt. */
@@ -17,12 +20,15 @@ export interface SideFigures {
   readonly typical_ms: number | null;
 }
 
-/** Both sides, over the calls that began while the release had one share. */
+/**
+ * The statistics of both sides of a release, for the calls that began while its share was
+ * `percent`.
+ */
 export interface ReleaseFigures {
   /** Such as `Cart/add`; null for all handlers together. */
   readonly handler: string | null;
   readonly percent: number;
-  /** Only what happened in the last one to two minutes. */
+  /** The figures cover only the last one to two minutes. */
   readonly is_recent: boolean;
   readonly new: SideFigures;
   readonly old: SideFigures;
@@ -36,20 +42,20 @@ export interface ReleaseChangeReply {
   readonly percent: number;
   readonly by: "operator" | "stet";
   readonly reason?: string | undefined;
-  /** What Stet has based its decision on. */
+  /** The figures that Stet based its decision on. */
   readonly figures?: ReleaseFigures | undefined;
 }
 
-/** What `GET /deployments` says of the last release of a deployment. */
+/** The summary of a deployment's last release in `GET /deployments`. */
 export interface ReleaseSummary {
   readonly state: ReleaseState;
-  /** Its share of new calls. */
+  /** The release's share of new calls. */
   readonly percent: number;
 }
 
 export interface ReleaseReply extends ReleaseSummary {
   readonly deployment_id: string;
-  /** Without its query. */
+  /** The deployment's address, without its query string. */
   readonly address: string;
   readonly services: readonly string[];
   /** The deployments that served these services when the release began. */
@@ -63,13 +69,19 @@ export interface ReleaseReply extends ReleaseSummary {
   /** Sentences about what differs between the sides, and when it takes effect. */
   readonly notes: readonly string[];
   readonly history: readonly ReleaseChangeReply[];
-  /** Of a running release, at its present share: all handlers together, then each one. */
+  /**
+   * The figures at the current share, first for all handlers together and then for each. Only for a
+   * running release.
+   */
   readonly figures?: readonly ReleaseFigures[] | undefined;
-  /** Of a running release: why it does not go on yet, as a sentence. */
+  /** A sentence that explains why the release has not advanced yet. Only for a running release. */
   readonly waits_for?: string | undefined;
-  /** Nodes that did not answer: their calls are not counted, and they may not know of a change. */
+  /**
+   * Nodes that did not respond. Their calls are not counted, and they may have missed a change of
+   * the release.
+   */
   readonly silent_nodes?: readonly number[] | undefined;
-  /** Of a promotion: the objects that it lets expire sooner. */
+  /** The objects that a promotion makes expire sooner. Only in the response to a promotion. */
   readonly expiry?: readonly ExpiryForecast[] | undefined;
 }
 
@@ -80,22 +92,23 @@ export interface ReleaseList {
 
 /** `POST /stet/releases/{deployment}/move-back` handles one page of invocations. */
 export interface MoveBackRequest {
-  /** Check them, and change nothing. */
+  /** Only checks the invocations, and changes nothing. */
   readonly dry_run?: boolean | undefined;
-  /** Also move and resume those that an operator has paused. */
+  /** Also moves and resumes the invocations that an operator has paused. */
   readonly resume_paused?: boolean | undefined;
-  /** `next` of the page before. */
+  /** The `next` of the previous page. */
   readonly after?: string | undefined;
-  /** From 1 to 100; 50 if left out. */
+  /** The page size, from 1 to 100. The default is 50. */
   readonly limit?: number | undefined;
 }
 
 /**
- * - `movable`: only in a dry run. It passes the replay check.
+ * The outcome of moving one invocation back to the old deployment:
+ * - `movable`: it passes the replay check. Only in a dry run.
  * - `moved`: it continues on the old deployment.
- * - `incompatible`: it fails the replay check, and stays as it was.
+ * - `incompatible`: it fails the replay check, and is unchanged.
  * - `kept-paused`: it passes, but an operator has paused it. See `resume_paused`.
- * - `skipped`: it could not be checked or paused now, and stays as it was.
+ * - `skipped`: it could not be checked or paused now, and is unchanged.
  * - `ended`: it has completed meanwhile.
  * - `left-paused`: the request has paused it, or may have, and could not resume it.
  */
@@ -112,19 +125,21 @@ export interface InvocationMove {
   readonly id: string;
   /** Such as `Cart/7/add`. */
   readonly target: string;
-  /** Before the request, as `sys_invocation` has it. */
+  /** The invocation's status before the request, as in `sys_invocation`. */
   readonly status: string;
-  /** The deployment that takes the calls of its service now; null if there is none. */
+  /** The deployment that takes new calls of the invocation's service, or null if there is none. */
   readonly to: string | null;
   readonly outcome: MoveOutcome;
-  /** Why it was not moved. It may have several lines, and quote payloads. */
+  /**
+   * The reason why the invocation was not moved. It may have several lines, and may quote payloads.
+   */
   readonly reason?: string | undefined;
 }
 
 export interface MoveBackReply {
-  /** In the order of their ids. */
+  /** Sorted by id. */
   readonly invocations: readonly InvocationMove[];
-  /** How many come after this page. */
+  /** The number of invocations after this page. */
   readonly remaining: number;
   /** `after` for the next page; null on the last one. */
   readonly next: string | null;

@@ -1,17 +1,20 @@
-/** What needs code, and what became of it with new code: for programs, commands and pages. */
+/**
+ * Types for the work that depends on deployed code, and for the results of replaying it against new
+ * code. The libraries, the CLI and the console share them.
+ */
 
 import { plural } from "#base/plural";
 import type { StepKind } from "#core/journal/step-kinds";
 
 /**
- * What will need a handler. A `running` call has recorded steps, whatever it does now; a `queued`
- * one has none yet.
+ * The kinds of work that need a handler. A `running` call has recorded steps, whatever its current
+ * status; a `queued` call has none yet.
  */
 export const NEED_KINDS = ["running", "queued", "delayed", "schedule", "subscription"] as const;
 
 export type NeedKind = (typeof NEED_KINDS)[number];
 
-/** Such as `2 delayed calls`; without a kind, calls. */
+/** Formats a count, such as `2 delayed calls`. Without a kind, the noun is "call". */
 export function countedAs(kind: NeedKind | undefined, count: number): string {
   const isSource = kind === "schedule" || kind === "subscription";
   const noun = isSource ? kind : `${kind ?? ""} call`.trim();
@@ -24,10 +27,13 @@ export interface CodeNeed {
   readonly service: string;
   readonly handler: string;
   readonly service_type: "service" | "virtual-object" | "workflow" | null;
-  /** Where they have started, or else the newest with the handler; null if none is registered. */
+  /**
+   * The deployment that the calls started on, or else the newest one with the handler. Null if none
+   * is registered.
+   */
   readonly deployment: string | null;
   readonly count: number;
-  /** Id or name of one of them. */
+  /** The id or name of one such call, schedule or subscription. */
   readonly example: string;
 }
 
@@ -35,9 +41,12 @@ export interface DeploymentState {
   readonly id: string;
   /** Active: takes new calls. Draining: takes none, but is needed. Drained: can be removed. */
   readonly state: "Active" | "Draining" | "Drained";
-  /** Running, queued and delayed calls that go there. */
+  /** The number of running, queued and delayed calls that use this deployment. */
   readonly invocations: number;
-  /** For people, such as `2 delayed calls, 1 schedule`; empty if nothing needs it. */
+  /**
+   * A readable summary, such as `2 delayed calls, 1 schedule`. Empty if nothing needs the
+   * deployment.
+   */
   readonly needed_by: string;
 }
 
@@ -47,31 +56,31 @@ export interface NeedsReport {
   readonly needs: readonly CodeNeed[];
 }
 
-/** A step as one side has it. */
+/** A step as the journal recorded it, or as the new code attempted it. */
 export interface ReplayedStep {
   readonly kind: StepKind;
-  /** That the handler gave it, or what it calls; may be empty. */
+  /** The name that the handler gave the step, or the target of a call. May be empty. */
   readonly name: string;
 }
 
-/** What is wrong with calls of one handler. */
+/** A problem that the replay check found with calls of one handler. */
 export interface ReplayProblem {
-  /** The step, and how it differs or what has failed. */
+  /** Describes the step, and the difference or the error. */
   readonly problem: string;
-  /** Place among the steps, from 0; left out if it is not known. */
+  /** The step's zero-based position among the steps. Omitted if unknown. */
   readonly step?: number | undefined;
   readonly recorded?: ReplayedStep | undefined;
-  /** What the new code does there. */
+  /** The step that the new code attempted instead of `recorded`. */
   readonly attempted?: ReplayedStep | undefined;
-  /** What has the problem, if that has no steps to replay. */
+  /** The kind of work affected, if it has no steps to replay. */
   readonly kind?: NeedKind | undefined;
-  /** Id of one of the calls or subscriptions, or name of a schedule. */
+  /** The id of an affected call or subscription, or the name of an affected schedule. */
   readonly example: string;
-  /** How many calls have it. */
+  /** The number of calls with this problem. */
   readonly count: number;
 }
 
-/** What became of the calls of one handler. */
+/** The results of the replay check for one handler. */
 export interface HandlerReport {
   /** `Service/handler`. */
   readonly handler: string;
@@ -81,17 +90,20 @@ export interface HandlerReport {
   readonly already_failing?: readonly ReplayProblem[];
 }
 
-/** Nodes of earlier releases leave out what is optional. */
+/** The result of a replay check. Nodes of earlier versions omit the optional members. */
 export interface ReplayReport {
-  /** How many were checked. A schedule or subscription counts as one: its next call. */
+  /** The number of calls checked. A schedule or subscription counts as one call: its next. */
   readonly calls: number;
-  /** How many of them would fail. */
+  /** The number of `calls` that would fail with the new code. */
   readonly failures: number;
-  /** How many were not replayed: they are too long, or there was no time. */
+  /** The number of calls not replayed, because they are too long or the time ran out. */
   readonly skipped: number;
-  /** How many of `calls` have no steps yet, so that only their handler was looked for. */
+  /**
+   * The number of `calls` that have no steps yet. For these, the check only verifies that the
+   * handler exists.
+   */
   readonly unstarted?: number;
-  /** How many of `calls` fail without the new code, too; they are no `failures`. */
+  /** The number of `calls` that also fail without the new code. They do not count as `failures`. */
   readonly already_failing?: number;
   readonly handlers: readonly HandlerReport[];
 }

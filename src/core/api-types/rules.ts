@@ -1,2 +1,2 @@
-/** What a rule limits besides its concurrency, as `PUT /limits/rules` takes it. */
+/** A rule's limits other than concurrency, in the form that `PUT /limits/rules` accepts. */
 export type { FlowChanges, FlowField, FlowSettings } from "#core/model/flow-settings";

@@ -1,8 +1,11 @@
-/** What operators keep for everyone, as it is stored and as the admin API answers it. */
+/**
+ * Saved views and known causes, which all operators share. They are stored in the same form as the
+ * admin API returns them.
+ */
 
-/** Who has written an entry, and when. */
+/** The author and time of an entry. */
 export interface Signature {
-  /** Name of a token or person; null in a cluster without either. */
+  /** The name of a token or person. Null if the cluster has neither. */
   readonly by: string | null;
   readonly at: string;
 }

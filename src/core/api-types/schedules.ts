@@ -37,9 +37,9 @@ export interface ScheduleReply {
   readonly revision: number;
   readonly created_at: string;
   readonly modified_at: string;
-  /** The next due times. Lists and nodes of earlier releases leave them out. */
+  /** The next due times. Lists and nodes of earlier versions omit them. */
   readonly upcoming?: readonly string[];
-  /** A client can send this back as it is. */
+  /** The schedule's definition, in the form that a client can send back unchanged. */
   readonly definition: Readonly<Record<string, unknown>> & {
     readonly call: string;
     readonly scope?: string | undefined;
@@ -63,15 +63,15 @@ export interface Triggered {
 /** The reply to pausing or resuming many schedules. Both lists are sorted by name. */
 export interface JointChange {
   readonly changed: readonly string[];
-  /** These were paused earlier or for another reason, and stay paused. */
+  /** The schedules that stay paused, because they were paused earlier or for another reason. */
   readonly left_paused: readonly string[];
 }
 
-/** What applying a set of schedules or rules does to one of them. */
+/** The effect on one schedule or rule of applying a set of them. */
 export interface SetChange {
   readonly name: string;
   readonly change: "created" | "changed" | "unchanged" | "deleted";
-  /** The fields that differ, if it is changed. */
+  /** The fields that differ, if `change` is `changed`. */
   readonly fields?: readonly string[];
 }
 

@@ -5,7 +5,7 @@ import type { InForce } from "./registry.ts";
 
 /** `GET /version` */
 export interface VersionReply {
-  /** The release of Restate that the server is compatible with. */
+  /** The version of Restate that the server is compatible with. */
   readonly version: string;
   /** Missing if the server is Restate. */
   readonly stet_version?: string;
@@ -34,7 +34,7 @@ export interface PauseView {
 
 /** `cluster.release`, `cluster.releaseServices` and `cluster.held` */
 export interface ReleaseReply {
-  /** False if there was nothing to release. `cluster.held` leaves it out. */
+  /** False if there was nothing to resume. `cluster.held` omits it. */
   readonly wasPaused?: boolean;
   /** Missing unless the cluster is still paused. */
   readonly pause?: PauseView | undefined;

@@ -1,4 +1,4 @@
-/** What the admin API says of streams. */
+/** The admin API's types for streams. */
 
 export interface ListedStream {
   /** `name`, or `@scope/name`. */
@@ -8,15 +8,18 @@ export interface ListedStream {
   readonly content_type: string;
   /** `writing`: a step has an open writer. */
   readonly state: "open" | "writing" | "closed";
-  /** These two count what is stored, so also discarded drafts and resets. */
+  /** `messages` and `bytes` count everything stored, including discarded drafts and resets. */
   readonly messages: number;
   readonly bytes: number;
-  /** Reads of handlers that wait for a message. Their invocations may have ended since. */
+  /**
+   * The number of handler reads that are waiting for a message. Their invocations may have ended
+   * since.
+   */
   readonly waiting: number;
   readonly created_at: string;
-  /** The last append or change; with a TTL, also the last read that was noted. */
+  /** The time of the last append or change. For a stream with a TTL, recorded reads count too. */
   readonly used_at: string;
-  /** Unless it is used before. */
+  /** The time at which the stream expires, unless it is used before then. */
   readonly expires_at: string;
 }
 
@@ -26,30 +29,30 @@ export interface StreamList {
   readonly next_page: string | null;
 }
 
-/** `GET /stet/streams/by-name/{stream}`. Invocations outside the limits of a token are null. */
+/** `GET /stet/streams/by-name/{stream}`. Ids of invocations that the token may not see are null. */
 export interface StreamDetails extends ListedStream {
   readonly first_offset: string;
   readonly next_offset: string;
   readonly ttl_ms: number | null;
-  /** Beyond it, the oldest messages are trimmed. */
+  /** Above this size, the oldest messages are trimmed. */
   readonly max_bytes: number | null;
   readonly writer: {
     readonly invocation: string | null;
-    /** Null until a run of the step has begun a draft. */
+    /** The number of messages in the draft, or null until a run of the step has begun one. */
     readonly draft_messages: number | null;
   } | null;
   /** The invocation whose end closes the stream. */
   readonly closes_with: string | null;
-  /** The first few of those that wait. */
+  /** The first few invocations that are waiting for a message. */
   readonly waiting_invocations: readonly string[];
 }
 
 export interface ShownMessage {
-  /** In a JSON stream, the message as it is written there. */
+  /** The message as text. In a JSON stream, this is its JSON as stored. */
   readonly text?: string;
-  /** In place of `text`, for bytes that are no UTF-8. */
+  /** Replaces `text` if the message is not valid UTF-8. */
   readonly base64?: string;
-  /** Only of a reset: how many messages before it are discarded. */
+  /** Set only for a reset: the number of preceding messages that it discards. */
   readonly drop?: number;
 }
 
@@ -60,8 +63,8 @@ export interface StreamMessagePage {
   readonly is_first: boolean;
   readonly messages: readonly ShownMessage[];
   readonly next_offset: string;
-  /** Nothing follows now. */
+  /** No later messages exist at the moment. */
   readonly is_up_to_date: boolean;
-  /** Nothing ever will, since the stream is closed. */
+  /** The stream is closed, and this page has reached its end. */
   readonly is_at_end: boolean;
 }

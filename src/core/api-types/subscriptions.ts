@@ -1,32 +1,35 @@
-/** What the admin API says about subscriptions; commands and pages read these types as well. */
+/** The admin API's types for subscriptions. The CLI and the console use them too. */
 
-/** As the original has it; secrets are `***`. */
+/** A subscription in Restate's format. Secrets are replaced by `***`. */
 export interface SubscriptionBody {
   readonly id: string;
   readonly source: string;
   readonly sink: string;
   readonly options: Readonly<Record<string, string>>;
-  /** After a change: parameters without effect. In a status: why the source is read less often. */
+  /**
+   * After a change, this lists parameters that have no effect. In a status, it explains why the
+   * source is polled less often.
+   */
   readonly info?: readonly { readonly message: string }[];
 }
 
 /**
- * `starting`: no node reads yet. `stuck`: something keeps at least one stream from going on.
- * `held`: the cluster was restored paused, and the sink is not released yet.
+ * `starting`: no node is reading yet. `stuck`: at least one stream cannot make progress. `held`:
+ * the cluster was restored paused, and the subscription's target service has not been resumed yet.
  */
 export type SubscriptionState = "starting" | "running" | "stuck" | "paused" | "held";
 
 export interface StreamBody {
   readonly stream: string;
-  /** The node that reads it. */
+  /** The node that reads this stream. */
   readonly node: number | null;
-  /** Of the next record. */
+  /** The offset of the next record. */
   readonly offset: number | null;
   readonly lag: number | null;
 }
 
 export interface TroubleBody {
-  /** Empty if it concerns the whole source. */
+  /** Empty if the problem concerns the whole source. */
   readonly stream: string;
   readonly node: number;
   readonly message: string;
@@ -35,11 +38,14 @@ export interface TroubleBody {
 
 export interface SubscriptionStatus extends SubscriptionBody {
   readonly state: SubscriptionState;
-  /** Why the subscription has paused itself. */
+  /** The reason why the subscription paused itself, if it did. */
   readonly pause_reason: string | null;
-  /** Records that wait in all streams; null while that is unknown. */
+  /** The number of unprocessed records in all streams, or null while that is unknown. */
   readonly lag: number | null;
-  /** Records that cannot become calls and are kept in the source, as the rows of an outbox. */
+  /**
+   * The number of records that cannot become calls and stay in the source, such as rows of an
+   * outbox.
+   */
   readonly refused: number;
   readonly streams: readonly StreamBody[];
   readonly troubles: readonly TroubleBody[];
@@ -62,7 +68,7 @@ export interface KafkaClusterReply {
   readonly properties: Readonly<Record<string, string>>;
   readonly created_at: string;
   readonly info?: readonly { readonly message: string }[] | undefined;
-  /** Only `GET /kafka-clusters/{name}` lists them, and only with `include_subscriptions`. */
+  /** Present only in `GET /kafka-clusters/{name}` with `include_subscriptions`. */
   readonly subscriptions?: readonly SubscriptionBody[];
 }
 

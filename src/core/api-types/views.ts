@@ -1,6 +1,6 @@
 /**
- * One invocation, one object and what changes, as the admin API answers them. Types only: pages and
- * commands import them.
+ * The admin API's views of a single invocation or object, and its change events. This file has only
+ * types, so that the console and the CLI can import it.
  *
  * | request below `/stet` | answer |
  * |---|---|
@@ -14,13 +14,13 @@
  * | `GET /objects/{service}/{key}?scope=&preview=` | `ObjectView` |
  * | `GET /changes?invocation=` | events, see `ChangeEvents` |
  * | `GET /changes` | events, see `ChangeEvents` |
- * | `POST /invocations` with `CallBody` | 202 `Called` |
- * | `POST /invocations/{id}/complete` with `CompleteBody` | 200 `Completed` |
- * | `POST /invocations/{id}/rerun` with `RerunBody` | 200 `Rerun` |
+ * | `POST /invocations` with `CallBody` | 202 `CallAcceptedReply` |
+ * | `POST /invocations/{id}/complete` with `CompleteBody` | 200 `CompleteReply` |
+ * | `POST /invocations/{id}/rerun` with `RerunBody` | 200 `RerunReply` |
  * | `POST /services/{service}/state?wait=5s`, which is not below `/stet` | 200 `StateWritten` |
  *
- * Times are texts such as `2026-12-22T08:30:00.000Z`. What is null is not there, or not known.
- * A refusal is `{ "message": …, "restate_code": … }`, with its code in the header `stet-error`.
+ * Times are ISO 8601 strings such as `2026-12-22T08:30:00.000Z`. Null means absent or unknown. A
+ * refusal is `{ "message": …, "restate_code": … }`, with its code in the header `stet-error`.
  */
 
 import type { State } from "#core/filter-words/index";
@@ -29,21 +29,24 @@ import type { ObjectExpiry } from "./expiry.ts";
 import type { HoldKind, LimitPlace, SlotHolder } from "./limits.ts";
 import type { UsualRun } from "./lists.ts";
 
-/** Text that is to be read as one sentence: join all `text`. */
+/** A part of a sentence. Concatenating the `text` of all parts gives the sentence. */
 export interface SentencePart {
-  /** As it is to be read at `as_of`. Texts of users are in here as they are, on one line. */
+  /** The text as of `as_of`. User-supplied text is included unescaped, on one line. */
   readonly text: string;
   /**
-   * `strong`: what matters most. `quoted`: words of a user. `invocation`: a link to `id`. `until`,
-   * `since`: a duration such as `3 s`, to `at` or from it; it goes on changing. `stream`: a link
-   * to the stream `id`.
+   * The role of the part:
+   * - `strong`: the most important words.
+   * - `quoted`: user-supplied text.
+   * - `invocation`, `stream`: a link to the invocation or stream `id`.
+   * - `until`, `since`: a duration such as `3 s`, until or since `at`, which a client can keep
+   *   updating.
    */
   readonly is?: "strong" | "quoted" | "invocation" | "stream" | "until" | "since";
   readonly id?: string;
   readonly at?: string;
 }
 
-/** Whom or what an invocation runs. */
+/** The target of an invocation. */
 export interface TargetView {
   readonly service: string;
   readonly key: string | null;
@@ -53,7 +56,7 @@ export interface TargetView {
 
 export interface InvocationLink extends TargetView {
   readonly id: string;
-  /** Null if it is not known any more, or kept in another partition. */
+  /** Null if the invocation is no longer retained, or is stored in another partition. */
   readonly state: State | null;
 }
 
@@ -64,48 +67,48 @@ export interface InvocationView extends TargetView {
   readonly state: State;
   readonly service_type: "service" | "virtual-object" | "workflow";
   readonly sentence: readonly SentencePart[];
-  /** What it cannot go on without; empty if it runs, or has ended. */
+  /** The things that the invocation is blocked on. Empty if it is running or has ended. */
   readonly waiting_for: readonly WaitingFor[];
-  /** Whether one of them is enough. */
+  /** Whether the invocation needs one entry of `waiting_for` to continue, or all of them. */
   readonly needs: "one" | "all";
-  /** How many wait for the key that it holds. Earlier builds leave it out. */
+  /** The number of calls waiting for the key that it holds. Earlier versions omit this. */
   readonly behind?: number;
-  /** Its key, its permits, and its slots where a rule limits them. Earlier builds leave it out. */
+  /** The invocation's key, permits and rule-limited slots. Earlier versions omit this. */
   readonly holds?: readonly HoldView[];
   readonly created_at: string;
-  /** When it is to start, if that was said. */
+  /** The requested start time, if there is one. */
   readonly start_at: string | null;
-  /** When its first attempt began. */
+  /** The start of the first attempt. */
   readonly started_at: string | null;
   readonly modified_at: string;
   readonly ended_at: string | null;
-  /** When its result is forgotten. */
+  /** The time at which the result is deleted. */
   readonly expires_at: string | null;
-  /** Attempts since it runs or waits for the next one. */
+  /** The number of attempts so far, while the invocation is running or waiting for a retry. */
   readonly tries: number | null;
   readonly next_try_at: string | null;
-  /** Why the last attempt failed, or the invocation. */
+  /** The failure of the last attempt, or of the invocation itself. */
   readonly failure: FailureView | null;
-  /** Steps that are recorded; 0 if the journal is not kept. */
+  /** The number of recorded steps, or 0 if the journal is not retained. */
   readonly step_count: number;
   readonly deployment: string | null;
-  /** Its handler was told to end, and may still undo what it did. */
+  /** The invocation was cancelled, and its handler may still be running compensations. */
   readonly is_being_cancelled?: boolean;
-  /** Null if it has ended, or if what runs it is registered. Earlier builds leave it out. */
+  /** Null if the invocation has ended or its code is registered. Earlier versions omit this. */
   readonly missing_code?: MissingCode | null;
   readonly idempotency_key: string | null;
   readonly limit_key: string | null;
   readonly called_by: InvocationLink | null;
-  /** How it came, if no handler called it: `ingress`, `expiry`, or the id of a subscription. */
+  /** The origin of a call that no handler made: `ingress`, `expiry`, or a subscription's id. */
   readonly came_by: string | null;
   readonly restarted_from: string | null;
-  /** The run of its group whose result it has taken. Earlier builds leave it out. */
+  /** The invocation in the same group whose result this one took. Earlier versions omit it. */
   readonly answered_by?: string | null;
-  /** Left out if it belongs to no trace. */
+  /** Omitted if the invocation belongs to no trace. */
   readonly trace?: TraceView;
   /**
-   * How others of the same handler went; null if none has succeeded. Left out in events, and while
-   * the index of all invocations is not built, or busy.
+   * Statistics of other invocations of the same handler, or null if none has succeeded. Omitted in
+   * change events, and while the invocation index is incomplete or busy.
    */
   readonly usual?: UsualRun | null;
 }
@@ -114,24 +117,24 @@ export interface HoldView {
   readonly kind: HoldKind | "key";
   /** The key, or the path of the limit. */
   readonly name: string;
-  /** Set for a lease: it goes back then, unless the call has started. */
+  /** Set for a lease: the slot is freed at this time, unless the call has started. */
   readonly lease_until: string | null;
 }
 
-/** Why an invocation may find no code to go on with. */
+/** Explains why an invocation may have no deployment to continue on. */
 export interface MissingCode {
   /**
-   * `removed`: its deployment, which may still answer. `replaced`: there is another one at its
-   * place, without the handler. `unknown`: there is no place to look for it.
+   * `removed`: its deployment was removed, but may still respond. `replaced`: the deployment was
+   * replaced by a revision without the handler. `unknown`: no address is known for the handler.
    */
   readonly reason: "removed" | "replaced" | "unknown";
   readonly deployment: string | null;
   readonly address: string | null;
-  /** It has begun there: another deployment has it only when an operator resumes it there. */
+  /** The invocation is pinned to this deployment, until an operator resumes it on another. */
   readonly is_bound: boolean;
-  /** The latest deployment, if that could take it over. */
+  /** The latest deployment, if it could take the invocation over. */
   readonly elsewhere: string | null;
-  /** An attempt runs there at this moment, and has not failed so far. */
+  /** An attempt is running on the missing deployment, and has not failed so far. */
   readonly is_running: boolean;
 }
 
@@ -139,22 +142,22 @@ export interface FailureView {
   readonly code: number;
   readonly message: string;
   readonly stack: string | null;
-  /** What to do, unless the handler itself has failed. */
+  /** Advice for the operator. Omitted if the handler itself threw the error. */
   readonly advice?: string | undefined;
-  /** Place and name of the step at which it happened. */
+  /** The journal index of the step that failed. `step` is its name. */
   readonly step_index: number | null;
   readonly step: string | null;
 }
 
-/** Something that has not come yet. */
+/** One thing that an invocation is waiting for. */
 export type WaitingFor = {
-  /** Since when; null if that is not recorded. */
+  /** The start of the wait, or null if that is not recorded. */
   readonly since: string | null;
-  /** Step of the journal that asks for it. */
+  /** The journal index of the step that causes the wait. */
   readonly step_index: number | null;
 } & (
   | { readonly kind: "timer"; readonly name: string | null; readonly until: string }
-  /** `POST /stet/invocations/{id}/complete` ends these two. */
+  /** `POST /stet/invocations/{id}/complete` can complete an awakeable or a promise. */
   | { readonly kind: "awakeable"; readonly awakeable: string }
   | { readonly kind: "promise"; readonly promise: string }
   | { readonly kind: "signal"; readonly signal: string }
@@ -162,75 +165,79 @@ export type WaitingFor = {
   | { readonly kind: "call"; readonly called: InvocationLink }
   /** A message in a stream, which is named as `name` or `@scope/name`. */
   | { readonly kind: "stream"; readonly stream: string }
-  /** Code of the handler itself, between `run` and its end. */
+  /** The handler's own code, inside a `run` step. */
   | { readonly kind: "run"; readonly name: string | null }
-  /** Its key. `position` is 1 if it is next. */
+  /** The lock on the invocation's key. `position` is 1 if the invocation is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
   /**
-   * Room under the limit `path`, such as `scope/tenant`; `limit` is its number of slots, if it
-   * lacks those. The place is missing if the partition that decides has not said it.
+   * Capacity under the limit `path`, such as `scope/tenant`. `limit` is its number of slots, if
+   * slots are what is exhausted. The position members are missing if the coordinator partition has
+   * not reported them.
    */
   | ({
       readonly kind: "limit";
       readonly path: string;
       readonly limit: number | null;
-      /** Some of the calls that hold these slots. Lists leave them out. */
+      /** Some of the calls that hold these slots. Lists omit them. */
       readonly holders?: readonly SlotHolder[];
     } & Partial<LimitPlace>)
-  /** Its group: another call's result, or its own turn. `mode` is how the group combines calls. */
+  /**
+   * The invocation's group: it waits for another call's result, or to run itself. `mode` is the way
+   * in which the group combines calls.
+   */
   | {
       readonly kind: "group";
       readonly mode: "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
-      /** The call that runs for it or before it, or that will; it may be this one. */
+      /** The call that runs, or will run, for this one or before it. It may be this call. */
       readonly runner?: string | null;
-      /** When a debounce or batch runs, unless more calls come. */
+      /** The time at which a debounce or batch runs, unless more calls arrive. */
       readonly until?: string | null;
     }
-  /** The release of its service, in a cluster that is paused since a restore or an import. */
+  /** The resume of its service, in a cluster that is paused after a restore or an import. */
   | { readonly kind: "release" }
-  /** Its queue, which an operator has paused. */
+  /** The invocation's queue, which an operator has paused. */
   | { readonly kind: "queue"; readonly queue: string }
-  /** A place to run at the node: many others run. */
+  /** A free execution slot on the node, which is running many other invocations. */
   | { readonly kind: "slot" }
   | { readonly kind: "retry"; readonly until: string }
-  /** The time for which it was sent. */
+  /** The start time of a delayed call. */
   | { readonly kind: "start"; readonly until: string }
-  /** An operator who resumes it. */
+  /** An operator resuming the paused invocation. */
   | { readonly kind: "resume" }
 );
 
 /** `GET /stet/invocations/{id}/journal?from=&limit=&preview=` */
 export interface JournalView {
   readonly as_of: string;
-  /** Entries of the whole journal. Steps and their results are one entry each. */
+  /** The number of entries in the whole journal. A step and its result are separate entries. */
   readonly length: number;
-  /** Give it as `from` for the next steps; null at the end. */
+  /** Pass this as `from` to get the next steps. Null on the last page. */
   readonly next: number | null;
   readonly steps: StepColumns;
-  /** Failed attempts, the latest 50, the oldest first. */
+  /** The latest 50 failed attempts, the oldest first. */
   readonly attempts: readonly FailedAttempt[];
 }
 
 /**
- * Steps in their order, as columns: `kind[3]` and `name[3]` belong to `index[3]`. What few steps
- * have is a list of its own, with the place in the columns as `row`.
+ * Steps in journal order, in columnar form: `kind[3]` and `name[3]` belong to `index[3]`.
+ * Properties that few steps have are in separate lists, whose `row` is the position in the columns.
  */
 export interface StepColumns {
-  /** Place in the journal, which names the step in other requests. */
+  /** The journal index, which identifies the step in other requests. */
   readonly index: readonly number[];
   readonly kind: readonly StepKind[];
-  /** Given by the handler: of a run, a key of the state, a promise, a signal. Else empty. */
+  /** The name of the `run` step, state key, promise or signal. Empty for other steps. */
   readonly name: readonly string[];
-  /** The times of all steps count from here, in milliseconds. */
+  /** The base time. `start_ms` counts milliseconds from it. */
   readonly epoch: string;
   readonly start_ms: readonly number[];
-  /** Until its result was there; null while there is none. */
+  /** The time until the step had its result, or null while it has none. */
   readonly took_ms: readonly (number | null)[];
-  /** Beginning of what went in: text, or hexadecimal for bytes that are none. Null: nothing did. */
+  /** The beginning of the input as text, or hexadecimal if binary. Null if there is no input. */
   readonly input: readonly (string | null)[];
-  /** Length in bytes; negative if it is no text. */
+  /** The input's length in bytes, negated if it is binary. */
   readonly input_bytes: readonly number[];
-  /** The same for what came out. */
+  /** The beginning of the result, encoded like `input`. */
   readonly result: readonly (string | null)[];
   readonly result_bytes: readonly number[];
   readonly failures: readonly {
@@ -239,11 +246,11 @@ export interface StepColumns {
     readonly message: string;
   }[];
   readonly called: readonly ({ readonly row: number } & CalledLink)[];
-  /** When a sleep ends, or a call that is sent for later begins. */
+  /** The time at which a sleep ends or a delayed call starts. */
   readonly until: readonly { readonly row: number; readonly at: string }[];
 }
 
-/** Whom a step called, or attached to. The id is null until the call is recorded. */
+/** The invocation that a step called or attached to. `id` is null until it is recorded. */
 export interface CalledLink {
   readonly id: string | null;
   readonly target: TargetView | null;
@@ -253,7 +260,10 @@ export interface FailedAttempt extends FailureView {
   readonly at: string;
 }
 
-/** What takes time: steps, the `queue` before the first attempt, and all `between` steps. */
+/**
+ * The categories that an invocation spends time on: kinds of steps, the `queue` before the first
+ * attempt, and the time `between` steps.
+ */
 export type SpentOn =
   | Extract<StepKind, "run" | "call" | "attach" | "sleep" | "get-promise" | "signal">
   | "queue"
@@ -262,18 +272,24 @@ export type SpentOn =
 /** `GET /stet/invocations/{id}/timing` */
 export interface TimingView {
   readonly as_of: string;
-  /** Follows the sentence of the invocation; may be empty. */
+  /** A sentence about timing, to show after the invocation's own sentence. May be empty. */
   readonly sentence: readonly SentencePart[];
-  /** The steps that decided how long it took; below a long call, those of what it called. */
+  /**
+   * The critical path: the steps that determined the invocation's duration. A long call is followed
+   * by its callee's steps.
+   */
   readonly path: readonly PathStep[];
-  /** Of other invocations of its handler; null if fewer than three are known. */
+  /** Step statistics of the handler's other invocations. Null if fewer than three are known. */
   readonly usual: HandlerSteps | null;
 }
 
-/** Steps whose names differ only in words with digits count as one, with `…` for these. */
+/**
+ * A group of steps of the same kind and name. Words with digits are replaced by `…`, so names that
+ * differ only in those are grouped.
+ */
 interface NamedSteps {
   readonly kind: SpentOn;
-  /** Of a call: `Service / handler`. Empty for awakeables. */
+  /** The name of the steps: `Service / handler` for a call, and empty for awakeables. */
   readonly name: string;
   readonly count: number;
   readonly failed_tries: number;
@@ -281,9 +297,9 @@ interface NamedSteps {
 
 export interface PathStep extends NamedSteps {
   readonly invocation: string;
-  /** How many calls lie between it and the invocation that was asked for. */
+  /** The call depth of the step, relative to the requested invocation. */
   readonly depth: number;
-  /** Place in the journal of the longest of them. */
+  /** The journal index of the longest step in the group. */
   readonly index: number | null;
   readonly took_ms: number;
   readonly usual_ms: number | null;
@@ -291,19 +307,19 @@ export interface PathStep extends NamedSteps {
 
 /** `GET /stet/services/{service}/handlers/{handler}/steps` */
 export interface HandlerSteps {
-  /** Invocations that were read: the latest that have succeeded, at most 100. */
+  /** The number of invocations sampled: the latest successful ones, at most 100. */
   readonly sampled: number;
   readonly median_ms: number | null;
-  /** By `total_ms`, the largest first. */
+  /** Sorted by `total_ms`, the largest first. */
   readonly steps: readonly UsualStep[];
 }
 
 export interface UsualStep extends NamedSteps {
   readonly total_ms: number;
-  /** Of one step; where an invocation has several, of their mean. */
+  /** The median duration of one step. An invocation with several counts with their mean. */
   readonly median_ms: number;
   readonly p95_ms: number;
-  /** Its part in the critical paths, from 0 to 1. */
+  /** The step's share of the time on the critical paths, from 0 to 1. */
   readonly share: number;
   readonly slowest: { readonly invocation: string; readonly index: number | null };
 }
@@ -311,31 +327,35 @@ export interface UsualStep extends NamedSteps {
 /** `GET /stet/invocations/{id}/state` */
 export interface StateHistory {
   readonly as_of: string;
-  /** When its first attempt began; if none has, now. */
+  /** The state when the first attempt began, or the current state if no attempt has begun. */
   readonly before: readonly PastValue[];
-  /** While it ran, in their order. */
+  /** The state changes while the invocation ran, in order. */
   readonly changes: readonly StateChange[];
-  /** There are more than 1,000 names, or 10,000 changes. */
+  /** The history is truncated, because it has more than 1,000 names or 10,000 changes. */
   readonly is_cut: boolean;
 }
 
 export interface PastValue {
   readonly name: string;
-  /** Null if it was not set, or is unknown. */
+  /** Null if the value was not set, or is unknown. */
   readonly value: {
-    /** Its beginning: text, or hexadecimal for bytes that are none. */
+    /** The beginning of the value as text, or in hexadecimal if it is binary. */
     readonly text: string;
     readonly bytes: number;
     readonly is_text: boolean;
     readonly is_whole: boolean;
   } | null;
   /**
-   * `read`: the invocation itself has read it. `earlier`: an earlier one has written or read it.
-   * `later`: a later one has read it. `now`: no kept journal has changed it since. All but `read`
-   * miss changes by operators, and by invocations that are forgotten.
+   * The evidence for the value:
+   * - `read`: this invocation read it.
+   * - `earlier`: an earlier invocation wrote or read it.
+   * - `later`: a later invocation read it.
+   * - `now`: it is the current value, and no retained journal has changed it since.
+   *
+   * All but `read` miss changes made by operators, or by invocations that are no longer retained.
    */
   readonly source: "read" | "earlier" | "later" | "now" | "unknown";
-  /** Whose journal says so. */
+  /** The invocation whose journal shows the value. */
   readonly invocation: string | null;
 }
 
@@ -343,7 +363,7 @@ export interface StateChange extends Pick<PastValue, "value"> {
   readonly invocation: string;
   readonly index: number;
   readonly at: string;
-  /** Null: all values were cleared. */
+  /** The name of the changed value, or null if all values were cleared. */
   readonly name: string | null;
 }
 
@@ -351,11 +371,11 @@ export interface StateChange extends Pick<PastValue, "value"> {
 export interface ObjectList {
   readonly as_of: string;
   readonly objects: readonly ListedObject[];
-  /** Give it as `after` for the next ones; null at the end. */
+  /** Pass this as `after` to get the next page. Null on the last page. */
   readonly next_page: string | null;
 }
 
-/** An object as one line. */
+/** One row of a list of objects. */
 export interface ListedObject {
   readonly key: string;
   readonly scope: string | null;
@@ -363,41 +383,44 @@ export interface ListedObject {
   readonly state_bytes: number;
   /** Invocation that holds the lock. */
   readonly holder: string | null;
-  /** Invocations behind it. */
+  /** The number of invocations waiting for the lock. */
   readonly waiting: number;
 }
 
-/** `GET /stet/objects/{service}/{key}`; workflows are alike. */
+/** `GET /stet/objects/{service}/{key}`, for an object or a workflow. */
 export interface ObjectView {
   readonly as_of: string;
   readonly service: string;
   readonly key: string;
   readonly scope: string | null;
-  /** To be given with a change of the state, which is not made if it is another one by then. */
+  /** A state change that passes this version is applied only if the state still has it. */
   readonly version: string;
   readonly state: readonly StateValue[];
   readonly state_bytes: number;
-  /** There are more than the first 1,000 values. */
+  /** True if `state` is truncated to the first 1,000 values. */
   readonly has_more_state: boolean;
   readonly holder: InvocationLink | null;
-  /** The holder cannot go on by itself: what runs it was removed. Earlier builds leave it out. */
+  /**
+   * The holder cannot continue by itself, because its deployment or handler was removed. Earlier
+   * versions omit it.
+   */
   readonly has_lost_holder?: boolean;
-  /** All who wait for the lock. */
+  /** The total number of waiters for the lock. */
   readonly waiting: number;
-  /** The first 100 of them. */
+  /** The first 100 waiters. */
   readonly queue: readonly QueuedView[];
   readonly promises: readonly PromiseView[];
-  /** Left out unless it has state that can expire. */
+  /** Omitted unless the object has state that can expire. */
   readonly expiry?: ObjectExpiry | undefined;
 }
 
 export interface StateValue {
   readonly name: string;
-  /** Its beginning: text, or hexadecimal for bytes that are none. */
+  /** The beginning of the value as text, or in hexadecimal if it is binary. */
   readonly value: string;
   readonly bytes: number;
   readonly is_text: boolean;
-  /** `value` is all of it. */
+  /** False if `value` is truncated. */
   readonly is_whole: boolean;
 }
 
@@ -409,27 +432,31 @@ export type QueuedView =
 export interface PromiseView {
   readonly name: string;
   readonly state: "open" | "resolved" | "rejected";
-  /** The beginning of its value. */
+  /** The beginning of the promise's value. */
   readonly value: string | null;
   readonly failure: { readonly code: number; readonly message: string } | null;
-  /** Handlers that wait for it. */
+  /** The number of handlers waiting for the promise. */
   readonly waiting: number;
 }
 
 /**
- * Events of `GET /stet/changes`, by name; `data` is JSON. At most four a second. After a lost
- * connection, a client resumes with `Last-Event-ID` at any node, as browsers do by themselves.
+ * The server-sent events of `GET /stet/changes`, by name. Their `data` is JSON, and at most four
+ * are sent per second. After a lost connection, a client can resume at any node with
+ * `Last-Event-ID`, as browsers do automatically.
  */
 export interface ChangeEvents {
-  /** With `?invocation=`: it does something else than before. */
+  /** With `?invocation=`: the invocation's status has changed. */
   readonly invocation: InvocationView;
-  /** With `?invocation=`: steps that are new, or have a result now; the first time all of them. */
+  /** With `?invocation=`: new steps and steps with a new result. The first event has all steps. */
   readonly steps: { readonly length: number; readonly steps: StepColumns };
-  /** Without: these invocations have changed. With `more`, others have as well: load lists anew. */
+  /**
+   * Without `?invocation=`: these invocations have changed. If `more` is set, the list is
+   * incomplete and the client should reload its lists.
+   */
   readonly changed: { readonly ids: readonly string[]; readonly more: boolean };
-  /** Events are lost, as the reader was too slow or away for too long: load everything anew. */
+  /** The client was too slow or away too long, and lost events. It must reload everything. */
   readonly reload: Readonly<Record<string, never>>;
-  /** With `?invocation=`: it has ended and nothing follows; close the stream. */
+  /** With `?invocation=`: the invocation has ended. No event follows, so close the stream. */
   readonly end: Readonly<Record<string, never>>;
 }
 
@@ -437,38 +464,41 @@ export interface ChangeEvents {
 export interface CallBody {
   readonly service: string;
   readonly handler: string;
-  /** Of an object or workflow. */
+  /** The key of an object or workflow. */
   readonly key?: string;
   readonly scope?: string;
   readonly limit_key?: string;
-  /** Any JSON; left out: no input. */
+  /** Any JSON value. If omitted, the call has no input. */
   readonly input?: unknown;
-  /** Instead of `input`, for handlers that take something else. */
+  /** Replaces `input` for handlers that do not take JSON. */
   readonly input_base64?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly idempotency_key?: string;
-  /** Such as `10s`. */
+  /** A duration, such as `10s`. */
   readonly delay?: string;
 }
 
-/** Answer to `POST /stet/invocations`, as soon as the call is durable. */
+/** The response to `POST /stet/invocations`, sent as soon as the call is durable. */
 export interface Called {
   readonly id: string;
-  /** False: the idempotency key, or workflow, has this invocation already. */
+  /** False if an invocation already existed for the idempotency key or workflow key. */
   readonly is_new: boolean;
 }
 
-/** `GET /stet/invocations/{id}/result`: one of both, or neither while it has not ended. */
+/** `GET /stet/invocations/{id}/result`: a value or a failure, or neither if it is unfinished. */
 export interface InvocationOutcome {
   readonly value_base64?: string;
   readonly failure?: { readonly code: number; readonly message: string };
 }
 
-/** Body of `POST /stet/invocations/{id}/complete`: one of the first three, and of the others. */
+/**
+ * The body of `POST /stet/invocations/{id}/complete`. It has one of `awakeable`, `promise` and
+ * `step`, and one of `value` and `failure`.
+ */
 export interface CompleteBody {
   readonly awakeable?: string;
   readonly promise?: string;
-  /** Place in the journal, or name, of a `run` step that has no result. */
+  /** The journal index or name of a `run` step that has no result yet. */
   readonly step?: number | string;
   /** Any JSON; `null` is a value. */
   readonly value?: unknown;
@@ -476,7 +506,7 @@ export interface CompleteBody {
   readonly failure?: string;
 }
 
-/** Answer to `POST /stet/invocations/{id}/complete`. */
+/** The response to `POST /stet/invocations/{id}/complete`. */
 export interface Completed {
   readonly completed:
     | { readonly awakeable: string }
@@ -486,47 +516,47 @@ export interface Completed {
 
 /** Body of `POST /stet/invocations/{id}/rerun`. */
 export interface RerunBody extends Pick<CompleteBody, "value" | "failure"> {
-  /** Place in the journal, or name: it runs again, or gets `value` or `failure`. */
+  /** The journal index or name of the step that runs again, or gets `value` or `failure`. */
   readonly step?: number | string;
-  /** Any JSON; left out: the same input. */
+  /** Any JSON value. If omitted, the rerun keeps the invocation's input. */
   readonly input?: unknown;
   readonly input_base64?: string;
-  /** Of the new input; left out: what the handler takes. */
+  /** The content type of the new input. Defaults to the type that the handler accepts. */
   readonly content_type?: string;
   readonly deployment?: string;
-  /** Also if the state has changed since the kept steps used it. */
+  /** Reruns even if the state has changed since the kept steps used it. */
   readonly force?: boolean;
 }
 
-/** `GET /stet/payloads`: in base64; what is empty or no longer kept is left out. */
+/** `GET /stet/payloads`: payloads in base64. Empty and expired payloads are omitted. */
 export interface PayloadPage {
   readonly payloads: Readonly<Record<string, Partial<Record<"input" | "result", string>>>>;
-  /** Ids for which the answer had no room. */
+  /** The ids whose payloads did not fit into the response. */
   readonly left: readonly string[];
 }
 
-/** The new invocation. */
+/** The response to a rerun, with the id of the new invocation. */
 export interface Rerun {
   readonly id: string;
 }
 
 /**
- * Answer to `POST /services/{service}/state?wait=5s`. If the state is another one than expected, it
- * is 409 `STATE_CHANGED`, and nothing is written; 202 if the object is still busy after the wait:
- * the change stays in the queue.
+ * The response to `POST /services/{service}/state?wait=5s`. If the state does not have the expected
+ * version, the status is 409 `STATE_CHANGED` and nothing is written. If the object is still busy
+ * after the wait, the status is 202 and the change stays queued.
  */
 export interface StateWritten {
-  /** Of the new state. */
+  /** The version of the new state. */
   readonly version: string;
 }
 
-/** Answer to `GET /stet/services/{service}/settings`. */
+/** The response to `GET /stet/services/{service}/settings`. */
 export interface ServiceSettings {
   readonly settings: readonly ServiceSetting[];
 }
 
 export interface ServiceSetting {
-  /** As `PATCH /services/{service}` calls it. */
+  /** The setting's name in `PATCH /services/{service}`. */
   readonly name: string;
   readonly value: string | number | boolean;
   /**
@@ -535,13 +565,13 @@ export interface ServiceSetting {
    * deployment.
    */
   readonly from: "service" | "operator" | "server" | "limit" | "transport";
-  /** Those that say something of their own, which counts for them. */
+  /** The handlers that override this setting. */
   readonly handlers: readonly string[];
   readonly can_change: boolean;
 }
 
 export interface TraceView {
   readonly id: string;
-  /** In the tracing tool; null without `tracing-link-template`, or if the trace is not sampled. */
+  /** The link to the tracing tool. Null without `tracing-link-template`, or if not sampled. */
   readonly url: string | null;
 }

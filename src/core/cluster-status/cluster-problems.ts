@@ -1,26 +1,29 @@
-/** What is wrong with a cluster, in the words of the table of conditions. */
+/** Derives a cluster's problems from its status, using the texts of the condition table. */
 import { type Condition, describeSubject } from "#base/conditions";
 import { plural } from "#base/plural";
 import type { NodeReport, PartitionReply, StatusNodeReply, StatusReply } from "#cluster";
 import { CONDITION_KINDS, type ConditionCode } from "#core/conditions/condition-table";
 import { formatIds, METADATA_PARTITION } from "./count-partitions.ts";
 
-/** Something that is wrong, and what to do about it where that is known. */
+/** A problem of the cluster, with the recommended action if one is known. */
 export interface ClusterProblem {
   readonly message: string;
   readonly action?: string;
 }
 
-/** Everything that is wrong. */
+/** All problems of a cluster, by severity. */
 export interface ClusterProblems {
-  /** What stops some calls from being served. */
+  /** Problems that prevent some calls from being served. All other problems are `weaknesses`. */
   readonly outages: readonly ClusterProblem[];
   readonly weaknesses: readonly ClusterProblem[];
 }
 
 const LEADERLESS = CONDITION_KINDS.PARTITION_WITHOUT_LEADER;
 
-/** Finds what is wrong: what partitions show, and what the nodes say of themselves. */
+/**
+ * Finds the cluster's problems, from the state of its partitions and the conditions that its nodes
+ * report.
+ */
 export function findProblems(status: StatusReply): ClusterProblems {
   const { nodes, partitions, metadata } = status;
   const outages: ClusterProblem[] = [];
@@ -45,7 +48,7 @@ export function findProblems(status: StatusReply): ClusterProblems {
   return { outages, weaknesses: [...weaknesses, ...problemsOfNodes(nodes)] };
 }
 
-/** What is left to do in a cluster that may well be healthy. */
+/** Returns the nodes' notices: conditions that may need action, but leave the cluster healthy. */
 export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
   return sayOnce(
     nodes.flatMap((node) =>
@@ -58,7 +61,7 @@ export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
   );
 }
 
-/** Problems as text: each with what to do on a line of its own. */
+/** Formats problems as indented lines, each followed by its action on a separate line. */
 export function renderProblems(problems: readonly ClusterProblem[]): string[] {
   return problems.flatMap(({ message, action }) => [
     `  ${message}`,
@@ -66,7 +69,7 @@ export function renderProblems(problems: readonly ClusterProblem[]): string[] {
   ]);
 }
 
-/** What is said of a node; the text follows its name. */
+/** A problem of one node. `text` is printed after the node's name. */
 interface Finding {
   readonly node: StatusNodeReply;
   readonly text: string;
@@ -87,7 +90,8 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
     }
     if (isAlive && report?.isStarting === true) add(node, " is starting, and takes no calls yet");
     for (const condition of (isAlive ? report?.conditions : undefined) ?? []) {
-      // Partitions without a leader are known from all reports together.
+      // Skip this condition: `findProblems` derives leaderless partitions from all reports
+      // together.
       if (condition.code === ("PARTITION_WITHOUT_LEADER" satisfies ConditionCode)) continue;
       add(node, describeCondition(condition), condition.action);
     }
@@ -95,14 +99,14 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
   return sayOnce(findings);
 }
 
-/** The text follows the name of a node. */
+/** Describes a condition, as text to append to a node's name. */
 function describeCondition(condition: Condition): string {
   const subject = describeSubject(condition);
   const more = condition.unlistedCount === undefined ? "" : `, ${condition.unlistedCount} more`;
   return `${subject === "" ? "" : `, ${subject}${more}`}: ${condition.message}`;
 }
 
-/** What several nodes say is said once. */
+/** Merges findings with the same text into one problem that names all their nodes. */
 function sayOnce(findings: readonly Finding[]): ClusterProblem[] {
   const found = new Map<string, { readonly nodes: string[]; readonly action?: string }>();
   for (const { node, text, action } of findings) {
@@ -117,7 +121,7 @@ function sayOnce(findings: readonly Finding[]): ClusterProblem[] {
   }));
 }
 
-/** For builds that do not say what is wrong in words. */
+/** Describes the problems of a node whose version does not report conditions. */
 function describeOldReport({ storageState, replicas }: NodeReport): string[] {
   const stopped = replicas.filter(({ isStopped }) => isStopped);
   return [

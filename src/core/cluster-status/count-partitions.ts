@@ -1,9 +1,9 @@
 import type { PartitionReply } from "#cluster";
 
-/** The metadata group in reports. */
+/** The partition id that stands for the metadata group in reports. */
 export const METADATA_PARTITION = -1;
 
-/** How the partitions are doing, counted. */
+/** The number of partitions in each state of health. */
 export interface PartitionCounts {
   readonly partitions: number;
   readonly led: number;
@@ -12,7 +12,6 @@ export interface PartitionCounts {
   readonly withoutQuorum: number;
 }
 
-/** Counts what operators have to know about partitions. */
 export function countPartitions(partitions: readonly PartitionReply[]): PartitionCounts {
   const leaderless = partitions.filter(({ leaderNode }) => leaderNode === undefined).length;
   return {
@@ -24,7 +23,7 @@ export function countPartitions(partitions: readonly PartitionReply[]): Partitio
   };
 }
 
-/** Ids as short as they read well: `0-3, 7`. */
+/** Formats partition ids as ranges, such as `0-3, 7`. */
 export function formatIds(partitions: readonly { readonly partitionId: number }[]): string {
   const runs: { first: number; last: number }[] = [];
   for (const { partitionId } of partitions) {

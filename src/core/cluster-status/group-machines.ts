@@ -1,9 +1,14 @@
-/** Nodes that share a machine, for people: what is on top is as short as with a node for each. */
+/**
+ * Groups nodes by machine for display, so that a summary is no longer than with one node per
+ * machine.
+ */
 
-/** What says where a node runs. */
+/** The fields that tell which machine a node runs on. */
 export interface Neighbour {
   readonly nodeName: string;
-  /** Name of the first node there; missing for a node that has its machine to itself. */
+  /**
+   * The name of the first node on the same machine. Missing if the node is alone on its machine.
+   */
   readonly machine?: string | undefined;
 }
 
@@ -12,7 +17,7 @@ export interface Machine<Node> {
   readonly nodes: readonly Node[];
 }
 
-/** Machines in the order of their first nodes, with their nodes by name. */
+/** Returns the machines in the order of their first nodes, each with its nodes sorted by name. */
 export function groupByMachine<Node extends Neighbour>(nodes: readonly Node[]): Machine<Node>[] {
   const machines = Map.groupBy(nodes, ({ machine, nodeName }) => machine ?? nodeName);
   const isNumeric = { numeric: true };
@@ -24,7 +29,7 @@ export function groupByMachine<Node extends Neighbour>(nodes: readonly Node[]): 
   }));
 }
 
-/** True as soon as one machine has several nodes. */
+/** Whether any machine runs several nodes. */
 export function haveNeighbours(machines: readonly Machine<unknown>[]): boolean {
   return machines.some(({ nodes }) => nodes.length > 1);
 }

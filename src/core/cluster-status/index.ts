@@ -1,6 +1,6 @@
 /**
- * What the status of a cluster means, for commands and the admin API: counts, and what is wrong in
- * the same words everywhere.
+ * Interprets a cluster's status for the CLI and the admin API, so that both report the same counts
+ * and problems.
  */
 export type { ClusterProblem, ClusterProblems } from "./cluster-problems.ts";
 export { findNotices, findProblems, renderProblems } from "./cluster-problems.ts";

@@ -1,17 +1,23 @@
-/** What a paused cluster runs and holds, in the same words for commands and pages. */
+/**
+ * Describes which services of a paused cluster run and which are held. The CLI and the console
+ * share these texts.
+ */
 import type { PauseView } from "#core/api-types/server";
 
-/** Names that a sentence lists. */
+/** The maximum number of names in one sentence. */
 const NAMED_MAX = 20;
 
-/** Some names, and how many more there are. */
+/** Joins the first `max` names, and adds the number of the rest. */
 export function listNames(names: readonly string[], max = NAMED_MAX): string {
   if (names.length === 0) return "none";
   const more = names.length > max ? ` and ${names.length - max} more` : "";
   return `${names.slice(0, max).join(", ")}${more}`;
 }
 
-/** A line each: what runs, what is held, and what ends the pause. */
+/**
+ * Returns three lines: the resumed services, the held services, and the command that ends the
+ * pause.
+ */
 export function describePause({ released, held }: PauseView): readonly string[] {
   return [
     `Resumed services: ${listNames(released)}`,

@@ -5,21 +5,24 @@ import type { ConditionCode } from "#core/conditions/condition-table";
 import { type ClusterProblem, findNotices, findProblems } from "./cluster-problems.ts";
 import { countPartitions, type PartitionCounts } from "./count-partitions.ts";
 
-/** The status with its counts and problems, as scripts and pages get it. */
+/** The cluster's status with derived counts and problems, as scripts and the console receive it. */
 export interface ClusterView extends StatusReply, BackupFacts {
   readonly counts: PartitionCounts;
-  /** Sentences on what stops some calls from being served. */
+  /** The messages of the problems that prevent some calls from being served. */
   readonly outages: readonly string[];
   readonly weaknesses: readonly string[];
-  /** All of them, with what to do where that is known. */
+  /** All outages and weaknesses, with the recommended action if one is known. */
   readonly problems: readonly ClusterProblem[];
-  /** What may be intended; missing if there is nothing. */
+  /** Conditions that may be intended. Missing if there are none. */
   readonly notices?: readonly ClusterProblem[];
   /** Missing unless the cluster is paused. */
   readonly pause?: PauseView;
 }
 
-/** Asks what a paused cluster holds; a node that cannot say leaves it to the problems. */
+/**
+ * Queries which services are held, if the cluster is paused. If the query fails, the pause appears
+ * only among the problems.
+ */
 export async function findPause(
   { nodes }: StatusReply,
   ask: (service: "cluster.held") => Promise<Pick<ClusterView, "pause">>,
@@ -31,7 +34,7 @@ export async function findPause(
   return isPaused ? await ask("cluster.held").catch(() => ({})) : {};
 }
 
-/** Says what a status means. */
+/** Adds counts, problems and notices to a cluster's status. */
 export function viewCluster(status: StatusReply): ClusterView {
   const { outages, weaknesses } = findProblems(status);
   const notices = findNotices(status);

@@ -1,8 +1,9 @@
 /**
- * What can go wrong in operation, in the words that all outputs share: `/health`, `stet cluster
- * health`, the log, the metric `stet_condition` and the alerts in `deploy/monitoring`.
+ * The conditions (operational problems) that a node can report, with the texts that all outputs
+ * share: `/health`, `stet cluster health`, the log, the metric `stet_condition` and the alerts in
+ * `deploy/monitoring`.
  *
- * Codes are public: never renamed, never reused.
+ * Codes are public: they are never renamed or reused.
  */
 import { CLUSTER_CONDITIONS, type ConditionKind } from "#base/condition-table";
 import type { Conditions as ConditionsWith } from "#base/conditions";
@@ -22,7 +23,7 @@ type Component =
 // The alerts and the manual list the rows in the order of this table.
 const { CERTIFICATE_MISSING, ...NETWORK_CONDITIONS } = CLUSTER_CONDITIONS;
 
-/** Every kind by its code. */
+/** All kinds of conditions, by code. */
 export const CONDITION_KINDS = {
   STORAGE_FULL: {
     component: "log",
@@ -498,7 +499,7 @@ export const CONDITION_KINDS = {
   },
 } as const satisfies Readonly<Record<string, ConditionKind & { component: Component }>>;
 
-/** Names a kind of trouble. */
+/** Identifies a kind of condition. */
 export type ConditionCode = keyof typeof CONDITION_KINDS;
 
 /** Code in `src` reports through this type, which accepts every code of the table. */

@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** What can be wrong with who asks, and with a change of the tokens for the admin API. */
+/** Errors of authentication and authorization, and of managing tokens and certificates. */
 export const ACCESS_ERRORS = defineErrors({
   TOKEN_EXISTS: {
     status: 409,

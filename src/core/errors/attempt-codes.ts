@@ -1,4 +1,4 @@
-/** Why an attempt of a handler failed, by the code that Restate gives it, and what to do. */
+/** The meaning of a Restate error code for a failed attempt, and the advice for it. */
 
 interface AttemptCode {
   readonly meaning: string;
@@ -91,13 +91,16 @@ export const ATTEMPT_CODES = {
   },
 } as const satisfies Readonly<Record<string, AttemptCode>>;
 
-/** What to do about the failure of an attempt; undefined for codes that none has. */
+/** Returns the advice for a failed attempt's error code, or undefined if the code is unknown. */
 export function adviceForAttempt(code: string | undefined): string | undefined {
   const known: Readonly<Record<string, AttemptCode | undefined>> = ATTEMPT_CODES;
   return code === undefined ? undefined : known[code]?.advice;
 }
 
-/** The same where the error itself is shown: one that a handler throws says enough. */
+/**
+ * Returns the advice to show next to an attempt's error. An error that the handler threw gets none,
+ * because its message says enough.
+ */
 export function adviceBesideError(code: string | undefined): string | undefined {
   return code === "RT0007" ? undefined : adviceForAttempt(code);
 }

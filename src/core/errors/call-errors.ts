@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Calls of handlers, and what operators do with invocations. */
+/** Errors of calling handlers, and of operators' actions on invocations. */
 export const CALL_ERRORS = defineErrors({
   SERVICE_NOT_FOUND: {
     status: 404,

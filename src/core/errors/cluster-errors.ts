@@ -1,7 +1,7 @@
 import type { ClusterErrorCode } from "#base/cluster-error";
 import { defineErrors } from "./error-definition.ts";
 
-/** Nodes among each other, and what operators ask of them. */
+/** Errors of communication between nodes, and of operators' requests to nodes. */
 export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
   INVALID_REQUEST: {
     status: 400,
@@ -181,7 +181,7 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
   },
 });
 
-/** What `stet` commands say by themselves. */
+/** Errors that the `stet` commands raise themselves, rather than receive from a node. */
 export const COMMAND_ERRORS = defineErrors({
   USAGE: {
     status: 400,

@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Contracts of services: what messages they have for clients of gRPC. */
+/** Errors of service contracts, which define a service's messages for gRPC clients. */
 export const CONTRACT_ERRORS = defineErrors({
   CONTRACT_INVALID: {
     status: 400,

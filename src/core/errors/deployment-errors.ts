@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Registered deployments and services, and the book of rules. */
+/** Errors of registering deployments and services, and of changing flow-control rules. */
 export const DEPLOYMENT_ERRORS = defineErrors({
   DEPLOYMENT_NOT_FOUND: {
     status: 404,

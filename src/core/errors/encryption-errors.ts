@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Encrypted data, and its keys. */
+/** Errors of encrypted data and its keys. */
 export const ENCRYPTION_ERRORS = defineErrors({
   KEY_DESTROYED: {
     status: 410,

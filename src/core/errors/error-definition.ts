@@ -21,7 +21,7 @@ export const GRPC_STATUSES = {
 
 type GrpcStatus = keyof typeof GRPC_STATUSES;
 
-/** The gRPC status that goes with an HTTP status, unless an error says otherwise. */
+/** The default gRPC status for each HTTP status. An error's definition can override it. */
 const USUAL_GRPC_STATUSES: Readonly<Record<number, GrpcStatus>> = {
   400: "INVALID_ARGUMENT",
   401: "UNAUTHENTICATED",
@@ -39,27 +39,32 @@ const USUAL_GRPC_STATUSES: Readonly<Record<number, GrpcStatus>> = {
   503: "UNAVAILABLE",
 };
 
-/** HTTP statuses of what passes, unless an error says otherwise. */
+/**
+ * The HTTP statuses whose errors are retryable by default. An error's definition can override this.
+ */
 const PASSING_STATUSES: ReadonlySet<number> = new Set([408, 425, 429, 470, 503]);
 
-/** What is known about one kind of error. */
+/** The definition of one error code. */
 export interface ErrorDefinition {
   readonly status: number;
   readonly grpc: GrpcStatus;
   /** True if sending the same request again, unchanged, may succeed. */
   readonly retryable: boolean;
-  /** The code that the original reports on the wire for the same situation. */
+  /** The code that Restate reports on the wire for the same situation. */
   readonly restateCode?: RestateCode;
-  /** What has happened: a sentence for users, without its final period. */
+  /** A sentence for users that says what happened, without its final period. */
   readonly meaning: string;
-  /** What to do about it: a sentence for users, without its final period. */
+  /** A sentence for users that says what to do, without its final period. */
   readonly advice: string;
 }
 
 type ErrorRow = Omit<ErrorDefinition, "grpc" | "retryable"> &
   Partial<Pick<ErrorDefinition, "grpc" | "retryable">>;
 
-/** Declares errors; what a row leaves out is as usual for its HTTP status. */
+/**
+ * Declares a table of errors. `grpc` and `retryable` default to the usual values for a row's HTTP
+ * status.
+ */
 export function defineErrors<Code extends string>(
   rows: Readonly<Record<Code, ErrorRow>>,
 ): Readonly<Record<Code, ErrorDefinition>> {

@@ -18,8 +18,8 @@ import { STREAM_ERRORS } from "./stream-errors.ts";
 import { SUBSCRIPTION_ERRORS } from "./subscription-errors.ts";
 
 /**
- * Every error that users and operators can meet, declared once: HTTP, gRPC, logs, commands and
- * `docs/errors.md` read it here.
+ * The table of all errors that users and operators can get. HTTP, gRPC, logs, commands and
+ * `docs/errors.md` all read it.
  *
  * Codes are public: add freely, never rename, never reuse.
  */
@@ -47,12 +47,12 @@ export const ERRORS = {
 
 export type ErrorCode = keyof typeof ERRORS;
 
-/** Number of the gRPC status that stands for an error. */
+/** Returns the numeric gRPC status for an error code. */
 export function grpcStatusOf(code: ErrorCode): number {
   return GRPC_STATUSES[ERRORS[code].grpc];
 }
 
-/** The row of an error; undefined for words that are no code. */
+/** Returns the definition of an error code, or undefined if the string is not a known code. */
 export function findErrorDefinition(code: string): ErrorDefinition | undefined {
   return Object.hasOwn(ERRORS, code) ? ERRORS[code as ErrorCode] : undefined;
 }

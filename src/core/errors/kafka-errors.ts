@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Kafka clusters, and writing to them. */
+/** Errors of registering Kafka clusters and of writing to them. */
 export const KAFKA_ERRORS = defineErrors({
   KAFKA_CLUSTER_NOT_FOUND: {
     status: 404,

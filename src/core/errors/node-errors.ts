@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Partitions and disks of a node, and whether it is there. */
+/** Errors of a node's partitions, disks and availability. */
 export const NODE_ERRORS = defineErrors({
   PARTITION_NOT_LEADER: {
     status: 503,

@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Objects, their scopes and their lists. */
+/** Errors of object scopes and object lists. */
 export const OBJECT_ERRORS = defineErrors({
   SCOPE_REQUIRED: {
     status: 400,

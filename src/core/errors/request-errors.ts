@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Requests that cannot be served as they are, at any port. */
+/** Errors for requests that cannot be served as sent. Any port can return them. */
 export const REQUEST_ERRORS = defineErrors({
   INVALID_ARGUMENT: {
     status: 400,

@@ -1,4 +1,4 @@
-/** Codes of the original that the admin API answers with, or a node logs, with what they say. */
+/** The Restate error codes that the admin API returns or a node logs, with their meanings. */
 export const RESTATE_CODES = {
   RT0002: "The configuration cannot be used",
   RT0004: "An address cannot be bound",

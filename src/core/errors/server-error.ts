@@ -8,7 +8,10 @@ import { ERRORS, type ErrorCode } from "./error-table.ts";
 export class ServerError<Code extends ErrorCode = ErrorCode> extends Error {
   override readonly name: string = "ServerError";
   readonly code: Code;
-  /** Facts of the failure, for log fields; never parsed back out of a message. */
+  /**
+   * Structured details of the failure, for log fields. Code reads these instead of parsing the
+   * message.
+   */
   readonly details: Readonly<Record<string, unknown>>;
 
   constructor(
@@ -29,7 +32,7 @@ export class ServerError<Code extends ErrorCode = ErrorCode> extends Error {
   }
 }
 
-/** Narrows by code, the one supported way to tell errors apart. */
+/** Narrows an error by its code. This is the only supported way to tell errors apart. */
 export function hasCode<Code extends ErrorCode>(
   error: unknown,
   code: Code,

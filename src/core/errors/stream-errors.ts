@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Streams, and the signed tokens that streams and links use. */
+/** Errors of streams, and of the signed tokens that streams and links use. */
 export const STREAM_ERRORS = defineErrors({
   STREAM_NOT_FOUND: {
     status: 404,

@@ -1,8 +1,8 @@
 import type { State } from "./states.ts";
 
 /**
- * Fields with texts. `text` is what a bare word looks for in id, key and error; `contains` looks
- * in input and result as well.
+ * The filter fields that match text. `text`, the field of a bare word, searches id, key and error.
+ * `contains` also searches input and result.
  */
 export const TEXT_FIELDS = [
   "service",
@@ -21,23 +21,23 @@ export const TEXT_FIELDS = [
 ] as const;
 export type TextField = (typeof TEXT_FIELDS)[number];
 
-/** Those that look at payloads. */
+/** The filter fields that search payloads. */
 export type PayloadField = Extract<TextField, "contains" | "input" | "result">;
 
 export function isPayloadField(field: string): field is PayloadField {
   return field === "contains" || field === "input" || field === "result";
 }
 
-/** What a value may look like. More than one part: anything may stand between them. */
+/** A wildcard pattern, as its literal parts. Any text may occur between consecutive parts. */
 export interface Pattern {
   readonly parts: readonly string[];
 }
 
-/** What an invocation may wait for. */
+/** The values of the filter word `waits:`, which name what an invocation is waiting for. */
 export const WAITS = [
-  /** Its key, a limit, or a place to run. */
+  /** The lock on its key, a limit, or a free execution slot. */
   "lock",
-  /** The time for which it was sent. */
+  /** The start time of a delayed call. */
   "time",
   "timer",
   "call",
@@ -45,33 +45,39 @@ export const WAITS = [
   "awakeable",
   /** An awakeable, or a signal with a name. */
   "signal",
-  /** A timer, a call, a promise. */
+  /** A timer, a call or a promise. */
   "step",
-  /** A call whose result will never come, since a restore has lost it. */
+  /** A call whose result will never arrive, because a restore lost it. */
   "lost",
 ] as const;
 export type Wait = (typeof WAITS)[number];
 
-/** A moment: so long ago, or a time such as `2026-12-24T18:00:00Z`. */
+/** A point in time: relative to now, or absolute such as `2026-12-24T18:00:00Z`. */
 export type Moment = { readonly agoMs: number } | { readonly time: string };
 
-/** One condition; several values are alternatives. */
+/** One condition of a filter. If it has several values, any of them may match. */
 export type Condition =
   | { readonly field: "state"; readonly values: readonly State[] }
   | { readonly field: "waits"; readonly values: readonly Wait[] }
   | { readonly field: TextField; readonly values: readonly Pattern[] }
-  /** Accepted, or ended, after or before a moment. */
+  /**
+   * Compares the time at which the invocation was accepted, or with `isOfEnd` the time at which it
+   * ended.
+   */
   | { readonly field: "since" | "until"; readonly moment: Moment; readonly isOfEnd?: true }
-  /** Milliseconds from the first attempt to the end, or attempts: at least, or less than. */
+  /**
+   * Compares the milliseconds from the first attempt to the end (`took`), or the number of attempts
+   * (`tries`).
+   */
   | {
       readonly field: "took" | "tries";
       readonly comparison: "at-least" | "below";
       readonly limit: number;
     };
 
-/** A condition, or its opposite. */
+/** A condition that may be negated. */
 export type Term = Condition & { readonly isNot: boolean };
 
-/** Orders of a list; the first is the default. */
+/** The sort orders of a list of invocations. The first is the default. */
 export const SORTS = ["newest", "oldest", "changed", "longest", "tries"] as const;
 export type Sort = (typeof SORTS)[number];

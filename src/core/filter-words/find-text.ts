@@ -1,6 +1,9 @@
 import type { Pattern } from "./filter.ts";
 
-/** Where a text has what one of the patterns looks for, in any case: in order, none overlapping. */
+/**
+ * Returns the ranges of `text` that match any literal part of the patterns, ignoring case. The
+ * ranges are in order and do not overlap.
+ */
 export function findText(
   text: string,
   patterns: readonly Pattern[],

@@ -1,7 +1,6 @@
 /**
- * The words that lists of invocations are asked with, for pages, commands and the server.
- *
- * Pure: it knows neither SQL nor pages.
+ * The filter language for lists of invocations, shared by the console, the CLI and the server. This
+ * folder is pure: it depends on neither SQL nor the console.
  */
 export type {
   Condition,

@@ -13,7 +13,10 @@ import {
 import { splitWords, type Word } from "./split-words.ts";
 import { STATE_WORDS } from "./states.ts";
 
-/** Conditions that must all hold, or why the words cannot be understood: a sentence for users. */
+/**
+ * The conditions that must all hold, or a message for users that explains why the filter is
+ * invalid.
+ */
 export type ParsedFilter =
   | { readonly ok: true; readonly terms: readonly Term[] }
   | { readonly ok: false; readonly problem: string };
@@ -21,20 +24,24 @@ export type ParsedFilter =
 const TEXT_MAX = 4_000;
 const WORDS_MAX = 50;
 const VALUES_MAX = 100;
-/** Each becomes a regular expression, for which the query engine keeps megabytes. */
+/**
+ * Limits the values with an inner wildcard. Each becomes a regular expression, for which the query
+ * engine allocates megabytes.
+ */
 const PATTERNS_MAX = 50;
 const DAY = String.raw`\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])`;
 const CLOCK = String.raw`(?:[01]\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?`;
 const TIME = new RegExp(`^${DAY}(?:T${CLOCK}Z?)?$`, "i");
 const COMPARED = /^(>=?|<)?(.*)$/;
-/** Longer words for the same. */
+/** Aliases of field names. */
 const OTHER_NAMES: Readonly<Record<string, string>> = { status: "state", wait: "waits" };
 
 class WordError extends Error {}
 
 /**
- * Reads words such as `failing service:Payments,Orders -handler:refund since:1h "not found"`. All
- * must match; a comma is or, a minus is not. Lists of pages, commands and the API share them.
+ * Parses filter words such as `failing service:Payments,Orders -handler:refund since:1h "not
+ * found"`. All words must match; a comma means OR, and a leading minus negates. The console, the
+ * CLI and the API share this syntax.
  */
 export function parseFilter(text: string): ParsedFilter {
   if (text.length > TEXT_MAX) return fail(`A filter has at most ${TEXT_MAX} characters`);
@@ -112,7 +119,7 @@ function comparisonOf(name: "took" | "tries", word: Word) {
   if (name === "took") return { comparison, limit: durationOf(word, text) };
   if (!/^\d{1,9}$/.test(text))
     throw new WordError(`"${word.name}:" needs a number, as in tries:>3`);
-  // More than three are at least four.
+  // `>3` becomes "at least 4".
   return { comparison, limit: Number(text) + (sign === ">" ? 1 : 0) };
 }
 

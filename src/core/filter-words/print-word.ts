@@ -1,9 +1,9 @@
 const PLAIN = /^[^\s,"\\*…]+$/;
 
 /**
- * Prints a word that finds exactly these texts: `service:Payments,"Order desk"`.
+ * Prints a filter word that matches these values literally: `service:Payments,"Order desk"`.
  *
- * @param name undefined: a text anywhere
+ * @param name the field, or undefined for a bare search text
  */
 export function printWord(name: string | undefined, values: readonly string[]): string {
   const printed = values.map((value) => {

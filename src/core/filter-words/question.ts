@@ -1,6 +1,6 @@
 import type { Sort, Term } from "./filter.ts";
 
-/** What pages and commands ask of all invocations; the answer is JSON. */
+/** A query over all invocations, from the console or the CLI. The response is JSON. */
 export type Question =
   | SummaryQuestion
   | TrafficQuestion
@@ -9,59 +9,71 @@ export type Question =
   | GroupsQuestion
   | UsualQuestion;
 
-/** What is asked again and again: figures that cost much may then be some seconds old. */
+/**
+ * Options of a query that clients poll. Expensive figures in a repeated response may be a few
+ * seconds old.
+ */
 interface Renewable {
   readonly isRenewal?: boolean;
-  /** How long to wait for the index; until it is there, only what is in flight is known. */
+  /**
+   * The maximum time to wait for the index. Until it is built, the response covers only unfinished
+   * invocations.
+   */
   readonly patienceMs?: number | undefined;
 }
 
-/** Counts, rates and causes of trouble. */
+/** Requests the summary: counts, rates and the causes of problems. */
 export interface SummaryQuestion extends Renewable {
   readonly kind: "summary";
-  /** Ids of deployments that were removed: who waits and has begun there may have lost its code. */
+  /**
+   * The ids of removed deployments. A waiting invocation that started on one of them may have lost
+   * its code.
+   */
   readonly removed?: readonly string[];
 }
 
-/** Who calls which service. */
+/** Requests the call counts between callers and services. */
 export interface TrafficQuestion extends Renewable {
   readonly kind: "traffic";
 }
 
-/** How runs of a handler usually go. */
+/** Requests the statistics of a handler's successful invocations. */
 export interface UsualQuestion {
   readonly kind: "usual";
   readonly service: string;
   readonly handler: string;
-  /** The invocation that is compared with the others. */
+  /** The id of the invocation being compared, which is not returned as the latest. */
   readonly except: string;
 }
 
 interface OperationQuestion {
   readonly terms: readonly Term[];
-  /** Leaves out the calls that have taken the result of a run which also matches. */
+  /** Omits calls that took their result from another invocation that also matches. */
   readonly onlyRuns?: boolean;
 }
 
-/** How many match, by what decides whether they can be changed. */
+/**
+ * Requests the counts of matching invocations, grouped by the properties that decide whether an
+ * operation can change them.
+ */
 export interface GroupsQuestion extends OperationQuestion {
   readonly kind: "groups";
 }
 
-/** Which invocations to change: the oldest first, with nothing but their ids. */
+/** Requests the ids of the invocations that an operation will change, the oldest first. */
 export interface IdsQuestion extends OperationQuestion {
   readonly kind: "ids";
-  /** `next_page` of the page before. */
+  /** The `next_page` of the previous page. */
   readonly after: string | undefined;
   readonly limit: number;
 }
 
-/** Which invocations to show. */
+/** Requests a page of matching invocations, for display. */
 export interface ListQuestion extends Renewable {
   readonly kind: "list";
   readonly terms: readonly Term[];
   readonly sort: Sort;
-  /** `next_page` of the page before. */
+  /** The `next_page` of the previous page. */
   readonly after: string | undefined;
   readonly limit: number;
 }

@@ -1,21 +1,27 @@
 import type { Pattern } from "./filter.ts";
 
-/** Lists shorten ids and errors with the second one: what is copied from there is found. */
+/**
+ * The wildcard characters. Lists shorten ids and errors with `…`, so accepting it lets users paste
+ * such text into a filter.
+ */
 const ANYTHING: ReadonlySet<string> = new Set(["*", "…"]);
 
-/** A word as it was written: `-name:value,value`. */
+/** A filter word as written: `-name:value,value`. */
 export interface Word {
   readonly isNot: boolean;
   /** Undefined for a bare word. */
   readonly name: string | undefined;
   readonly values: readonly Pattern[];
-  /** True if a quote stands where the value begins: then it is a text, and no name. */
+  /**
+   * True if the value begins with a quote. A bare word is then search text, never the name of a
+   * state.
+   */
   readonly isQuoted: boolean;
 }
 
 /**
- * Splits at spaces; quotes keep them, a backslash takes the next character as it is, and `*` or `…`
- * stands for anything. Undefined if a quote does not end.
+ * Splits a filter into words at spaces. Quotes preserve spaces, a backslash escapes the next
+ * character, and `*` or `…` is a wildcard. Returns undefined if a quote is not closed.
  */
 export function splitWords(text: string): readonly Word[] | undefined {
   const words: Word[] = [];
@@ -58,7 +64,10 @@ class WordReader {
     return isThere;
   }
 
-  /** Up to a space or a comma. */
+  /**
+   * Reads a value up to the next unquoted space or comma. Returns undefined if a quote is not
+   * closed.
+   */
   #value(): Pattern | undefined {
     const parts = [""];
     let isOpen = false;

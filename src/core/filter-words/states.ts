@@ -1,11 +1,11 @@
-/** What an invocation is doing, or how it has ended: the same word everywhere. */
+/** The states of an invocation, as the API, the CLI and the console name them. */
 export const STATES = [
-  /** Waits for its key, for a limit, or for a place to run. */
+  /** Waits for its key, for a limit, or for a free execution slot. */
   "queued",
-  /** Waits for its time. */
+  /** Waits for its start time. */
   "scheduled",
   "running",
-  /** The last attempt has failed; there is another one, now or later. */
+  /** The last attempt failed, and a retry is running or scheduled. */
   "failing",
   /** Waits for something outside: a timer, a call, a promise. */
   "waiting",
@@ -19,12 +19,15 @@ export const STATES = [
 
 export type State = (typeof STATES)[number];
 
-/** States after which nothing happens any more. */
+/** The final states. */
 export const ENDED: readonly State[] = ["succeeded", "failed", "cancelled", "killed"];
-/** All others. */
+/** The states that are not final. */
 export const UNFINISHED: readonly State[] = STATES.filter((state) => !ENDED.includes(state));
 
-/** Words that stand for several states, and those of SQL and of other tools. */
+/**
+ * Maps each state word of a filter to its states. It includes words for groups of states, and the
+ * status names of SQL and other tools.
+ */
 export const STATE_WORDS: ReadonlyMap<string, readonly State[]> = new Map<string, readonly State[]>(
   [
     ...STATES.map((state) => [state, [state]] as const),

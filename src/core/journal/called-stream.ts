@@ -1,6 +1,6 @@
 import type { STREAMS_SERVICE } from "#core/model/index";
 
-/** The console uses this file, and must not load the model for one word. */
+/** Repeats the constant, since the console imports this file and should not load the model. */
 const SERVICE: typeof STREAMS_SERVICE = "stet.streams";
 
 interface Target {
@@ -9,14 +9,20 @@ interface Target {
   readonly scope: string | null;
 }
 
-/** The stream that a step calls, as `name` or `@scope/name`; undefined for other targets. */
+/**
+ * Returns the stream that a step calls, as `name` or `@scope/name`, or undefined if the target is
+ * not a stream.
+ */
 export function calledStream(target: Target | null | undefined): string | undefined {
   if (target?.service !== SERVICE || !target.key) return undefined;
   const { scope, key } = target;
   return !scope || key.startsWith("@") ? key : `@${scope}/${key}`;
 }
 
-/** The full name of a stream that a handler in a scope has named, under its `stet.scope`. */
+/**
+ * Returns the full name of a stream that a handler has named, given the handler's scope and the
+ * `stet.scope` metadata of its service (`rule`).
+ */
 export function streamInScope(
   name: string,
   scope: string | null,

@@ -1,6 +1,6 @@
 /**
- * Every command that a journal may hold, described once. Pages, gRPC, SQL and the checks of what a
- * handler may send read this table; it does not compile until a new command is in it.
+ * Describes every command that a journal may hold, in one table. The console, gRPC, SQL and the
+ * validation of handlers' commands all read it. A new command does not compile until it has a row.
  */
 import {
   COMMAND_TYPES,
@@ -18,7 +18,7 @@ import type { EntryPrinter } from "./entry-printer.ts";
 import { keysAsJson, nameOfSignal, outcomeOf } from "./outcome.ts";
 import type { StepKind } from "./step-kinds.ts";
 
-/** Whom a step calls. */
+/** The handler that a step calls. */
 export interface StepTarget {
   readonly service: string;
   /** Undefined for the run of a workflow, which a journal names by its key alone. */
@@ -27,38 +27,38 @@ export interface StepTarget {
   readonly scope: string | undefined;
 }
 
-/** What a command says; payloads are views of its body. */
+/** The decoded contents of a command. Payloads are views of the command's body. */
 export interface StepDetails {
-  /** Given by the handler: of a run, a key of the state, a promise, a signal. */
+  /** The name that the handler gave to a run, a state key, a promise or a signal. */
   readonly name?: string;
   readonly input?: Uint8Array;
   readonly result?: Uint8Array | undefined;
   readonly failure?: Failure;
   readonly target?: StepTarget;
-  /** Another invocation that it names. */
+  /** Another invocation that the command refers to. */
   readonly invocationId?: string;
-  /** When a sleep ends, or a call that is sent for later begins. */
+  /** The time at which a sleep ends or a delayed call starts. */
   readonly untilMs?: number | undefined;
 }
 
-/** What is the same for all commands of a type. */
+/** Properties that all commands of one type share. */
 interface Traits {
   readonly kind: StepKind;
-  /** What only some services have, or some handlers. */
+  /** The capability that the handler must have to issue the command. */
   readonly needs?: "state" | "writable-state" | "promises";
-  /** What brings its result, if that may take long. */
+  /** The source of the command's result, if the result may take long. */
   readonly awaits?: "timer" | "call" | "promise";
-  /** Its name stands in the short JSON as well. */
+  /** The short JSON form includes the command's name too. */
   readonly isNameShort?: true;
 }
 
 interface Description<Command> extends Traits {
   readonly details: (command: Command) => StepDetails;
-  /** Members of the JSON in SQL, in the order of the original; bytes are printed as numbers. */
+  /** Builds the JSON that SQL shows, with members in Restate's order. Bytes print as numbers. */
   readonly json: (command: Command, print: EntryPrinter) => object;
 }
 
-/** Reads what is recorded; the server needs nothing of some commands while they come in. */
+/** Readers for recorded commands, including those that the server does not decode on arrival. */
 const RECORDED = {
   ...COMMAND_READERS,
   input: decodeInput,
@@ -72,19 +72,19 @@ type Recorded = { readonly [Name in CommandName]: ReturnType<(typeof RECORDED)[N
 const READERS: { readonly [Name in CommandName]: (body: Uint8Array) => Recorded[Name] } = RECORDED;
 type Descriptions = { readonly [Name in CommandName]: Description<Recorded[Name]> };
 
-/** A command that has a key. */
+/** The description shared by commands that have a key. */
 const KEYED = {
   details: ({ key: name }: { readonly key: string }): StepDetails => ({ name }),
   json: ({ key, completionId }: { readonly key: string; readonly completionId: number }) => {
     return { key, completion_id: completionId };
   },
 };
-/** A command that asks for something, and says no more. */
+/** The description shared by commands that carry only a completion id. */
 const PLAIN = {
   details: () => ({}),
   json: ({ completionId }: { readonly completionId: number }) => ({ completion_id: completionId }),
 };
-/** A command that names another invocation and asks for its result. */
+/** The description shared by commands that request the result of another invocation. */
 const ATTACHED = {
   awaits: "call",
   details: ({ target }: Attached) => attachedTo(target),
@@ -215,7 +215,7 @@ const NAMES = new Map(
   Object.entries(COMMAND_TYPES).map(([name, type]) => [type as number, name as CommandName]),
 );
 
-/** What is known of a type of commands; undefined if it is none. */
+/** Returns the traits of a command type, or undefined if the type is not a known command. */
 export function traitsOf(type: number): Traits | undefined {
   const name = NAMES.get(type);
   return name && COMMANDS[name];
@@ -227,7 +227,10 @@ export function describeCommand(type: number, body: Uint8Array): StepDetails {
   return { name: nameOfCommand(body), ...(command && detailsOf(command, body)) };
 }
 
-/** The input, result or value in a command. @throws WireFormatError */
+/**
+ * Returns the input, result or value in a command.
+ * @throws WireFormatError
+ */
 export function payloadOfCommand(type: number, body: Uint8Array): Uint8Array | undefined {
   const command = NAMES.get(type);
   const details = command && detailsOf(command, body);
@@ -238,7 +241,10 @@ function detailsOf<Name extends CommandName>(name: Name, body: Uint8Array): Step
   return COMMANDS[name].details(READERS[name](body));
 }
 
-/** What SQL prints of a command; undefined if it is of no known type. @throws WireFormatError */
+/**
+ * Returns the JSON that SQL shows for a command, or undefined if its type is unknown.
+ * @throws WireFormatError
+ */
 export function printCommand(
   type: number,
   body: Uint8Array,
@@ -261,7 +267,7 @@ function jsonOf<Name extends CommandName>(
   return COMMANDS[name].json(READERS[name](body), print);
 }
 
-/** What a step gives to others. */
+/** Describes a result that a step sends to a promise, signal or awakeable as the step's input. */
 function givenBy(result: NotificationResult): StepDetails {
   const { result: input, failure } = outcomeOf(result);
   return { ...(input && { input }), ...(failure && { failure }) };

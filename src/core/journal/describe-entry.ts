@@ -1,4 +1,4 @@
-/** Entries of a journal, as pages and clients are told. */
+/** Decodes journal entries into the form that the console and clients see. */
 import { WireFormatError } from "#base/byte-reader";
 import {
   CANCEL_SIGNAL,
@@ -19,11 +19,11 @@ import {
 import { nameOfSignal, outcomeOf } from "./outcome.ts";
 import type { StepKind } from "./step-kinds.ts";
 
-/** What an entry says; payloads are views of its body. */
+/** The decoded contents of a journal entry. Payloads are views of the entry's body. */
 export interface EntryDetails {
-  /** A completion is no step of its own: it belongs to a command. */
+  /** A completion is not a step: it belongs to the step of its command. */
   readonly kind: StepKind | "completion";
-  /** What a command asked for and what comes of it have one of these in common. */
+  /** A command and its completion share one of these ids. */
   readonly completionIds: readonly number[];
   readonly name: string;
   readonly input: Uint8Array | undefined;
@@ -45,7 +45,10 @@ const NOTHING: Omit<EntryDetails, "kind"> = {
   untilMs: undefined,
 };
 
-/** Describes an entry; of one whose bytes another version has written, only what it is. */
+/**
+ * Describes an entry. If its body cannot be decoded, as when another version wrote it, only `kind`
+ * is filled in.
+ */
 export function describeEntry(
   id: InvocationId,
   { type, body }: Pick<JournalEntry, "type" | "body">,
@@ -61,7 +64,7 @@ export function describeEntry(
   }
 }
 
-/** The input or else the result that `describeEntry` finds, at a fraction of its cost. */
+/** Returns the input, or else the result, that `describeEntry` would find, but much faster. */
 export function payloadOf({ type, body }: JournalEntry): Uint8Array | undefined {
   try {
     if (!isNotificationType(type)) return payloadOfCommand(type, body);

@@ -1,6 +1,6 @@
 import type { Future } from "#core/model/index";
 
-/** Everything that a future names, however it combines them. */
+/** Lists all completions and signals in a future, ignoring its combinators. */
 export function flattenFuture(future: Future): {
   readonly completions: readonly number[];
   readonly signals: readonly (number | string)[];

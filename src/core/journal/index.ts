@@ -1,4 +1,4 @@
-/** Steps and states of invocations: each is described once, for all who show it. */
+/** Describes the steps and states of invocations once, for every API and page that shows them. */
 export type { StepTarget } from "./commands.ts";
 export { printCommand, traitsOf } from "./commands.ts";
 export type { EntryDetails } from "./describe-entry.ts";

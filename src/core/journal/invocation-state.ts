@@ -1,16 +1,16 @@
-/** What an invocation does, or how it has ended, in one word. */
+/** Sums up in one word what an invocation is doing or how it ended. */
 import type { State } from "#core/filter-words/index";
 import type { CompletedStatus, InvocationStatus } from "#core/model/index";
 
-/** What is known of the attempts of one that runs. */
+/** The invoker's status of the attempts of a running invocation. */
 interface AttemptFacts {
   readonly phase: "running" | "backing-off" | "ready";
   readonly retryCount: number;
-  /** No attempt has got further since the last failure. */
+  /** True if no attempt has made progress since the last failure. */
   readonly isFailing?: boolean | undefined;
 }
 
-/** The word for users: pages, lists and commands have no others. */
+/** Returns the state that users see in the console, in lists and on the command line. */
 export function stateOf(
   status: InvocationStatus,
   attempt: AttemptFacts | undefined,
@@ -33,7 +33,7 @@ export function stateOf(
   }
 }
 
-/** The word of the original, for SQL and gRPC. */
+/** The status in Restate's terms, which SQL and gRPC report. */
 export type OriginalStatus =
   | Exclude<InvocationStatus["kind"], "inboxed" | "invoked">
   | AttemptFacts["phase"]
@@ -50,13 +50,15 @@ export function originalStatusOf(
   return phase === "ready" && !hasRun ? "pending" : phase;
 }
 
-/** Code of those that were cancelled or killed; handlers use it for other failures as well. */
+/**
+ * The failure code of cancelled and killed invocations. Handlers also use it for other failures.
+ */
 const ENDED_CODE = 409;
 
 function endOf({ result, wasCancelled }: CompletedStatus): State {
   if (result.kind === "success") return "succeeded";
   if (wasCancelled !== undefined) return wasCancelled ? "cancelled" : "failed";
-  // It was killed, or ended before that was stored.
+  // The invocation was killed, or it ended before `wasCancelled` was stored.
   const { code, message } = result.failure;
   if (code !== ENDED_CODE) return "failed";
   if (message === "killed") return "killed";

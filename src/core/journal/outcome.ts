@@ -1,4 +1,4 @@
-/** Results and signals, as steps show them. */
+/** Converts results and signals to the form in which steps show them. */
 import { encodeJson } from "#base/json-bytes";
 import {
   CANCEL_SIGNAL,
@@ -9,7 +9,7 @@ import {
   type SignalId,
 } from "#core/model/index";
 
-/** How something ended; neither, if it brought no value. */
+/** The result or the failure of a step. Both are absent if the step produced no value. */
 export interface Outcome {
   readonly result?: Uint8Array | undefined;
   readonly failure?: Failure;
@@ -25,7 +25,7 @@ export function keysAsJson(keys: readonly string[]): Uint8Array {
   return encodeJson(keys);
 }
 
-/** Name of a signal; of an awakeable, its id. */
+/** Returns the name of a signal. For an awakeable, that is the awakeable id. */
 export function nameOfSignal(id: InvocationId, signal: SignalId): string {
   if (typeof signal === "string") return signal;
   return signal === CANCEL_SIGNAL ? "cancel" : formatAwakeableId(id, signal);

@@ -1,20 +1,23 @@
-/** Where the state that a handler knows from its steps is not the state of its object. */
+/** Finds where the state that a handler has seen in its steps differs from its object's state. */
 import { decodeJson } from "#base/json-bytes";
 import { compareBytes, type InvocationId, type JournalEntry } from "#core/model/index";
 import { factsOfKind } from "./step-kinds.ts";
 import { type Step, StepReader } from "./step-reader.ts";
 
-/** A key of the state that is not as the steps have last read or written it. */
+/** A state key whose value differs from the one that the steps last read or wrote. */
 export interface StaleValue {
   readonly name: string;
-  /** Undefined: it had no value. `listed`: the steps have only seen that it has one. */
+  /**
+   * The value that the steps saw: undefined if there was none, and `listed` if they only saw the
+   * key in a list of keys.
+   */
   readonly seen: Uint8Array | "listed" | undefined;
   readonly now: Uint8Array | undefined;
 }
 
 /**
- * Compares the state with what the entries up to `lastIndex` have read and written. Writes count,
- * since they are not repeated, and SDKs answer later reads from them.
+ * Compares the current state with the values that the entries up to `lastIndex` read and wrote.
+ * Writes count because a replay does not repeat them, and SDKs serve later reads from them.
  *
  * @param readState called only if these entries use the state
  */
@@ -24,7 +27,7 @@ export function findStaleState(
   readState: () => ReadonlyMap<string, Uint8Array>,
 ): readonly StaleValue[] {
   const reader = new StepReader(id);
-  // The result of a lazy read may come behind the last entry.
+  // Read all entries, since the result of a lazy read may be recorded after `lastIndex`.
   const steps = new Set(entries.flatMap((entry) => reader.add(entry) ?? []));
   const { values, isWhole } = knownFrom([...steps].filter(({ index }) => index <= lastIndex));
   if (values.size === 0 && !isWhole) return [];
@@ -37,7 +40,10 @@ export function findStaleState(
     });
 }
 
-/** `isWhole`: the handler takes it that there are no other keys. */
+/**
+ * Returns the state as the steps have seen it. `isWhole` means that the handler assumes there are
+ * no other keys.
+ */
 function knownFrom(steps: readonly Step[]) {
   let values = new Map<string, StaleValue["seen"]>();
   let isWhole = false;

@@ -1,11 +1,11 @@
-/** Kinds of steps, as the console's API names them. Pages read this file as well. */
+/** The kinds of steps, as the admin API names them for the console, which imports this file too. */
 
 interface StepKindFacts {
-  /** What pages call it, if they have another word. */
+  /** The label that the console shows, if it differs from the name of the kind. */
   readonly word?: string;
-  /** The handler itself does nothing meanwhile. */
+  /** The handler is idle while the step is pending. */
   readonly waits?: true;
-  /** What it does with values of the state. */
+  /** Whether the step reads or writes state values. */
   readonly state?: "reads" | "writes";
 }
 
@@ -28,16 +28,16 @@ export const STEP_KINDS = {
   "complete-promise": { word: "complete" },
   "complete-awakeable": { word: "complete" },
   "send-signal": { word: "signal to" },
-  /** Came from outside. */
+  /** A signal that arrived from outside the invocation. */
   signal: { waits: true },
   cancel: {},
-  /** Written by a later version. */
+  /** An entry that a later version wrote. */
   other: {},
 } as const satisfies Readonly<Record<string, StepKindFacts>>;
 
 export type StepKind = keyof typeof STEP_KINDS;
 
-/** What pages know of a kind; a later server may send more kinds. */
+/** Returns the traits of a step kind. Unknown kinds, which a newer server may send, have none. */
 export function factsOfKind(kind: string): StepKindFacts {
   return (STEP_KINDS as Readonly<Record<string, StepKindFacts>>)[kind] ?? {};
 }

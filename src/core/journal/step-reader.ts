@@ -1,4 +1,4 @@
-/** Steps of a journal: what a handler asked for, joined with what came of it. */
+/** Turns journal entries into steps, by joining each command with its completions. */
 import {
   type Failure,
   type InvocationId,
@@ -10,26 +10,26 @@ import type { StepTarget } from "./commands.ts";
 import { describeEntry, type EntryDetails } from "./describe-entry.ts";
 import type { StepKind } from "./step-kinds.ts";
 
-/** Whom a step called, or attached to. The id is null until the call is recorded. */
+/** The invocation that a step called or attached to. The id is null until it is recorded. */
 interface CalledLink {
   readonly id: string | null;
   readonly target: ReturnType<typeof targetOf> | null;
 }
 
-/** A target as answers have it. */
+/** Converts a target to the form that API responses use. */
 export function targetOf(target: StepTarget) {
   const { service, key = null, handler = "run", scope = null } = target;
   return { service, key, handler, scope };
 }
 
-/** What is known of a step; payloads are views of the journal. */
+/** A command together with its result, or a signal. Payloads are views of the journal. */
 export interface Step {
-  /** Place in the journal. */
+  /** Index of the step's entry in the journal. */
   readonly index: number;
   readonly kind: StepKind;
   readonly name: string;
   readonly startMs: number;
-  /** When the entry before it was recorded. */
+  /** The time at which the previous entry was recorded. */
   readonly previousMs: number;
   /** Undefined while there is no result. */
   endMs: number | undefined;
@@ -37,17 +37,21 @@ export interface Step {
   result: Uint8Array | undefined;
   failure: Failure | undefined;
   called: CalledLink | undefined;
-  /** When a sleep ends, or a call that is sent for later begins. */
+  /** The time at which a sleep ends or a delayed call starts. */
   readonly untilMs: number | undefined;
 }
 
-/** By the first entry, since each look at a journal may give another list of the same entries. */
+/**
+ * Cached readers, keyed by the journal's first entry, since each read of a journal may return a new
+ * array of the same entries.
+ */
 const readers = new WeakMap<JournalEntry, StepReader>();
 
 /**
- * Steps of a journal in memory, which only grows: what was read before is not read again.
+ * Returns a reader with the steps of an in-memory journal. Journals only grow, so the reader is
+ * cached and reads only the entries that are new.
  *
- * @param countMax entries that are read now
+ * @param countMax the most entries to read in this call
  */
 export function stepsIn(
   id: InvocationId,
@@ -62,11 +66,11 @@ export function stepsIn(
   return reader;
 }
 
-/** Makes steps of the entries of one journal, given in their order. */
+/** Builds steps from the entries of one journal, which must be added in order. */
 export class StepReader {
   readonly #id: InvocationId;
   readonly #open = new Map<number, Step>();
-  /** Places of the commands. */
+  /** The entry index of each command. */
   readonly #commands: number[] = [];
   #length = 0;
   #last: JournalEntry | undefined;
@@ -79,33 +83,33 @@ export class StepReader {
     return this.#length;
   }
 
-  /** Steps whose result has not come. */
+  /** The steps that still wait for their result. */
   get open(): Iterable<Step> {
     return new Set(this.#open.values());
   }
 
-  /** The step of a result that has not come. */
+  /** Returns the step that still waits for this completion. */
   waitingFor(completionId: number): Step | undefined {
     return this.#open.get(completionId);
   }
 
-  /** Place in the journal of the n-th command; null if it is not recorded. */
+  /** Returns the entry index of the n-th command, or null if that is not recorded. */
   placeOf(commandIndex: number | undefined): number | null {
     return this.#commands[commandIndex ?? -1] ?? null;
   }
 
-  /** True if what it has read is the beginning of this journal. */
+  /** Returns true if the entries read so far are a prefix of this journal. */
   hasBegun(id: InvocationId, entries: readonly JournalEntry[]): boolean {
     return id === this.#id && entries[this.#length - 1] === this.#last;
   }
 
-  /** Reads at most so many further entries of its journal. */
+  /** Reads up to `countMax` more entries of the journal. */
   readOn(entries: readonly JournalEntry[], countMax: number): void {
     const end = Math.min(entries.length, this.#length + countMax);
     while (this.#length < end) this.add(entries[this.#length] as JournalEntry);
   }
 
-  /** Reads the next entry. Answers the step that is new, or has changed; undefined for neither. */
+  /** Reads the next entry. Returns the step that the entry created or changed, if any. */
   add(entry: JournalEntry): Step | undefined {
     const index = this.#length++;
     if (!isNotificationType(entry.type)) this.#commands.push(index);

@@ -1,4 +1,4 @@
-/** Where the time of an invocation goes. Pages read this file as well. */
+/** Analyses where an invocation spends its time. The console imports this file too. */
 
 export interface Span {
   readonly startMs: number;
@@ -6,8 +6,8 @@ export interface Span {
 }
 
 /**
- * The steps that decided how long it took, in their order: the one that ended last, the one that
- * ended last before that began, and so on. Making any other step faster would not help.
+ * Returns the steps that determined the total duration, in order: the step that ended last, the
+ * last step to end before that one began, and so on. Speeding up any other step would not help.
  */
 export function criticalPath<T extends Span>(spans: readonly T[]): readonly T[] {
   const latestFirst = spans
@@ -22,14 +22,17 @@ export function criticalPath<T extends Span>(spans: readonly T[]): readonly T[] 
 
 const NAME_LENGTH_MAX = 200;
 
-/** A name without the words that have digits: `fetch page 7` is `fetch page …`. */
+/** Replaces the words that contain digits: `fetch page 7` becomes `fetch page …`. */
 export function patternOf(name: string): string {
   return name
     .slice(0, NAME_LENGTH_MAX)
     .replaceAll(/[\w-]+/g, (word) => (/\d/.test(word) ? "…" : word));
 }
 
-/** The same for steps that do the same, within an invocation and in others of its handler. */
+/**
+ * Returns a key that is equal for steps that do the same work, within one invocation and across the
+ * invocations of a handler.
+ */
 export function groupOf({ kind, name }: { readonly kind: string; readonly name: string }): string {
   return `${kind} ${kind === "call" ? name : patternOf(name)}`;
 }

@@ -1,24 +1,27 @@
 /**
- * Messages of `proto/` by their names. protobufjs is loaded with the first one: a node whose
- * clients send none needs neither its time nor its memory.
+ * Gives access to the messages of `proto/` by name. protobufjs is loaded on first use, so a node
+ * whose clients send no such message saves its load time and memory.
  */
 
-/** A message whose fields are those of `T`. */
+/** A codec for a protobuf message with the fields of `T`. */
 export interface Message<T> {
   /** Fields that are undefined are left out. */
   encode(fields: Partial<T>): Buffer;
-  /** Absent fields are missing, bytes are views. @throws WireFormatError if it is none */
+  /**
+   * Leaves out absent fields, and returns bytes as views of the source.
+   * @throws WireFormatError if the bytes are not such a message
+   */
   decode(source: Uint8Array): Partial<T>;
 }
 
 let codec: typeof import("./proto-codec.ts") | undefined;
 
-/** Has to be over before a message is read or written. */
+/** Loads protobufjs. It must have finished before any message is encoded or decoded. */
 export async function loadMessages(): Promise<void> {
   codec ??= await import("./proto-codec.ts");
 }
 
-/** A message by its full name. */
+/** Returns the codec of the message with this full name. */
 export function messageOf<T extends object>(name: string): Message<T> {
   let known: Message<T> | undefined;
   const message = (): Message<T> => {

@@ -1,6 +1,6 @@
 /**
- * Messages by their `.proto` contract. Only what is loaded on demand imports this file: protobufjs
- * takes some 50 ms to load, and 3 MiB.
+ * Builds codecs from `.proto` contracts. Only modules that load on demand may import this file,
+ * since protobufjs takes about 50 ms and 3 MiB to load.
  */
 import protobuf, { type INamespace } from "protobufjs/light.js";
 import { WireFormatError } from "#base/byte-reader";
@@ -13,7 +13,10 @@ import type { Message } from "./message.ts";
 /** Finds a message by its full name. */
 type Find = <T extends object>(name: string) => Message<T>;
 
-/** Finds messages in a file that `pbjs -t json` has made; their fields have its names. */
+/**
+ * Returns a lookup for the messages in a file made by `pbjs -t json`. Fields keep the names that
+ * they have in the file.
+ */
 export function messagesOf(file: INamespace): Find {
   const root = protobuf.Root.fromJSON(file);
   return <T extends object>(name: string) => {
@@ -31,7 +34,9 @@ export function messagesOf(file: INamespace): Find {
   };
 }
 
-/** Finds what clients, integrations and handlers that dial in say, with names as code has them. */
+/**
+ * Finds the messages of clients, integrations and dial-in handlers, with field names in camelCase.
+ */
 export const findMessage = messagesOf(
   inCode({
     nested: {
@@ -43,8 +48,9 @@ export const findMessage = messagesOf(
 );
 
 /**
- * JSON stays bytes: `json-value.ts` reads and writes it. By the rules of edition 2023, a field that
- * was sent is there, even if it is empty: a workflow may have such a key, and some clients send it.
+ * Adapts a contract for use in code. Field names become camelCase, and JSON values stay bytes,
+ * which `json-value.ts` reads and writes. Edition 2023 makes a field that was sent present even if
+ * it is empty: a workflow may have an empty key, and some clients send it.
  */
 function inCode(file: object): INamespace {
   const text = JSON.stringify(file)

@@ -1,19 +1,22 @@
-/** Which values of an input say what a call is about: `order=$.order.id, amount, items[0].sku`. */
+/**
+ * Parses `stet.about`, which names the input values that identify a call to people, such as
+ * `order=$.order.id, amount, items[0].sku`.
+ */
 
-/** A value of the input, and what people call it. */
+/** The path of a value in the input, with its display name. */
 export interface AboutPath {
   readonly name: string;
-  /** Names of members, and places in lists. */
+  /** Member names and list indexes. */
   readonly path: readonly (string | number)[];
 }
 
-/** Under which services and handlers declare them in their metadata. */
+/** The metadata key under which services and handlers declare these fields. */
 export const ABOUT_METADATA = "stet.about";
 export const ABOUT_FIELDS_MAX = 8;
 const FIELD = /^(?:([^=]{1,40})=)?\s*(?:\$(?![^.[]))?(.{0,200})$/s;
 const STEP = /(?:^|\.)([^.[\]\s=]+)|\[(\d{1,6})\]|\["([^"]+)"\]/gy;
 
-/** The fields that can be read, and a sentence about the first that cannot. */
+/** Returns the valid fields, and a message about the first invalid one. */
 export function parseAboutFields(text: string): {
   readonly fields: readonly AboutPath[];
   readonly problem: string | undefined;
@@ -34,7 +37,10 @@ export function parseAboutFields(text: string): {
   return { fields, problem };
 }
 
-/** A path without a name, such as `$.order.id`, `amount` or `$`; undefined if it is none. */
+/**
+ * Parses an unnamed path, such as `$.order.id`, `amount` or `$`. Returns undefined if it is
+ * invalid.
+ */
 export function parseValuePath(text: string): AboutPath["path"] | undefined {
   return text === "" ? undefined : readSteps(text.replace(/^\$(?![^.[])/, ""));
 }

@@ -4,7 +4,7 @@ import type { FailureNote, Rejection } from "./flow.ts";
 import type { Future } from "./future.ts";
 import type { DeploymentId } from "./ids.ts";
 
-/** What is remembered of a failed attempt; printed by introspection and journal events. */
+/** The stored description of a failed attempt, which introspection and journal events show. */
 export interface AttemptFailure {
   readonly failure: Failure;
   /** Documented error code, `RT0001` to `RT0025`. */
@@ -15,15 +15,18 @@ export interface AttemptFailure {
   readonly relatedCommandType: string | undefined;
 }
 
-/** The same for failures that repeat each other. Stored: it must not change. */
+/** Returns a text that is equal for repeats of one failure. It is stored, so it must not change. */
 export function errorFingerprint({ failure, relatedCommandIndex }: AttemptFailure): string {
   return `${failure.code}/${relatedCommandIndex ?? ""}/${failure.message}`;
 }
 
-/** What the invoker reports about an attempt, in stream order. Proposed through the log. */
+/**
+ * An event of an attempt. The invoker reports events in stream order, and they take effect through
+ * the log.
+ */
 export type AttemptEvent =
   | {
-      /** First event that stores anything: fixes deployment and protocol version. */
+      /** Pins the deployment and protocol version. It precedes all events that store anything. */
       readonly kind: "pin";
       readonly deploymentId: DeploymentId;
       readonly protocolVersion: number;
@@ -33,7 +36,7 @@ export type AttemptEvent =
       /** Wire type and body, stored unchanged. */
       readonly type: number;
       readonly body: Uint8Array;
-      /** The SDK asked for a CommandAck. */
+      /** The SDK requested a CommandAck. */
       readonly requiresAck: boolean;
       readonly command: JournalCommand;
     }
@@ -41,41 +44,50 @@ export type AttemptEvent =
       readonly kind: "run-completion";
       readonly completionId: number;
       readonly result: InvocationResult;
-      /** Answer with ProposeRunCompletionAck instead of the full notification (v7). */
+      /** Respond with ProposeRunCompletionAck instead of the full notification (protocol v7). */
       readonly ackOnly: boolean;
-      /** The step has failed for good, with an error on which a limit backs off. */
+      /** Set if the step failed terminally with an error that makes a limit back off. */
       readonly rejection?: Rejection | undefined;
     }
   | {
       readonly kind: "suspend";
       readonly future: Future;
       readonly recordEvent: boolean;
-      /** What the handler has raced since it was handed over, and does not wait for now. */
+      /**
+       * Completions and signals that the handler awaited in a race since the invoker got the
+       * invocation, and no longer awaits.
+       */
       readonly earlierRaces?: Future | undefined;
     }
   | ({ readonly kind: "end" } & EndNote)
   | {
       readonly kind: "fail-attempt";
       readonly cause: AttemptFailure;
-      /** Journal it even if it repeats the one before; earlier builds cannot. */
+      /**
+       * Store a journal event even if the failure repeats the previous one. Earlier versions cannot
+       * do that.
+       */
       readonly isOwnEvent?: boolean | undefined;
       /** Only for an invocation under a limit. */
       readonly limits?: FailureNote | undefined;
     }
-  /** The deployment has begun what limits have granted in the records up to this index. */
+  /** The deployment has started the work that limits granted in the records up to this index. */
   | { readonly kind: "started"; readonly upTo: number }
   /** A retry is due, and waits until the limits of the invocation grant it. */
   | { readonly kind: "ask-limits"; readonly number: number }
   | {
       readonly kind: "pause";
       readonly cause: AttemptFailure | undefined;
-      /** An operator wanted it, and no attempt is under way; it may be resumed by now. */
+      /**
+       * An operator requested the pause, and no attempt is running. The invocation may have been
+       * resumed since.
+       */
       readonly isAskedFor?: boolean | undefined;
     }
   | ({ readonly kind: "fail"; readonly failure: Failure } & EndNote);
 
-/** What is to be stored of an end beside its result. */
+/** Options for recording the end of an invocation. */
 export interface EndNote {
-  /** Whether it failed because it was cancelled; earlier builds cannot store that. */
+  /** Store whether the invocation failed because it was cancelled. Earlier versions cannot. */
   readonly notesCancel?: boolean | undefined;
 }

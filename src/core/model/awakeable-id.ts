@@ -7,7 +7,7 @@ import {
 } from "./invocation-id.ts";
 import { checkIdPrefix, idError, type ParsedId } from "./resource-id.ts";
 
-/** What an awakeable id names. */
+/** The parts of an awakeable id. */
 export interface AwakeableId {
   /** `signal` (`sign_1…`), or a completion by entry index of old invocations (`prom_1…`). */
   readonly kind: "signal" | "legacy";
@@ -26,7 +26,7 @@ export function formatAwakeableId(invocationId: InvocationId, signalIndex: numbe
   return `sign_1${encodeBase64Url(bytes)}`;
 }
 
-/** Parses an awakeable id; errors are those that the original answers with. */
+/** Parses an awakeable id. The error messages are the same as Restate's. */
 export function parseAwakeableId(text: string): ParsedId<AwakeableId> {
   const signal = checkIdPrefix(text, "sign");
   if (signal.ok) {

@@ -11,10 +11,12 @@ for (const [digit, code] of CODES.entries()) DIGITS[code] = digit;
 /** Each pass over the limbs handles two digits. */
 const PAIR = 62 * 62;
 
-/** Least significant first. */
+/** Scratch space for the number being converted, least significant limb first. */
 const limbs = new Uint16Array(8);
 
-/** The place of a number in a text, and the character codes of the text that is being made. */
+/**
+ * The position of a base62 number in a text under construction, and that text's character codes.
+ */
 export interface Base62Field {
   /** 8 for 11 digits, or 16 for 22 digits. */
   readonly byteCount: 8 | 16;
@@ -32,7 +34,7 @@ export function encodeBase62(bytes: Uint8Array, offset: number, byteCount: 8 | 1
   return String.fromCharCode(...field.codes);
 }
 
-/** Writes the same digits into the codes of a field. */
+/** Writes the digits that `encodeBase62` would return into the character codes of a field. */
 export function writeBase62(bytes: Uint8Array, offset: number, field: Base62Field): void {
   const { byteCount, start, codes } = field;
   let used = byteCount >> 1;

@@ -20,9 +20,9 @@ export function encodeBase64Url(bytes: Uint8Array): string {
 }
 
 /**
- * Decodes base64url from `start`; undefined if it is not canonical.
+ * Decodes base64url from `start`. Returns undefined if it is not canonical.
  *
- * Padding may be there, be incomplete or be missing: the SDK for Java writes it, the others do not.
+ * Padding may be complete, incomplete or missing: the Java SDK writes it, and other SDKs do not.
  */
 export function decodeBase64Url(text: string, start = 0): Uint8Array | undefined {
   const end = endWithoutPadding(text, start);
@@ -46,7 +46,7 @@ export function decodeBase64Url(text: string, start = 0): Uint8Array | undefined
   return bits === 0 ? bytes : undefined;
 }
 
-/** Where the padding begins; characters beyond what completes a group of four are none. */
+/** Returns where the padding begins. More `=` than complete a group of four are not padding. */
 function endWithoutPadding(text: string, start: number): number {
   let end = text.length;
   while (end > start && text.endsWith("=", end)) end -= 1;

@@ -1,4 +1,7 @@
-/** Texts with values of a call in them, such as `openai/{$.tenant}` or `{header.x-user}`. */
+/**
+ * Templates that are filled with values of a call, such as `openai/{$.tenant}` or
+ * `{header.x-user}`.
+ */
 import { type AboutPath, parseValuePath } from "./about-fields.ts";
 import { type ContractPath, canonicalValue } from "./contract-path.ts";
 import type { Header } from "./journal-entry.ts";
@@ -6,7 +9,7 @@ import { findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
 import { findValueProblem } from "./scope-name.ts";
 import { sha256 } from "./sha256.ts";
 
-/** A value of a call, and how it was written between the braces. */
+/** A reference to a value of a call. `text` is the reference as written between the braces. */
 export type TemplateField = { readonly text: string } & (
   | { readonly kind: "key" | "scope" }
   | { readonly kind: "header"; readonly name: string }
@@ -19,12 +22,12 @@ export type TemplateField = { readonly text: string } & (
 
 export type Template = readonly (string | TemplateField)[];
 
-/** What was read, or what is wrong with the text. */
+/** The parsed value, or a message that says what is wrong with the text. */
 export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: string };
 
-/** What templates read of a call, before it is encrypted. */
+/** The parts of a call that templates can read, before encryption. */
 export interface CallFacts {
   readonly key: string | undefined;
   readonly scope: string | undefined;
@@ -32,7 +35,7 @@ export interface CallFacts {
   readonly payload: Uint8Array;
 }
 
-/** Says why a field has no value, and quotes nothing of the call. */
+/** The reason why a field has no value. The message never quotes the call's contents. */
 export interface UnreadableField {
   readonly problem: string;
 }
@@ -47,7 +50,7 @@ export function compileTemplate(text: string): Parsed<Template> {
     return { ok: false, problem: `it is longer than ${TEMPLATE_LENGTH_MAX} characters` };
   }
   const parts: (string | TemplateField)[] = [];
-  // The pieces at odd places stood between braces.
+  // The pieces at odd indexes were between braces.
   for (const [place, piece] of text.split(/\{([^{}]*)\}/).entries()) {
     const part = place % 2 === 0 ? piece : parseField(piece.trim());
     if (part === undefined) {
@@ -72,10 +75,13 @@ function parseField(text: string): TemplateField | undefined {
   return path && { kind: "path", path, text };
 }
 
-/** A string as it is, and any other value as JSON. `null` and an empty text count as missing. */
+/**
+ * Reads a field of a call: a string as it is, and any other value as JSON. `null` and an empty
+ * string count as missing.
+ */
 export function readField(field: TemplateField, call: CallFacts): string | UnreadableField {
   const value = readValue(field, call);
-  // Go, Java and protobuf write an empty text for a field that nobody has set.
+  // Go, Java and protobuf write an empty string for an unset field.
   const isUnset = value === "" && field.kind !== "key";
   if (typeof value === "string" && !isUnset) return value;
   return { problem: `{${field.text}} ${typeof value === "string" ? "is empty" : value.problem}` };
@@ -98,7 +104,7 @@ function readValue(field: TemplateField, call: CallFacts): string | UnreadableFi
   const value = text === NOT_JSON ? text : parseScalar(text);
   if (text === NOT_JSON || value === NOT_JSON)
     return unreadable("is in a payload that is not JSON");
-  // Parsing rounds long numbers, which would make two ids one.
+  // Parsing rounds large numbers, which could make two different ids equal.
   const isExact = typeof value === "number" ? Number.isSafeInteger(value) : value !== undefined;
   const written = isExact ? String(value) : text;
   const declared = field.contract?.field;
@@ -111,7 +117,10 @@ function describeUnset(defaultValue: string): string {
   return `is not set (${defaultValue} counts only if the contract makes the field optional)`;
 }
 
-/** Handlers and brokers write names of headers as they like; `name` is in lower case. */
+/**
+ * Finds a header, ignoring case, since handlers and brokers use any case. `name` must be in lower
+ * case.
+ */
 export function findHeaderValue(headers: readonly Header[], name: string): string | undefined {
   for (const header of headers) {
     if (header[0].length === name.length && header[0].toLowerCase() === name) return header[1];
@@ -119,12 +128,12 @@ export function findHeaderValue(headers: readonly Header[], name: string): strin
   return undefined;
 }
 
-/** The text if it can be a component of the path of a limit, or else its hash. */
+/** Returns the text if it is a valid component of a limit's path, and its hash otherwise. */
 export function asComponent(text: string): string {
   return findValueProblem(text) === undefined ? text : hashOfText(text);
 }
 
-/** 32 hexadecimal digits. */
+/** Hashes a text to 32 hexadecimal digits. */
 export function hashOfText(text: string): string {
   const digest = sha256(encoder.encode(text)).subarray(0, HASH_BYTES);
   return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");

@@ -5,11 +5,11 @@ import type { HandlerType, InvocationTarget } from "./invocation-target.ts";
 import type { Header } from "./journal-entry.ts";
 import type { BuiltInRequest } from "./stream-action.ts";
 
-/** How long something completed is kept, fixed at admission from the latest schema. */
+/** The retention of a completed invocation, fixed at admission from the latest schema. */
 export interface Retention {
-  /** How long the result is kept after completion, in milliseconds; 0 keeps nothing. */
+  /** Milliseconds for which the result is kept after completion; 0 keeps nothing. */
   readonly completionMs: number;
-  /** How long the journal is kept after completion, in milliseconds; 0 keeps nothing. */
+  /** Milliseconds for which the journal is kept after completion; 0 keeps nothing. */
   readonly journalMs: number;
 }
 
@@ -33,7 +33,9 @@ export interface InvocationRequest {
   readonly payload: Uint8Array;
   readonly idempotencyKey: string | undefined;
   readonly limitKey: string | undefined;
-  /** Milliseconds since the Unix epoch; undefined or past: at once. */
+  /**
+   * Start time in milliseconds since the Unix epoch. If undefined or past, it starts immediately.
+   */
   readonly executionTimeMs: number | undefined;
   readonly retention: Retention;
   readonly invokedBy: InvokedBy;
@@ -53,7 +55,7 @@ export interface ResolvedCall {
   readonly idempotencyKey: string | undefined;
   readonly limitKey: string | undefined;
   readonly retention: Retention;
-  /** Trace context of the attempt that calls; undefined: the callee gets that of its caller. */
+  /** Trace context of the calling attempt. If undefined, the callee gets its caller's context. */
   readonly traceParent?: string | undefined;
   readonly flow: CallFlow | undefined;
   readonly side?: ReleaseSide | undefined;
@@ -61,25 +63,28 @@ export interface ResolvedCall {
 
 /** The side of a gradual release on which a caller runs, and on which its callee stays. */
 export interface ReleaseSide {
-  /** The name of the release. The side has no effect once that has ended. */
+  /** The name of the release. The side has no effect after the release has ended. */
   readonly release: string;
   readonly isNew: boolean;
-  /** The draw that has placed the first caller of the chain; undefined if none has. */
+  /** The draw that chose the side for the first caller of the chain, if a draw did. */
   readonly draw?: ReleaseDraw | undefined;
-  /** The nearest caller that holds up other calls while it waits for this one. */
+  /** The nearest caller that blocks other calls while it waits for this call. */
   readonly blocker?: ReleaseBlocker | undefined;
 }
 
-/** An invocation that holds up the other calls of its singleton or its key until it ends. */
+/** An invocation that blocks the other calls of its singleton or its key until it ends. */
 export interface ReleaseBlocker {
-  /** Such as `Cart/add`. */
+  /** The handler's full name, such as `Cart/add`. */
   readonly handler: string;
   readonly blocks: "singleton" | "key";
 }
 
-/** Says where a release counts an invocation. */
+/**
+ * Identifies the sample in which a gradual release counts an invocation. The draw is the hash that
+ * assigns the invocation to a side.
+ */
 export interface ReleaseDraw {
-  /** The change in the history of the release whose share has applied. */
+  /** Index of the entry in the release's history whose traffic share applied. */
   readonly step: number;
   readonly group: number;
 }
@@ -95,15 +100,16 @@ export type NotificationResult =
   | { readonly kind: "state-keys"; readonly keys: readonly string[] };
 
 /**
- * What a journal command asks of the partition, decoded and validated by the invoker. Kinds match
- * `state-machine/entries/*.ts`. Commands without a case here only extend the journal.
+ * The action that a journal command requests from the partition, decoded and validated by the
+ * invoker. The kinds match `state-machine/entries/*.ts`. Commands without a case here only extend
+ * the journal.
  */
 export type JournalCommand =
   | { readonly kind: "record-only" }
   | {
       readonly kind: "output";
       readonly result: InvocationResult;
-      /** What the result says that the invocation has used, which settles its cost. */
+      /** The units that the result reports as used. They replace the reserved cost. */
       readonly used?: Units | undefined;
     }
   | { readonly kind: "get-lazy-state"; readonly key: string; readonly completionId: number }
@@ -130,7 +136,7 @@ export type JournalCommand =
       readonly kind: "one-way-call";
       readonly call: ResolvedCall;
       readonly invocationIdCompletionId: number;
-      /** Milliseconds since the Unix epoch; 0 or past: at once. */
+      /** Start time in milliseconds since the Unix epoch. If 0 or past, it starts immediately. */
       readonly invokeTimeMs: number;
     }
   | {
@@ -153,7 +159,7 @@ export type JournalCommand =
       /** A call of the built-in service for permits, which starts no invocation. */
       readonly kind: "permit";
       readonly request: PermitRequest;
-      /** A fresh id, which the handler is told as that of its callee. */
+      /** A fresh id, which the handler receives as the id of its callee. */
       readonly calleeId: InvocationId;
       readonly invocationIdCompletionId: number;
       /** Undefined for a one-way call. */
@@ -168,7 +174,7 @@ export type JournalCommand =
       readonly completionId: number | undefined;
     };
 
-/** What a handler asks of the built-in service for permits. */
+/** A handler's request to the built-in service for permits. */
 export type PermitRequest =
   | {
       readonly kind: "acquire";
@@ -178,7 +184,7 @@ export type PermitRequest =
       readonly maxWaitMs?: number | undefined;
     }
   | { readonly kind: "release"; readonly permit: string; readonly used: Units }
-  /** The call fails with 400. The problem is stored in the clear, so it quotes no value. */
+  /** The call fails with 400. The problem is stored unencrypted, so it must not quote any value. */
   | { readonly kind: "invalid"; readonly problem: string };
 
 /** Handler kinds that may write state. */
@@ -186,7 +192,10 @@ export function canWriteState(handlerType: HandlerType): boolean {
   return handlerType !== "shared";
 }
 
-/** Whether a call stands for a numbered record, whose sender cannot be told of a late refusal. */
+/**
+ * Returns whether a call comes from a numbered record of a source, such as Kafka. The sender of
+ * such a record cannot be notified of a later refusal.
+ */
 export function isRecord({
   invokedBy,
   flow,

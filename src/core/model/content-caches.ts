@@ -1,17 +1,19 @@
-/** Whether the key of a scope was destroyed. */
+/** Returns whether the encryption key of a scope was destroyed. */
 export type IsDestroyed = (scope: string | undefined) => boolean;
 
 /**
- * Everything on a node that keeps opened contents beyond one request. It is all dropped when the
- * key of a scope is destroyed: keep such a cache here with `of`, or empty it in `onDrop`.
+ * The registry of all caches on a node that keep decrypted contents beyond one request. They are
+ * all dropped when the encryption key of a scope is destroyed. Create such a cache with `of`, or
+ * clear it in an `onDrop` listener.
  */
 export class ContentCaches {
   #byOwner = new WeakMap<object, Map<() => unknown, unknown>>();
   readonly #listeners = new Set<(isDestroyed: IsDestroyed) => void>();
 
   /**
-   * The cache that `create` makes for an owner, once until the next drop. Get it before reading
-   * what goes into it: a read that a drop overtakes then fills a cache that nobody uses any more.
+   * Returns the owner's cache, which `create` makes on first use and again after each drop. Get the
+   * cache before reading the data for it: if a drop happens during the read, the data then goes
+   * into a cache that is no longer used.
    */
   of<Cache>(owner: object, create: () => Cache): Cache {
     const caches = this.#byOwner.get(owner) ?? new Map<() => unknown, unknown>();
@@ -20,7 +22,7 @@ export class ContentCaches {
     return caches.get(create) as Cache;
   }
 
-  /** For what cannot just be replaced. It is called for as long as the node runs. */
+  /** Registers a listener for a cache that cannot simply be replaced. It is never removed. */
   onDrop(listener: (isDestroyed: IsDestroyed) => void): void {
     this.#listeners.add(listener);
   }

@@ -1,4 +1,4 @@
-/** What the contract of a service says about the paths in its templates. */
+/** Resolves the paths in a service's templates against its protobuf contract. */
 import type { AboutPath } from "./about-fields.ts";
 import type { JsonPath } from "./json-scan.ts";
 
@@ -8,7 +8,7 @@ export interface ContractField {
   readonly type: "number" | "bool" | "enum" | "text" | "list" | "map" | "message";
   /** Without presence, protobuf cannot tell the default value from a field that is not set. */
   readonly hasPresence: boolean;
-  /** The default value, as `canonicalValue` writes it. */
+  /** The default value, in the form that `canonicalValue` returns. */
   readonly defaultValue: string;
   /** The names of the values of an enum, by their numbers and their aliases. */
   readonly names?: ReadonlyMap<string, string>;
@@ -18,7 +18,7 @@ export interface ContractField {
 export interface ContractPath {
   /** Each step that names a field has all spellings of that field. */
   readonly steps: JsonPath;
-  /** Undefined if the message lacks the path, or allows any value there. */
+  /** Undefined if the message lacks the path, or allows any value at it. */
   readonly field?: ContractField | undefined;
   /** Says which step the message lacks, and what to write instead. */
   readonly problem?: string;
@@ -36,8 +36,8 @@ const NUMBER = /^-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 const EMPTY = /^(?:\[\s*\]|\{\s*\})$/;
 
 /**
- * Protobuf's JSON has several forms of one value, such as `2` and `"SPEED_FAST"`. This returns the
- * same text for all of them, and undefined for a field that may not have been set.
+ * Returns one text for all the forms that protobuf's JSON has for a value, such as `2` and
+ * `"SPEED_FAST"`. Returns undefined for a field that may not have been set.
  *
  * @param value a string without its quotes, or any other value as JSON
  */
@@ -50,6 +50,6 @@ function canonicalText({ type, names }: ContractField, value: string): string {
   if (type === "enum") return names?.get(value) ?? value;
   if (type === "list" || type === "map") return EMPTY.test(value) ? "" : value;
   if (type !== "number" || !NUMBER.test(value)) return value;
-  // Parsing rounds long numbers, which would make two ids one.
+  // Parsing rounds large numbers, which could make two different ids equal.
   return Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? String(Number(value)) : value;
 }

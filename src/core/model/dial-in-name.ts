@@ -1,10 +1,10 @@
-/** What deployments may be called whose handlers dial in: a name is the host of their address. */
+/** Valid names of deployments whose handlers dial in. The name is the host part of the address. */
 const NAME = /^[a-z0-9.-]{1,100}$/;
 
-/** The rule, as advice for people. */
+/** The naming rule, worded for error messages. */
 export const DIAL_IN_NAME_RULE = "take up to 100 small letters, digits, dots and dashes";
 
-/** True for `shop` of `dial-in://shop`. */
+/** Returns whether the text is a valid name, such as `shop` in `dial-in://shop`. */
 export function isDialInName(text: string): boolean {
   return NAME.test(text);
 }

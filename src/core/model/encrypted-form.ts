@@ -1,76 +1,76 @@
 /**
- * How encrypted contents look. The state machine keeps them as they are: only
- * `src/security/encryption` makes and decrypts them.
+ * The byte layout of encrypted contents. The state machine stores them unchanged: only
+ * `src/security/encryption` encrypts and decrypts.
  *
- * An encrypted value is the mark with its kind (6 bytes), the key's number (10), a nonce (12), the
- * ciphertext, and its tag (16).
+ * An encrypted value consists of the mark with its kind (6 bytes), the key's number (10), a nonce
+ * (12), the ciphertext, and its tag (16).
  */
 import { GROUP_CALLS_MAX } from "./group.ts";
 
-/** What stands before all encrypted values, and before no text in UTF-8: `SEAL` behind a byte. */
+/** The prefix of every encrypted value: a byte that never occurs in UTF-8, then `SEAL`. */
 const MARK = [0xf5, 0x53, 0x45, 0x41, 0x4c] as const;
 /** Bytes of the mark and the kind. */
 export const ENCRYPTED_MARK_BYTES = 6;
 
-/** What is in an encrypted value: the byte behind the mark. */
+/** The kinds of encrypted values. The kind is the byte after the mark. */
 export const ENCRYPTED_KINDS = {
-  /** A value. */
+  /** An ordinary value, encrypted as a whole. */
   value: 0x54,
   /** The body of an Input: headers and payload of a call. */
   input: 0x49,
   /** An encrypted value that gets the due time of a schedule; see `withDueTime`. */
   due: 0x44,
-  /** The lists of a batch, each encrypted by itself. They decrypt as one list. */
+  /** The lists of a batch, each encrypted separately. They decrypt to one list. */
   joined: 0x4a,
-  /** The result of a batch, and behind it each call's part. It decrypts as the whole. */
+  /** The result of a batch, followed by each call's part. It decrypts to the whole result. */
   divided: 0x50,
-  /** What a handler has read of a stream: plain and encrypted parts. They decrypt as one text. */
+  /** A handler's read of a stream, in plain and encrypted parts. They decrypt to one text. */
   spliced: 0x43,
-  /** A password or the like, in a document of the metadata. It never decrypts as a content. */
+  /** A password or similar secret in a metadata document. It is never decrypted as user content. */
   secret: 0x53,
 } as const;
 
-/** Shortest encrypted value: of an empty one. */
+/** The size of an encrypted empty value, which is the smallest possible. */
 export const ENCRYPTED_BYTES_MIN = 44;
 
-/** What encrypted texts begin with: the mark in URL-safe base64, behind a word for people. */
+/** The prefix of encrypted texts: a readable word, then the mark in URL-safe base64. */
 export const ENCRYPTED_TEXT = "sealed:9VNFQUxU";
 const WHOLE_TEXT = new RegExp(`^${ENCRYPTED_TEXT}[\\w-]+$`);
 
-/** Whether a text as a whole has the form of an encrypted one. A part of a text never counts. */
+/** Returns whether the whole text has the encrypted form. An encrypted substring does not count. */
 export function isEncryptedText(text: string): boolean {
   return text.startsWith(ENCRYPTED_TEXT) && WHOLE_TEXT.test(text);
 }
 
-/** The invocation whose reports are encrypted. */
+/** Describes the invocation whose attempt events are being encrypted. */
 export interface ContentOwner {
-  /** Whose key encrypts them. */
+  /** The scope whose key encrypts the contents. */
   readonly scope: string | undefined;
   /**
-   * The ids of events depend on their stored contents. So within one lineage, equal contents of
-   * events become equal bytes.
+   * The ids of outgoing events depend on their stored contents. Within one lineage, equal contents
+   * of events therefore encrypt to equal bytes.
    */
   readonly lineage?: string | undefined;
-  /** A rule puts its result into an event. */
+  /** An event rule puts the invocation's result into an outgoing event. */
   readonly sendsResult?: boolean | undefined;
-  /** Of a batch: the lengths of the lists into which its result is divided. */
+  /** For a batch, the lengths of the lists into which its result is divided. */
   readonly parts?: readonly number[] | undefined;
 }
 
-/** Behind the length of the note. */
+/** Offset of the due time's JSON, which follows its two-byte length. */
 const NOTE_START = ENCRYPTED_MARK_BYTES + 2;
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
-/** Kind of an encrypted value; undefined if it is not encrypted. */
+/** Returns the kind of an encrypted value, or undefined if the bytes are not encrypted. */
 export function encryptedKindOf(bytes: Uint8Array): number | undefined {
-  // Most values end here.
+  // Most values fail this first, cheap check.
   if (bytes[0] !== MARK[0] || bytes.length < ENCRYPTED_BYTES_MIN) return undefined;
   return MARK.every((byte, i) => bytes[i] === byte) ? bytes[MARK.length] : undefined;
 }
 
-/** Writes the first bytes. */
+/** Writes the mark and the kind at the start of `bytes`. */
 export function markEncrypted(bytes: Uint8Array, kind: number): void {
   bytes.set(MARK);
   bytes[MARK.length] = kind;
@@ -82,7 +82,7 @@ export interface DueTime {
   readonly due: string;
 }
 
-/** Notes a due time before an encrypted payload, which cannot be changed. */
+/** Prefixes an encrypted payload with a due time, since the payload itself cannot be changed. */
 export function withDueTime(encrypted: Uint8Array, time: DueTime): Uint8Array {
   const note = encoder.encode(JSON.stringify([time.member, time.due]));
   const noted = new Uint8Array(NOTE_START + note.length + encrypted.length);
@@ -94,7 +94,7 @@ export function withDueTime(encrypted: Uint8Array, time: DueTime): Uint8Array {
   return noted;
 }
 
-/** What `withDueTime` has put together; undefined if these bytes only begin like that. */
+/** Reverses `withDueTime`. Returns undefined if the bytes have its prefix but are malformed. */
 export function splitDueTime(
   noted: Uint8Array,
 ): (DueTime & { readonly encrypted: Uint8Array }) | undefined {
@@ -109,7 +109,9 @@ export function splitDueTime(
   }
 }
 
-/** Several encrypted values as one: the mark, and each behind its length in four bytes. */
+/**
+ * Packs several encrypted values into one: the mark, then each value after its four-byte length.
+ */
 export function packParts(kind: number, parts: readonly Uint8Array[]): Uint8Array {
   const size = parts.reduce((sum, { length }) => sum + 4 + length, ENCRYPTED_MARK_BYTES);
   const packed = new Uint8Array(size);
@@ -124,7 +126,7 @@ export function packParts(kind: number, parts: readonly Uint8Array[]): Uint8Arra
   return packed;
 }
 
-/** What `packParts` has put together as this kind; undefined for all other bytes. */
+/** Reverses `packParts`. Returns undefined if the bytes are not packed parts of this kind. */
 export function unpackParts(kind: number, packed: Uint8Array): readonly Uint8Array[] | undefined {
   if (encryptedKindOf(packed) !== kind) return undefined;
   const view = new DataView(packed.buffer, packed.byteOffset, packed.length);

@@ -12,7 +12,7 @@ const CODE_NAMES: ReadonlyMap<number, string> = new Map([
   [573, "Unsupported feature"],
 ]);
 
-/** `500 Internal`, or the number alone if it has no name. */
+/** Formats a code as `500 Internal`, or as the number alone if it has no name. */
 export function formatFailureCode(code: number): string {
   const name = CODE_NAMES.get(code);
   return name === undefined ? `${code}` : `${code} ${name}`;

@@ -4,7 +4,7 @@ import { type ByteWriter, lengthDelimitedSize, varintSize } from "#base/byte-wri
 import { utf8Length } from "#base/utf8";
 import type { Failure } from "./failure.ts";
 
-/** Codes above are not representable as an HTTP status or an error code; they become 500. */
+/** Larger codes are not representable as an HTTP status or an error code, and become 500. */
 const FAILURE_CODE_MAX = 65535;
 
 /** Size of the body of a Value message. */
@@ -32,7 +32,7 @@ export function readValue(reader: ByteReader): Uint8Array {
 
 const EMPTY = new Uint8Array(0);
 
-/** Size of the body of a Failure message. The stack trace does not travel. */
+/** Size of the body of a Failure message. The stack trace is not sent. */
 export function failureSize(failure: Failure): number {
   let size = failure.code === 0 ? 0 : 1 + varintSize(failure.code);
   const messageBytes = utf8Length(failure.message);

@@ -3,7 +3,7 @@ export interface Failure {
   /** Invocation error code; HTTP status codes are used where they fit. */
   readonly code: number;
   readonly message: string;
-  /** User metadata, in the order of the handler. */
+  /** User metadata, in the order in which the handler gave it. */
   readonly metadata: readonly (readonly [string, string])[] | undefined;
   readonly stacktrace: string | undefined;
 }
@@ -13,9 +13,9 @@ export function failureOf(code: number, message: string): Failure {
   return { code, message, metadata: undefined, stacktrace: undefined };
 }
 
-/** Failure of whatever was killed by an operator. */
+/** Failure of an invocation that an operator killed. */
 export const KILLED: Failure = failureOf(409, "killed");
-/** Failure of what was cancelled before it started. */
+/** Failure of an invocation that was cancelled before it started. */
 export const CANCELED: Failure = failureOf(409, "canceled");
 /** Failure of a second `run` call on the same workflow key. */
 export const WORKFLOW_ALREADY_INVOKED: Failure = failureOf(
@@ -24,7 +24,7 @@ export const WORKFLOW_ALREADY_INVOKED: Failure = failureOf(
 );
 /** Failure of attaching to something that does not exist. */
 export const NOT_FOUND: Failure = failureOf(404, "not found");
-/** Failure of a call that comes again after it has run, when its result is stored nowhere. */
+/** Failure of a repeated call that has already run, but whose result is not stored. */
 export const RESULT_LOST: Failure = failureOf(
   410,
   "the call has run once, but its result was lost between two nodes and is not stored",
@@ -32,7 +32,7 @@ export const RESULT_LOST: Failure = failureOf(
 /** Failure of completing a promise twice. */
 export const PROMISE_ALREADY_COMPLETED: Failure = failureOf(409, "promise was already completed");
 
-/** How an invocation, a call, a run or a promise ended. */
+/** The outcome of an invocation, a call, a run or a promise. */
 export type InvocationResult =
   | { readonly kind: "success"; readonly value: Uint8Array }
   | { readonly kind: "failure"; readonly failure: Failure };

@@ -1,4 +1,4 @@
-/** What services and handlers say about flow control in their metadata, such as `stet.limit`. */
+/** Parses the flow-control metadata of services and handlers, such as `stet.limit`. */
 
 import type { TemplateField } from "./call-template.ts";
 import { compileTemplate, hashOfText, type Parsed, type Template } from "./call-template.ts";
@@ -24,30 +24,33 @@ export const FLOW_METADATA = [
 export type FlowMetadataName = (typeof FLOW_METADATA)[number];
 export type FlowTexts = { readonly [Field in FlowMetadataName]?: string | undefined };
 
-/** For each unit, its amount or where to read it. */
+/** For each unit, a fixed amount or the field from which to read the amount. */
 export type UnitsTemplate = readonly (readonly [unit: string, count: number | TemplateField])[];
 
-/** How the calls of a handler get their flow control. */
+/** A handler's compiled flow-control metadata, from which each call gets its `CallFlow`. */
 export interface HandlerFlow {
-  /** The components of the path. */
+  /** One template for each component of the limit's path. */
   readonly limit: readonly Template[] | undefined;
   readonly cost: UnitsTemplate;
-  /** Read from the result. */
+  /** The units actually used, which are read from the result. */
   readonly used: UnitsTemplate | undefined;
   readonly priority: number | undefined;
   readonly group?: HandlerGroup | undefined;
 }
 
-/** A service or a handler, with what it says. */
+/** A service or a handler, with the texts of its flow-control metadata. */
 export interface FlowPlace {
   readonly name: string;
   readonly texts: FlowTexts;
   readonly isWorkflowRun?: boolean;
-  /** An operator has switched off a way to combine calls, which may leave `stet.group` alone. */
+  /**
+   * An operator has switched off debounce, batch or singleton, so `stet.group` may be left without
+   * a policy.
+   */
   readonly isUncombined?: boolean;
 }
 
-/** Hears of a field that is wrong, and therefore has no effect. */
+/** Called for each invalid field. An invalid field has no effect. */
 export type OnFlowProblem = (place: FlowPlace, field: FlowMetadataName, problem: string) => void;
 
 export const LIMIT_COMPONENTS_MAX = 3;
@@ -55,20 +58,23 @@ export const UNITS_MAX = 8;
 /** The ways to combine calls. A handler uses at most one. */
 export const POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
 const CONCURRENCY_MAX = 2 ** 32 - 1;
-/** Of a name that is too long for a component, this much stays, before a part of its hash. */
+/** Characters that are kept of a name too long for a component. Part of its hash follows them. */
 const NAME_START_LENGTH = 27;
 
 export function isFlowMetadata(name: string): name is FlowMetadataName {
   return FLOW_METADATA.some((each) => each === name);
 }
 
-/** The fields of flow control among the metadata. */
+/** Picks the flow-control fields out of the metadata. */
 export function flowTextsOf(metadata: Readonly<Record<string, string>> | undefined): FlowTexts {
   const present = FLOW_METADATA.filter((field) => metadata?.[`stet.${field}`] !== undefined);
   return Object.fromEntries(present.map((field) => [field, metadata?.[`stet.${field}`]]));
 }
 
-/** What the handler says replaces what its service says. Undefined if neither says anything. */
+/**
+ * Compiles the flow-control metadata of a handler. The handler's fields override those of its
+ * service. Returns undefined if neither sets any.
+ */
 export function compileFlow(
   service: FlowPlace,
   handler: FlowPlace,
@@ -100,8 +106,9 @@ export function compileFlow(
 }
 
 /**
- * The flow control of a call that has no input and no headers, as that of `stet.on-expiry`. It pays
- * the fixed costs, under the levels of the limit that need neither, and joins no group.
+ * Reduces a handler's flow control for a call without input and headers, such as the call of
+ * `stet.on-expiry`. The call pays only the fixed costs, counts only against the leading levels of
+ * the limit that read neither input nor headers, and joins no group.
  */
 export function withoutInput(flow: HandlerFlow): HandlerFlow {
   const readsInput = (part: Template[number]) =>
@@ -148,14 +155,14 @@ function readField<T>(
   return undefined;
 }
 
-/** What `stet.concurrency` and `stet.rate` ask for; undefined if they ask for nothing. */
+/** Parses `stet.concurrency` and `stet.rate`. Returns undefined if neither has a valid value. */
 export function readShortForm(place: FlowPlace, onProblem: OnFlowProblem = () => {}) {
   const concurrency = readField(place, "concurrency", parseConcurrency, onProblem);
   const rates = readField(place, "rate", parseRates, onProblem);
   return concurrency === undefined && rates === undefined ? undefined : { concurrency, rates };
 }
 
-/** The name of a service or a handler in the path of a limit. */
+/** Converts the name of a service or a handler to a component of a limit's path. */
 export function componentOfName(name: string): string {
   if (findValueProblem(name) === undefined) return name;
   const start = name.replace(/[^\w.-]/g, "_").slice(0, NAME_START_LENGTH);
@@ -206,7 +213,8 @@ function readAmount(text: string): number | TemplateField | undefined {
   if (!template.ok || template.value.length !== 1) return undefined;
   const [part] = template.value;
   if (typeof part === "string") return wholeNumberOf(part);
-  // A scope is no amount, so here the word names a member, as any other bare word does.
+  // The call's scope cannot be an amount, so here `{scope}` names a JSON member, like any other
+  // bare word.
   return part?.kind === "scope" ? { ...part, kind: "path", path: ["scope"] } : part;
 }
 
@@ -218,7 +226,7 @@ function parseUsedTemplate(text: string): Parsed<UnitsTemplate> {
   return wrong("it is read from the result, so write a path like tokens={$.usage.total}");
 }
 
-/** What is wrong with the name of a unit; it does not quote the name. */
+/** Returns a message if the name of a unit is invalid. The message does not quote the name. */
 export function findUnitProblem(unit: string): string | undefined {
   if (unit === CALLS) return `every start costs one of the unit ${CALLS} already`;
   // A unit that no rule can name would never be limited.
@@ -227,7 +235,7 @@ export function findUnitProblem(unit: string): string | undefined {
   return 'a unit is a word like tokens, of up to 32 lowercase letters, digits, "_" and "-"';
 }
 
-/** Undefined unless the text is a whole number from 0 on, which can be counted exactly. */
+/** Parses a non-negative safe integer. Returns undefined for any other text. */
 export function wholeNumberOf(text: string | undefined): number | undefined {
   const number = text !== undefined && /^\d{1,16}$/.test(text) ? Number(text) : undefined;
   return Number.isSafeInteger(number) ? number : undefined;
@@ -246,7 +254,7 @@ function parseConcurrency(text: string): Parsed<number> {
   return wrong(`it must be a whole number from 1 to ${CONCURRENCY_MAX}`);
 }
 
-/** One rate, or several with commas between them. */
+/** Parses one rate, or several separated by commas. */
 function parseRates(text: string): Parsed<readonly string[]> {
   const rates = text.split(",").map((each) => each.trim());
   try {

@@ -1,4 +1,4 @@
-/** What an operator writes in a rule besides its concurrency, and what that means. */
+/** Validates and parses the settings that an operator writes in a rule besides its concurrency. */
 import type { Budget, FlowLimits, Rate } from "./flow.ts";
 import {
   daysOfMonths,
@@ -13,7 +13,7 @@ import {
 } from "./rate-text.ts";
 import { shortenText } from "./shorten-text.ts";
 
-/** Rates, bursts, budgets or words for backing off that one rule can have. */
+/** The most rates, bursts, budgets or back-off words that one rule can have. */
 const FLOW_LIST_MAX = 8;
 const WEIGHT_MAX = 1_000;
 const WAITING_MAX = 4_294_967_295;
@@ -21,7 +21,7 @@ export const WAIT_MS_MAX = 365 * 24 * 60 * 60 * 1_000;
 const BACK_OFF_WORD = /^[^\p{C}\s,](?:[^\p{C},]{0,62}[^\p{C}\s,])?$/u;
 const QUOTED_LENGTH_MAX = 80;
 
-/** The admin API, files of rules and the rule book all have this form. */
+/** The settings as text. The admin API, rule files and the stored rules all use this form. */
 export interface FlowSettings {
   readonly rates?: readonly string[];
   readonly burst?: readonly string[];
@@ -41,7 +41,7 @@ export type FlowField = keyof FlowSettings;
 /** A field that is missing stays as it is; null or an empty list removes it. */
 export type FlowChanges = { readonly [K in FlowField]?: FlowSettings[K] | null | undefined };
 
-/** In the order in which they are shown. */
+/** All fields, in display order. */
 export const FLOW_FIELDS = [
   "rates",
   "burst",
@@ -66,7 +66,10 @@ export class FlowSettingError extends Error {
   }
 }
 
-/** Undefined if nothing is left. Fields of a newer build stay. */
+/**
+ * Applies changes to settings. Returns undefined if no field is left. Unknown fields, which a newer
+ * version has written, are kept.
+ */
 export function changeFlowSettings(
   present: FlowSettings | undefined,
   changes: FlowChanges,
@@ -79,7 +82,7 @@ export function changeFlowSettings(
 }
 
 /**
- * Checks settings, and gives each text its usual spelling.
+ * Validates settings, and returns them with each text in its canonical spelling.
  *
  * @throws FlowSettingError
  */
@@ -116,10 +119,10 @@ export function checkFlowSettings(
 }
 
 /**
- * What partitions enforce.
+ * Parses settings into the limits that partitions enforce.
  *
- * @param offsets those of the settings' time zone
- * @throws FlowSettingError unless the settings were checked
+ * @param offsets the UTC offsets of the settings' time zone
+ * @throws FlowSettingError if the settings are invalid, which `checkFlowSettings` rules out
  */
 export function readFlowSettings(
   settings: FlowSettings,
@@ -144,7 +147,7 @@ export function readFlowSettings(
   };
 }
 
-/** Some fields only say how another one applies. */
+/** Rejects fields that only modify another field, if that field is missing. */
 function checkCompanions(
   settings: FlowSettings,
   { pattern, concurrency }: Parameters<typeof checkFlowSettings>[1],

@@ -1,4 +1,4 @@
-/** What rules and calls say about flow control; `state-machine/flow-control/` enforces it. */
+/** The flow-control types of rules and calls. `state-machine/flow-control/` enforces them. */
 import type { CallGroup } from "./group.ts";
 
 /** The unit that every start costs once. It never appears in `Units`. */
@@ -7,18 +7,18 @@ export const CALLS = "calls";
 /** Whole amounts of units that users name, such as tokens. Each unit appears once. */
 export type Units = readonly (readonly [unit: string, count: number])[];
 
-/** From urgent to least urgent. */
+/** The range of priorities. A lower number is more urgent. */
 export const PRIORITIES = { min: 1, usual: 3, max: 5 } as const;
 
-/** The concurrency of a rule that does not limit it. Users can set up to 2^32 - 1. */
+/** The concurrency of a rule that sets no concurrency limit. Users can set up to 2^32 - 1. */
 export const ANY_CONCURRENCY = 2 ** 32;
 
-/** No span of `periodMs` contains starts that cost more than `count`. */
+/** A rate limit: the starts within any span of `periodMs` cost at most `count` in total. */
 export interface Rate {
   readonly unit: string;
   readonly count: number;
   readonly periodMs: number;
-  /** How much may start at once; undefined is a tenth of `count`. */
+  /** The most units that may start together. The default is a tenth of `count`. */
   readonly burst?: number | undefined;
 }
 
@@ -34,19 +34,20 @@ export interface Budget {
   readonly count: number;
   readonly per: "hour" | "day" | "month";
   /**
-   * The time zone, in order of time; empty for UTC. The first also holds before its time. Replicas
-   * may have different zone data, so the rule carries its own.
+   * The UTC offsets of the time zone, in order of time; empty for UTC. The first offset also
+   * applies before its `fromMs`. Replicas may have different zone data, so the rule carries its
+   * own.
    */
   readonly offsets: readonly ZoneOffset[];
 }
 
-/** What a rule sets besides its concurrency. */
+/** The limits that a rule sets besides its concurrency. */
 export interface FlowLimits {
   /** At most one for each unit and period. */
   readonly rates: readonly Rate[];
   /** At most one for each unit and period. */
   readonly budgets: readonly Budget[];
-  /** Its share of turns among its siblings, a whole number; undefined is 1. */
+  /** The level's share of grants relative to its siblings, as a whole number. The default is 1. */
   readonly weight?: number | undefined;
   readonly maxWaiting?: number | undefined;
   /** Beyond `maxWaiting`, the oldest call is refused instead of the new one. */
@@ -56,69 +57,80 @@ export interface FlowLimits {
   readonly refusesWhenSpent?: boolean | undefined;
   /** An invocation keeps its slot from its first start to its end. */
   readonly holdsUntilEnd?: boolean | undefined;
-  /** A failed attempt whose message has one of these words closes the level for a while. */
+  /**
+   * If a failed attempt's message contains one of these words, the level stops granting for a
+   * while.
+   */
   readonly backOffOn: readonly string[];
 }
 
-/** What the node that prepared a call has found out for flow control. */
+/** The flow-control data of a call, computed by the node that prepared the call. */
 export interface CallFlow {
-  /** The path of the limit that it counts against, of one to three components. */
+  /** The path of the limit that the call counts against, with one to three components. */
   readonly limit?: string | undefined;
-  /** What each start reserves besides one call, of its limit and of its scope. */
+  /** The units that each start reserves from its limit and its scope, in addition to one call. */
   readonly cost: Units;
-  /** Undefined: that of the calling invocation, or the usual one. */
+  /** If undefined, the call has the priority of the calling invocation, or else the default. */
   readonly priority?: number | undefined;
   readonly group?: CallGroup | undefined;
-  /** Only format 5 reads this. Without it, a call asks its scope and limit by their names. */
+  /**
+   * Request the scope's ticket before the limit's, instead of in the order of their names. Only
+   * format 5 reads this.
+   */
   readonly isScopeFirst?: boolean | undefined;
-  /** Only a numbered record has this: until when a limit may refuse it. See `calls/ways-in.ts`. */
+  /**
+   * Says when a limit may refuse the call. Set only for a numbered record of a source; see
+   * `calls/ways-in.ts`.
+   */
   readonly refusable?: "on-arrival" | "never" | undefined;
 }
 
 /**
- * The cost of a schedule's call, if its handler has come to read one that the input lacks. It fits
- * no rate or budget of its unit, so that the call fails instead of passing uncounted.
+ * The cost of a scheduled call whose handler has changed to read its cost from a field that the
+ * input lacks. It exceeds every rate and budget, so the call fails instead of passing uncounted.
  */
 export const UNREADABLE_COST = Number.MAX_SAFE_INTEGER;
 
-/** The header in which a caller asks for a priority. */
+/** The header with which a caller requests a priority. */
 export const PRIORITY_HEADER = "stet-priority";
 
-/** Name of the metadata of a refusal that says after how many seconds to try again. */
+/** The metadata key under which a refusal gives the seconds to wait before a retry. */
 export const RETRY_AFTER = "retry-after";
 
 /** The built-in service whose handlers `acquire` and `release` permits. */
 export const LIMITS_SERVICE = "stet.limits";
 
-/** What the invoker learns when limits let an invocation go on. */
+/** The grant that the invoker receives when limits allow an invocation to proceed. */
 export interface LimitGrant {
-  /** Index of the record that has granted it. */
+  /** Log index of the record that made the grant. */
   readonly index: number;
-  /** The time of that record, at which its leader still led. */
+  /** The time of that record. The partition's leader was still the leader at this time. */
   readonly atMs: number;
-  /** Of the request for a retry that this answers. */
+  /** The number of the retry request that this grant responds to, if any. */
   readonly askNumber: number | undefined;
-  /** A rate or budget waits to hear that the deployment has begun. */
+  /** A rate or budget needs a report once the deployment has started the attempt. */
   readonly owesReport: boolean;
-  /** The words of errors on which its limits back off. */
+  /** The error words that make the invocation's limits back off. */
   readonly backOffOn: readonly string[];
 }
 
-/** An error on which a limit backs off. */
+/** An error that makes a limit back off. `word` is the back-off word that its message contains. */
 export interface Rejection {
   readonly word: string;
-  /** For how long, if the error says that. */
+  /** The time to back off, if the error specifies it. */
   readonly delayMs?: number | undefined;
 }
 
-/** What limits are told of a failed attempt, whose error may be encrypted. */
+/**
+ * The report of a failed attempt to its limits. It is separate because the error may be encrypted.
+ */
 export interface FailureNote {
-  /** The retry is so far away that others may have its slots. */
+  /** The retry is so far off that other calls may use the invocation's slots meanwhile. */
   readonly freesSlots: boolean;
   /** The attempt did not reach its deployment. */
   readonly neverStarted: boolean;
-  /** The word of its error on which a limit backs off. */
+  /** The back-off word that the error contains, if any. */
   readonly word?: string | undefined;
-  /** For how long, if the error says that. */
+  /** The time to back off, if the error specifies it. */
   readonly delayMs?: number | undefined;
 }

@@ -8,7 +8,9 @@ const COMBINATOR_NAMES: Readonly<Record<Combinator, string>> = {
   "all-succeeded-or-first-failed": "AllSucceededOrFirstFailed",
 };
 
-/** What JSON holds of an awaited future: `{"FirstCompleted":[{"Single":{"CompletionId":1}}]}`. */
+/**
+ * Converts an awaited future to JSON, such as `{"FirstCompleted":[{"Single":{"CompletionId":1}}]}`.
+ */
 export function futureJson(future: Future): unknown {
   const children: unknown[] = [
     ...future.completions.map((id) => ({ Single: { CompletionId: id } })),

@@ -1,4 +1,4 @@
-/** How a node of a future tree combines its children (service protocol v7). */
+/** The way in which a node of a future tree combines its children (service protocol v7). */
 export type Combinator =
   | "unknown"
   | "first-completed"
@@ -6,7 +6,10 @@ export type Combinator =
   | "first-succeeded-or-all-failed"
   | "all-succeeded-or-first-failed";
 
-/** What a suspended invocation waits for. Protocol v5 and v6 lists become one `unknown` node. */
+/**
+ * The tree of completions and signals that a suspended invocation waits for. The flat lists of
+ * protocol v5 and v6 become one `unknown` node.
+ */
 export interface Future {
   readonly combinator: Combinator;
   readonly completions: readonly number[];
@@ -15,7 +18,7 @@ export interface Future {
   readonly nested: readonly Future[];
 }
 
-/** Everything that a future waits for, in one node. */
+/** Merges everything that a future waits for into one node. */
 export function flattenFuture(future: Future): Future {
   const parts = [future, ...future.nested.map(flattenFuture)];
   return {

@@ -5,14 +5,17 @@ import { DurationError } from "#base/duration-error";
 import type { Parsed, Template } from "./call-template.ts";
 import { GROUP_CALLS_MAX, type GroupPolicy, NO_OPTIONS, SINGLETON_MODES } from "./group.ts";
 
-/** How the calls of a handler are combined. */
+/** A handler's settings for combining its calls into groups. */
 export interface HandlerGroup {
   readonly policy: GroupPolicy;
-  /** From `stet.group`; undefined: all calls of the handler, or of one key, are one group. */
+  /**
+   * The template from `stet.group`. If undefined, all calls of the handler, or of one key, form one
+   * group.
+   */
   readonly name: Template | undefined;
 }
 
-/** For each field that combines calls, how its text is read. */
+/** The parser of each metadata field that combines calls. */
 export const POLICY_PARSERS = {
   debounce: parseDebounce,
   batch: parseBatch,

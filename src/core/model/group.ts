@@ -1,4 +1,7 @@
-/** What calls say about their group; `state-machine/groups/` combines them. */
+/**
+ * The group data that calls carry for debounce, batches and singletons. `state-machine/groups/`
+ * combines the calls.
+ */
 import type { InvocationId } from "./ids.ts";
 import { invocationIdToBytes } from "./invocation-id.ts";
 import { mintInvocationId } from "./invocation-id-derivation.ts";
@@ -6,10 +9,10 @@ import type { InvocationTarget } from "./invocation-target.ts";
 import { SERVICE_BUCKET_COUNT } from "./partition-key.ts";
 import { sha256 } from "./sha256.ts";
 
-/** What a new call does while another call of its group is unfinished. */
+/** The ways to handle a new call while another call of its singleton is unfinished. */
 export const SINGLETON_MODES = ["join", "refuse", "replace", "next"] as const;
 
-/** Calls that one run answers, and calls that wait for the next run. */
+/** The most calls that can share one run's result, and the most that can wait for the next run. */
 export const GROUP_CALLS_MAX = 1_000;
 /** Bytes of the lists in one batch. A larger list runs alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
@@ -17,12 +20,12 @@ export const BATCH_BYTES_MAX = 1024 * 1024;
 export const RECORD_ORDER = {
   /** A group waits this long for the previous record of a source. */
   waitMs: 60_000,
-  /** A subscription hands over at most so many records of groups at once, or so many bytes. */
+  /** A subscription has at most this many grouped records, or this many bytes, in flight. */
   callsMax: 1_024,
   bytesMax: 4 * BATCH_BYTES_MAX,
 } as const;
 
-/** Where a record stands among those of its source that go to the same group. */
+/** The position of a record among the records of its source that go to the same group. */
 export interface RecordPosition {
   /** The hash of the name of a stream or producer. */
   readonly source: string;
@@ -31,72 +34,84 @@ export interface RecordPosition {
   readonly sentMs: number;
   /** When it handed over the first record of this chain, which has no `previous`. */
   readonly chainMs: number;
-  /** The offset of the record that has to join first; undefined if none may still be under way. */
+  /** Offset of the record that must join first. Undefined if no earlier record can be in flight. */
   readonly previous?: number | undefined;
 }
 
-/** Why a call cannot be a part of a batch. */
+/** The error message for a call that cannot be part of a batch. */
 export const NO_LIST_PROBLEM =
   "this handler takes batches (stet.batch), so its input must be a JSON list";
 
-/** How the calls of a group are combined. */
+/** The policy by which the calls of a group are combined. */
 export interface GroupPolicy {
   readonly mode: "debounce" | "batch" | (typeof SINGLETON_MODES)[number];
-  /** The waiting calls run when no other has come for this long. */
+  /** The waiting calls run once no new call has arrived for this long. */
   readonly quietMs: number | undefined;
-  /** They run at the latest this long after the first of them came. */
+  /** The waiting calls run at the latest this long after the first of them arrived. */
   readonly maxWaitMs: number | undefined;
-  /** Items in a batch. A longer list runs alone. */
+  /** The most items in a batch. A longer list runs alone. */
   readonly itemsMax: number | undefined;
 }
 
-/** A policy without its mode and its numbers. */
+/** The optional fields of a `GroupPolicy`, all unset. */
 export const NO_OPTIONS = {
   quietMs: undefined,
   maxWaitMs: undefined,
   itemsMax: undefined,
 } as const;
 
-/** What the node that prepared a call has found out about its group. */
+/** The group data of a call, computed by the node that prepared the call. */
 export interface CallGroup extends GroupPolicy {
-  /** Names the group, and the partition that decides for it. */
+  /** Identifies the group, and determines its coordinator partition. */
   readonly id: InvocationId;
-  /** Of a call for a batch: the length of its list; undefined if its input is no list. */
+  /**
+   * For a call to a batch handler, the length of its list. Undefined if its input is not a list.
+   */
   readonly items: number | undefined;
-  /** Only of the invocation that runs a batch: the length of each list in its input. */
+  /**
+   * For the invocation that runs a batch, the length of each list in its input. Otherwise empty.
+   */
   readonly parts: readonly number[];
-  /** All calls of the group need one object key, so the group has its home with that object. */
+  /**
+   * All calls of the group have the same object key, so the object's partition is the coordinator.
+   */
   readonly isOfKey?: boolean | undefined;
-  /** Its caller waits for the result, and so hears a refusal. */
+  /** The caller waits for the result, and so would receive a refusal. */
   readonly isAwaited?: boolean | undefined;
-  /** A run of the same singleton has sent it without a delay. */
+  /** The call is a sequel: a run of the same singleton sent it, without a delay. */
   readonly isSequel?: boolean | undefined;
-  /** Only a record has this, until it has joined. */
+  /** Set only for a record of a source, until it has joined the group. */
   readonly position?: RecordPosition | undefined;
-  /** Only of an ended call: the invocation that has run for it, or that was to. */
+  /** Set only on an ended call: the invocation that ran on its behalf, or was meant to. */
   readonly runId?: InvocationId | undefined;
-  /** Only of a call that has ended without a start: whether a repeat of it is a new try. */
+  /**
+   * Set only on a call that ended without starting. If true, a repeated request counts as a new
+   * try.
+   */
   readonly isRefused?: boolean | undefined;
 }
 
-/** Where an invocation reports its end, and the number by which it is known there. */
+/**
+ * An invocation's membership in a group: the group row to which it reports its end, and its ticket
+ * number there.
+ */
 export interface GroupSeat {
   readonly homeId: InvocationId;
-  /** Tells it from other invocations that have had the same id. */
+  /** Distinguishes the invocation from earlier invocations with the same id. */
   readonly ticket: number;
-  /** It waits in its group, and the row of its object counts it. */
+  /** The invocation waits in its group, and the row of its object counts it. */
   readonly isCounted?: boolean | undefined;
-  /** When a newer call of its singleton has cancelled it. */
+  /** The time at which a newer call of the singleton cancelled the invocation. */
   readonly replacedAtMs?: number | undefined;
 }
 
 const encoder = new TextEncoder();
 
 /**
- * The id of a group. It has the partition key that a call of this target could have.
+ * Derives the id of a group. The id has a partition key that a call of this target could have.
  *
- * @param target without a key if the group has calls of several keys
- * @param name   tells it from the other groups of the target
+ * @param target has no key if the group combines calls of several keys
+ * @param name distinguishes the group from the other groups of the target
  */
 export function groupIdOf(target: InvocationTarget, name: readonly unknown[]): InvocationId {
   const { scope, service, key, handler } = target;
@@ -104,7 +119,7 @@ export function groupIdOf(target: InvocationTarget, name: readonly unknown[]): I
   return mintInvocationId(target, bucketIn(digest), digest);
 }
 
-/** The bucket in which calls of a plain service are in the partition of their group. */
+/** Returns the bucket that puts calls of a plain service into the partition of their group. */
 export function bucketOfGroup({ id }: CallGroup): number {
   return bucketIn(invocationIdToBytes(id).subarray(8));
 }

@@ -1,6 +1,6 @@
 import type { Failure } from "./failure.ts";
 
-/** Deep enough for every record and row; it ends the search in types that contain themselves. */
+/** The recursion limit: deep enough for every record and row, and it stops recursive types. */
 type Deepest = 8;
 
 type ContentsIn<T, Depth extends readonly unknown[]> = Depth["length"] extends Deepest
@@ -18,7 +18,8 @@ type ContentsIn<T, Depth extends readonly unknown[]> = Depth["length"] extends D
             : never;
 
 /**
- * `Then` if bytes or a failure are anywhere in a type, or in what its functions return, and `Else`
- * otherwise. Tables use it so that a row cannot claim to have no contents of users when it has.
+ * Resolves to `Then` if a type contains bytes or a failure anywhere, including in the results of
+ * its functions, and to `Else` otherwise. Tables use it so that a row type cannot be declared free
+ * of user contents when it has some.
  */
 export type IfContents<T, Then, Else> = [ContentsIn<T, []>] extends [never] ? Else : Then;

@@ -1,7 +1,7 @@
 /**
  * Domain values shared by three or more folders: ids, targets, results, journal entries, futures.
  *
- * Pure: no I/O, no clock, no randomness. It does not know how anything is stored or sent.
+ * The code is pure: no I/O, no clock, no randomness. It is independent of storage and transport.
  */
 
 export { ABOUT_METADATA, type AboutPath, parseAboutFields } from "./about-fields.ts";

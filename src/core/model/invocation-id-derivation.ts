@@ -1,4 +1,4 @@
-/** How invocation ids follow from what is invoked. */
+/** Derives invocation ids from the target and the idempotency key. */
 import { writeUtf8 } from "#base/utf8";
 import type { InvocationId } from "./ids.ts";
 import { invocationIdFromParts } from "./invocation-id.ts";
@@ -8,18 +8,20 @@ import { sha256 } from "./sha256.ts";
 
 const partitionKey = new Uint8Array(8);
 const digest = new Uint8Array(32);
-/** Room for the identity of nearly all; a `TextEncoder` costs as much as the rest of the id. */
+/**
+ * Scratch buffer that fits nearly all identities. A `TextEncoder` would double the cost of an id.
+ */
 const room = new Uint8Array(1024);
 
-/** What identifies an invocation. */
+/** The values from which a deterministic invocation id is derived. */
 export interface InvocationIdentity {
   readonly target: InvocationTarget;
   readonly idempotencyKey: string | undefined;
 }
 
 /**
- * The id that follows from the identity: of workflow runs, and of everything with an idempotency
- * key. Undefined if there is no such id; see `mintInvocationId` then.
+ * Derives the deterministic id of a workflow run or of a call with an idempotency key. Returns
+ * undefined for all other calls, which get their id from `mintInvocationId`.
  */
 export function deriveInvocationId(identity: InvocationIdentity): InvocationId | undefined {
   const { target, idempotencyKey } = identity;
@@ -46,10 +48,10 @@ function identityParts(
 }
 
 /**
- * A fresh id of something without identity.
+ * Makes a fresh id for an invocation that has no deterministic id.
  *
  * @param bucket uniform in `[0, SERVICE_BUCKET_COUNT)`; used for plain services without a scope
- * @param ulid   16 bytes, never used before
+ * @param ulid 16 bytes, never used before
  */
 export function mintInvocationId(
   target: InvocationTarget,

@@ -27,8 +27,8 @@ export function invocationIdFromBytes(bytes: Uint8Array): InvocationId {
 function formatId(partitionKey: Uint8Array, uuid: Uint8Array, uuidOffset: number): InvocationId {
   writeBase62(partitionKey, 0, KEY_FIELD);
   writeBase62(uuid, uuidOffset, UUID_FIELD);
-  // One call makes one flat string. Concatenation would leave a tree, which is slow to read.
-  // The brand marks that the text came from here or from the parser.
+  // A single `fromCharCode` makes a flat string. Concatenation would leave a rope, which is slow to
+  // read. The brand marks that the text came from here or from the parser.
   return String.fromCharCode(...codes) as InvocationId;
 }
 
@@ -44,7 +44,10 @@ export function writeInvocationId(id: InvocationId, target: Uint8Array, offset: 
   decodePayload(id, target, offset);
 }
 
-/** Parses an invocation id; errors are in the words of the original, which clients may show. */
+/**
+ * Parses an invocation id. The error messages are the same as Restate's, since clients may show
+ * them.
+ */
 export function parseInvocationId(text: string): ParsedId<InvocationId> {
   const payload = checkIdPrefix(text, "inv");
   if (!payload.ok) return payload;
@@ -61,7 +64,9 @@ function decodePayload(text: string, target: Uint8Array, offset: number): boolea
   );
 }
 
-/** Partition key of an invocation id; off the hot path, see `partitionKeyHigh32`. */
+/**
+ * Returns the partition key of an invocation id. On hot paths, use `partitionKeyHigh32` instead.
+ */
 export function partitionKeyOf(id: InvocationId): bigint {
   decodeBase62(id, PREFIX.length, { target: keyBytes, offset: 0, byteCount: 8 });
   return readUint64BigEndian(keyBytes, 0);

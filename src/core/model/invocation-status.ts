@@ -9,7 +9,7 @@ import type { Uint64Halves } from "./random-seed.ts";
 import type { StreamTie } from "./stream-action.ts";
 
 /**
- * What the server knows of an invocation. Absence is the status `free`.
+ * The stored status of an invocation. An invocation without a row has the status `free`.
  *
  *   free       -> scheduled   a request with a future execution time
  *   free       -> inboxed     a request whose key is locked, or whose limits are used up
@@ -18,10 +18,10 @@ import type { StreamTie } from "./stream-action.ts";
  *   scheduled  -> invoked     its timer fires
  *   inboxed    -> invoked     it is the head of its queue and may run
  *   inboxed    -> completed   it gets the result of another call of its group
- *   invoked    -> suspended   the attempt waits for something that has not come
- *   invoked    -> paused      retries are used up, or an operator asks and no step is running
+ *   invoked    -> suspended   the attempt waits for something that has not arrived
+ *   invoked    -> paused      retries are used up, or an operator pauses it while no step runs
  *   suspended  -> invoked     what it waits for arrives, or an operator resumes it
- *   suspended  -> paused      an operator asks
+ *   suspended  -> paused      an operator pauses it
  *   paused     -> invoked     an operator resumes or cancels it
  *   scheduled, inboxed            -> free       stopped before the start (completed in a group)
  *   invoked, suspended, paused    -> completed  it ended, or was killed (free if not retained)
@@ -35,7 +35,7 @@ export type InvocationStatus =
   | PausedStatus
   | CompletedStatus;
 
-/** Facts fixed at admission. */
+/** The properties of an invocation, most of which are fixed at admission. */
 export interface InvocationMetadata {
   readonly target: InvocationTarget;
   readonly idempotencyKey: string | undefined;
@@ -46,37 +46,55 @@ export interface InvocationMetadata {
   readonly restartedFrom: InvocationId | undefined;
   readonly createdAtMs: number;
   /**
-   * Log index of the record that accepted it, which tells its run from earlier ones under the same
-   * id; 0 in rows of builds that did not note it.
+   * Log index of the record that accepted the invocation. It distinguishes this run from earlier
+   * runs with the same id. It is 0 in rows from versions that did not store it.
    */
   readonly incarnation: number;
-  /** Seed that the handler saw in the journal it goes on with; undefined: its own. */
+  /**
+   * The random seed of the journal that the invocation took over. If undefined, it uses its own
+   * seed.
+   */
   readonly randomSeed: Uint64Halves | undefined;
-  /** Commands that a rerun has kept, if it starts only on the state that these have seen. */
+  /**
+   * The number of commands that a restart kept, if the invocation may only start when the object's
+   * state is still as those commands saw it.
+   */
   readonly checkedCommands?: number | undefined;
-  /** Requested start; undefined if it was to start at once. */
+  /** The requested start time. Undefined if the invocation was to start immediately. */
   readonly executionTimeMs: number | undefined;
-  /** Which request of a client made it (`Command`); undefined if none did, or it was not noted. */
+  /**
+   * Identifies the client request that created the invocation (see `Command`). Undefined if no
+   * client did, or if it was not stored.
+   */
   readonly submission?: string | undefined;
-  /** What the ids of its events follow from; see `core/state-machine/lineage.ts`. */
+  /**
+   * The value from which the ids of its events are derived; see `core/state-machine/lineage.ts`.
+   */
   readonly lineage?: string | undefined;
-  /** Of an event: the scope of the invocation that has sent it, whose key encrypts it. */
+  /**
+   * For an outgoing event, the scope of the invocation that sent it. That scope's key encrypts it.
+   */
   readonly senderScope?: string | undefined;
   readonly flow?: CallFlow | undefined;
-  /** Set when it enters its group. */
+  /** Set when the invocation joins its group. */
   readonly seat?: GroupSeat | undefined;
-  /** It has met a limit, and has a row of claims until it ends. Set at any time, never cleared. */
+  /**
+   * The invocation has come under a limit, and has a row of claims until it ends. This can be set
+   * at any time, and is never cleared.
+   */
   readonly hasClaims?: boolean | undefined;
-  /** It runs before its object expires. */
+  /** The invocation runs the `stet.on-expiry` handler before its object expires. */
   readonly isExpiry?: boolean | undefined;
-  /** The streams that have to hear of its end. */
+  /** The streams to notify when the invocation ends. */
   readonly streams?: readonly StreamTie[] | undefined;
 }
 
-/** Someone who waits for the result. */
+/** A caller that waits for the result of an invocation. */
 export type ResponseSink =
   | {
-      /** A request at the leader of `epoch`; no caller waits for stale ones any more. */
+      /**
+       * A client request at the leader of `epoch`. Requests of earlier epochs have no caller left.
+       */
       readonly kind: "request";
       readonly epoch: number;
       readonly sequence: number;
@@ -88,21 +106,23 @@ export type ResponseSink =
       readonly completionId: number;
       /** Wire type of the completion: Call or AttachInvocation. */
       readonly notificationType: number;
-      /** Run of the invocation that waits; a later run under its id is not answered. */
+      /**
+       * The incarnation of the waiting invocation. A later run with its id does not get the result.
+       */
       readonly incarnation: number;
-      /** Only of a call that waits in a group: the invocation whose result it gets. */
+      /** Set only for a call that waits in a group: the invocation whose result it gets. */
       readonly runId?: InvocationId | undefined;
     }
-  /** More of them, in a row of their own: a popular invocation keeps a small one. */
+  /** A page of further sinks in a separate row, which keeps a popular invocation's row small. */
   | { readonly kind: "page"; readonly page: number };
 
-/** Deployment and protocol version that the invocation keeps. */
+/** The deployment and protocol version to which an invocation is pinned. */
 export interface Pin {
   readonly deploymentId: DeploymentId;
   readonly protocolVersion: number;
 }
 
-/** Where the journal stands. Entry indexes count commands and notifications from 0. */
+/** The counters of a journal. Entry indexes count commands and notifications from 0. */
 export interface JournalPosition {
   readonly length: number;
   readonly commandCount: number;
@@ -119,58 +139,63 @@ interface LiveStatus {
   readonly modifiedAtMs: number;
 }
 
-/** Waits for its execution time. */
+/** The invocation waits for its execution time. */
 export interface ScheduledStatus extends LiveStatus {
   readonly kind: "scheduled";
 }
 
-/** Waits in its group, for its key, or for a concurrency limit of its scope. */
+/** The invocation waits in its group, for its key, or for a concurrency limit of its scope. */
 export interface InboxedStatus extends LiveStatus {
   readonly kind: "inboxed";
   readonly inboxedAtMs: number;
   readonly queue: QueuePosition;
-  /** Present when it had started before: journal, pin and start are kept. */
+  /** Set if the invocation has run before. It keeps the journal position, pin and start time. */
   readonly resumed: StartedFacts | undefined;
 }
 
-/** Which queue, and where in it. */
+/** The kind of queue in which an inboxed invocation waits, and its sequence number there. */
 export interface QueuePosition {
   readonly kind: "inbox" | "limit" | "group";
   readonly sequence: number;
 }
 
-/** Facts of an invocation that has run. */
+/** The fields that an invocation has once it has started. */
 export interface StartedFacts {
   readonly journal: JournalPosition;
   readonly pin: Pin | undefined;
   readonly inboxedAtMs: number | undefined;
-  /** First start; 0 if it was restarted with a journal and waits for its first start. */
+  /**
+   * Time of the first start. It is 0 while an invocation restarted with a journal waits to start.
+   */
   readonly runningAtMs: number;
 }
 
-/** In the hands of the invoker. */
+/** The invocation has been handed to the invoker. */
 export interface InvokedStatus extends LiveStatus, StartedFacts {
   readonly kind: "invoked";
-  /** Log index of the record that handed it over; fences earlier attempts. */
+  /** Log index of the record that handed the invocation over. It fences off earlier attempts. */
   readonly token: number;
-  /** An operator has paused it, and a step may still deliver its result: then it is `paused`. */
+  /**
+   * An operator requested a pause. The status becomes `paused` once a running step has had the
+   * chance to deliver its result.
+   */
   readonly isPausing?: boolean | undefined;
 }
 
-/** Waits for notifications. */
+/** The invocation waits for notifications. */
 export interface SuspendedStatus extends LiveStatus, StartedFacts {
   readonly kind: "suspended";
   readonly awaiting: Future;
 }
 
-/** Waits for an operator. */
+/** The invocation waits for an operator to resume it. */
 export interface PausedStatus extends LiveStatus, StartedFacts {
   readonly kind: "paused";
-  /** Its handler has finished since it was asked to pause: the result is in the journal. */
+  /** The handler finished after the pause was requested, and its result is in the journal. */
   readonly hasEnded?: boolean | undefined;
 }
 
-/** Ended; the result is kept for `retention.completionMs`. */
+/** The invocation has ended. Its result is kept for `retention.completionMs`. */
 export interface CompletedStatus {
   readonly kind: "completed";
   readonly metadata: InvocationMetadata;
@@ -185,8 +210,8 @@ export interface CompletedStatus {
   readonly inboxedAtMs: number | undefined;
   readonly runningAtMs: number;
   /**
-   * Whether its handler failed because it was cancelled. Undefined if it succeeded or was killed,
-   * and for all that ended before "stet cluster finish-upgrade".
+   * Whether the handler failed because it was cancelled. Undefined if it succeeded or was killed,
+   * and for invocations that ended before "stet cluster finish-upgrade".
    */
   readonly wasCancelled?: boolean | undefined;
 }
@@ -194,7 +219,9 @@ export interface CompletedStatus {
 /** Last millisecond of the year 9999, the last that RFC 3339 can print. */
 export const TIME_MS_MAX = 253_402_300_799_999;
 
-/** When the result of an invocation is forgotten; one that is kept "for ever" has a date, too. */
+/**
+ * Returns when the result of an invocation expires. A result kept "for ever" gets `TIME_MS_MAX`.
+ */
 export function resultExpiresAtMs({ completedAtMs, metadata }: CompletedStatus): number {
   return Math.min(completedAtMs + metadata.retention.completionMs, TIME_MS_MAX);
 }

@@ -1,4 +1,3 @@
-/** Kind of a service. */
 export type ServiceType = "service" | "virtual-object" | "workflow";
 
 /**
@@ -7,7 +6,7 @@ export type ServiceType = "service" | "virtual-object" | "workflow";
  */
 export type HandlerType = "exclusive" | "shared" | "workflow";
 
-/** What an invocation runs. */
+/** The handler that an invocation runs, with its key and scope. */
 export interface InvocationTarget {
   readonly serviceType: ServiceType;
   readonly handlerType: HandlerType;
@@ -48,7 +47,10 @@ export function instanceOf(target: Pick<InvocationTarget, "scope" | "service" | 
   return lastInstance;
 }
 
-/** A record asks for one instance several times, and each new string would be hashed again. */
+/**
+ * Caches the last result of `instanceOf`. Applying a record looks up one instance several times,
+ * and V8 would hash each new string again.
+ */
 let lastTarget: object | undefined;
 let lastInstance = "";
 

@@ -29,7 +29,9 @@ const EMPTY = new Uint8Array(0);
 /** Headers are encoded here first, since a copy costs less than measuring each text twice. */
 const inputHeaders = new ByteWriter();
 
-/** Encodes the body of the Input command, journal entry 0. A small one shares its memory. */
+/**
+ * Encodes the body of the Input command, journal entry 0. A small body is a view of shared memory.
+ */
 export function encodeInput(headers: readonly Header[], payload: Uint8Array): Uint8Array {
   inputHeaders.cutTo(0);
   for (const header of headers) writeStringPair(inputHeaders, HEADERS, header);
@@ -73,7 +75,7 @@ export function decodeInputPayload(body: Uint8Array): Uint8Array {
 /**
  * Decodes the body of an Output command; the value is a view of it.
  *
- * @param itemsMax as `ByteReader` has it, for what comes from a handler
+ * @param itemsMax the item limit of `ByteReader`, for a body that a handler has sent
  */
 export function decodeOutput(body: Uint8Array, itemsMax?: number): InvocationResult {
   const reader = new ByteReader(body, itemsMax);
@@ -88,7 +90,7 @@ export function decodeOutput(body: Uint8Array, itemsMax?: number): InvocationRes
   return result;
 }
 
-/** Decodes the body of a GetEagerState command; without a value there was none under the key. */
+/** Decodes the body of a GetEagerState command. The value is undefined if the key had none. */
 export function decodeEagerState(body: Uint8Array): {
   readonly key: string;
   readonly value: Uint8Array | undefined;
@@ -133,11 +135,11 @@ export function completionIdsOfCommand(type: number, body: Uint8Array): readonly
 
 /** Completion id of the result of a command that has one. */
 export function resultCompletionOf(body: Uint8Array): number {
-  // Only calls have a second one, which is not read for other types.
+  // Only calls have a second completion id, and passing the type `run` skips it.
   return completionIdsOfCommand(COMMAND_TYPES.run, body)[0] ?? 0;
 }
 
-/** Label that the user gave a command; empty if there is none. Also of SendSignal. */
+/** Returns the name that the user gave a command, including SendSignal, or else an empty string. */
 export function nameOfCommand(body: Uint8Array): string {
   const reader = new ByteReader(body);
   let name = "";

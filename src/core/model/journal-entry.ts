@@ -1,13 +1,13 @@
 /**
- * One entry of a journal, exactly as it travels on the wire.
+ * One entry of a journal, exactly as it is sent on the wire.
  *
- * The body is opaque here: SDKs compare replayed commands byte for byte in meaning, so it is
- * stored and sent unchanged.
+ * The body is opaque here. SDKs compare each replayed command with the one that the handler issues,
+ * so the body is stored and sent unchanged.
  */
 export interface JournalEntry {
   /** Message type code: 0x0400-0x7FFF commands, 0x8000-0xFBFF notifications. */
   readonly type: number;
-  /** Protobuf body, without the frame header. Shared; it is not written to. */
+  /** Protobuf body, without the frame header. It is shared and must not be modified. */
   readonly body: Uint8Array;
   /** Milliseconds since the Unix epoch, from the log record. */
   readonly appendedAtMs: number;

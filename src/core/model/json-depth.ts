@@ -1,6 +1,6 @@
 /**
- * Tells whether a JSON value is nested deeper than `levelsMax`. Does not recurse, so that whatever
- * walks the value afterwards can.
+ * Returns whether a JSON value is nested deeper than `levelsMax`. It does not recurse, so it can
+ * guard code that does.
  */
 export function isDeeperThan(value: unknown, levelsMax: number): boolean {
   let level: unknown[] = [value];

@@ -4,15 +4,15 @@ const [OPEN, CLOSE, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
 const [COMMA, QUOTE, BACKSLASH, SPACE] = [0x2c, 0x22, 0x5c, 0x20];
 const NULL = new TextEncoder().encode("null");
 
-/** One list with the items of all. Each must be a valid JSON list. */
+/** Concatenates lists into one. Each must be a valid JSON list. */
 export function joinLists(lists: readonly Uint8Array[]): Uint8Array {
   const insides = lists.map((list) => trim(trim(list).subarray(1, -1)));
   return listOf(insides.filter(({ length }) => length > 0));
 }
 
 /**
- * Divides a list into lists of the given lengths. An empty value or `null` is everybody's part.
- * Undefined for anything else, including a list of another length.
+ * Divides a list into lists of the given lengths. If the value is empty or `null`, every part is
+ * that value. Returns undefined for anything else, including a list of another length.
  */
 export function divideList(
   value: Uint8Array,
@@ -37,7 +37,7 @@ export function divideList(
   return at > inside.length ? parts : undefined;
 }
 
-/** The place of the comma behind an item, or the end. */
+/** Returns the offset of the comma after an item, or the length of the bytes. */
 function endOfItem(bytes: Uint8Array, start: number): number {
   let depth = 0;
   for (let at = start; at < bytes.length; at++) {

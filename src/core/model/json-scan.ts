@@ -1,23 +1,27 @@
 /**
  * Finds a value in JSON without parsing the rest, so a large input costs one pass and no memory.
  *
- * It agrees with `JSON.parse` on all valid JSON, also on escaped and repeated names: the handler
- * must not see another value than Stet does. It also takes a byte order mark, and the `NaN` and
- * `Infinity` that Python writes. Of the values that it skips, it checks only where they end.
+ * It agrees with `JSON.parse` on all valid JSON, including escaped and repeated names, since the
+ * handler must see the same value as Stet. It also accepts a byte order mark, and the `NaN` and
+ * `Infinity` that Python writes. For values that it skips, it checks only where they end.
  */
 
 /** The result of a search in bytes that are not JSON. */
 export const NOT_JSON = Symbol("not JSON");
 
-/** Names of members and indexes of lists. Of several names, the first that an object has counts. */
+/**
+ * Member names and list indexes. A step with several names selects the first that the object has.
+ */
 export type JsonPath = readonly (string | number | readonly string[])[];
 
-/** Gets a value that begins at `start`, and returns its end. Only members have a `nameStart`. */
+/**
+ * Visits the value that begins at `start`, and returns its end. Only members have a `nameStart`.
+ */
 type Visit = (start: number, index: number, nameStart: number) => number;
 
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
 const [QUOTE, BACKSLASH, COMMA, COLON, SPACE] = [0x22, 0x5c, 0x2c, 0x3a, 0x20];
-/** Takes the place of a position once the bytes have turned out not to be JSON. */
+/** Returned instead of a position when the bytes are not JSON. */
 const FAILED = -1;
 const ESCAPED: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const ABSENT = /^(?:null|NaN|-?Infinity)$/;
@@ -25,8 +29,8 @@ const WORD = /^(?:true|false|null|NaN|-?Infinity|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)
 const decoder = new TextDecoder();
 
 /**
- * The value at a path, as it is written. It is undefined if the bytes are empty or lack the value,
- * and for `null`, `NaN` and `Infinity`.
+ * Returns the JSON text of the value at a path. Returns undefined if the bytes are empty or lack
+ * the value, and for `null`, `NaN` and `Infinity`.
  */
 export function findJsonValue(
   bytes: Uint8Array,
@@ -44,7 +48,7 @@ export function findJsonValue(
       found = bytes.subarray(at, end);
       return end;
     }
-    // Of a name that is repeated, the last value counts.
+    // If a name is repeated, its last value counts.
     found = undefined;
     if (bytes[at] !== (typeof step === "number" ? OPEN_LIST : OPEN_OBJECT)) {
       return skipValue(bytes, at);
@@ -85,7 +89,7 @@ export function parseScalar(text: string): string | number | boolean | undefined
   }
 }
 
-/** The length of a JSON list; undefined if the bytes are no list. */
+/** Returns the length of a JSON list, or undefined if the bytes are not a list. */
 export function countJsonItems(bytes: Uint8Array): number | undefined {
   const start = skipSpace(bytes, 0);
   if (bytes[start] !== OPEN_LIST) return undefined;
@@ -149,7 +153,7 @@ function hexAt(bytes: Uint8Array, start: number): number {
   return unit;
 }
 
-/** Returns the end of a character if its shortest form in UTF-8 stands at `start`. */
+/** Returns the end of a character, if its shortest UTF-8 encoding is at `start`. */
 function skipCharacter(bytes: Uint8Array, start: number, point: number): number {
   if (point < 0x80) return bytes[start] === point ? start + 1 : FAILED;
   const size = point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
@@ -190,7 +194,7 @@ function skipSpace(bytes: Uint8Array, start: number): number {
   return at;
 }
 
-/** Numbers and words such as `true` have letters, digits, signs and points. */
+/** Returns whether a byte can be part of a number or a literal such as `true`. */
 function isWord(byte = 0): boolean {
   const isLetter = (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
   return (

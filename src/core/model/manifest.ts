@@ -1,16 +1,16 @@
-/** What a deployment says about itself when it is discovered. */
+/** The manifest in which a deployment describes its services during discovery. */
 import type { HandlerType, ServiceType } from "./invocation-target.ts";
 import type { SetOptions } from "./service-settings.ts";
 
-/** Options that a manifest may set on a service or a handler. Absent: inherited. */
+/** Options that a manifest may set on a service or a handler. An absent option is inherited. */
 export interface ManifestOptions extends SetOptions {
   readonly lazyState?: boolean | undefined;
-  /** Keys of the state that go with Start all the same where state is lazy. */
+  /** State keys that are sent with the Start message even if state is lazy. */
   readonly preloadedStateKeys?: readonly string[] | undefined;
   readonly retryPolicy?: ManifestRetryPolicy | undefined;
 }
 
-/** Retry options that a manifest may set. Absent: inherited. */
+/** Retry options that a manifest may set. An absent option is inherited. */
 export interface ManifestRetryPolicy {
   readonly initialIntervalMs?: number | undefined;
   readonly factor?: number | undefined;
@@ -34,7 +34,6 @@ export interface ManifestOutput {
   readonly jsonSchema?: unknown;
 }
 
-/** One handler of a manifest. */
 export interface ManifestHandler {
   readonly name: string;
   /** Undefined when the manifest leaves it to the service type. */
@@ -46,7 +45,6 @@ export interface ManifestHandler {
   readonly options: ManifestOptions;
 }
 
-/** One service of a manifest. */
 export interface ManifestService {
   readonly name: string;
   readonly type: ServiceType;
@@ -56,7 +54,7 @@ export interface ManifestService {
   readonly handlers: readonly ManifestHandler[];
 }
 
-/** A discovery manifest, of whatever version: what a deployment says about itself. */
+/** A deployment's description of itself, normalised from any version of the discovery protocol. */
 export interface Manifest {
   readonly protocolMode: "bidi-stream" | "request-response";
   readonly minProtocolVersion: number;

@@ -22,9 +22,12 @@ export const COMMAND_TYPES = {
   completeAwakeable: 0x0414,
 } as const;
 
-/** Where a message has contents of users: tags of the fields. The others are names and numbers. */
+/**
+ * The tags of the fields in which a message holds user contents. All other fields hold only names
+ * and numbers.
+ */
 export interface ContentPlaces {
-  /** A Value. */
+  /** The tag of a field that is a Value message. */
   readonly value?: number;
   readonly bytes?: number;
   readonly failure?: number;
@@ -47,7 +50,7 @@ const CONTENT_PLACES = new Map<number, ContentPlaces>([
   [COMMAND_TYPES.sendSignal, NOTIFIED],
 ]);
 
-/** Undefined for messages without contents. */
+/** Returns the tags of a message type's user contents, or undefined if it has none. */
 export function contentPlacesOf(type: number): ContentPlaces | undefined {
   return type >= 0x8000 ? NOTIFIED : CONTENT_PLACES.get(type);
 }
@@ -68,9 +71,9 @@ export const NOTIFICATION_TYPES = {
   signal: 0xfbff,
 } as const;
 
-/** In place of such a type: the result goes to a schedule, which has no journal. */
+/** Used instead of a notification type when the result goes to a schedule, which has no journal. */
 export const SCHEDULE_RESULT = 0xf000;
-/** In place of such a type: the result ends a call that waits in a group. */
+/** Used instead of a notification type when the result ends a call that waits in a group. */
 export const GROUP_RESULT = 0xf020;
 
 /** Index of the built-in signal that cancels an invocation. */
@@ -97,7 +100,10 @@ const ENTRY_NAMES: ReadonlyMap<number, string> = new Map([
   ...[...NOTIFICATION_NAMES].map(([type, name]) => [type, `Notification: ${name}`] as const),
 ]);
 
-/** `Command: Sleep` or `Notification: CallInvocationId`, as introspection prints entry types. */
+/**
+ * Returns the name that introspection prints, such as `Command: Sleep` or `Notification:
+ * CallInvocationId`.
+ */
 export function entryTypeName(type: number): string {
   return ENTRY_NAMES.get(type) ?? `Unknown: 0x${type.toString(16)}`;
 }

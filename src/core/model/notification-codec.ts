@@ -28,7 +28,7 @@ const INVOCATION_ID = 0x82;
 const STATE_KEYS = 0x8a;
 const SUCCESSES = [VOID, VALUE, INVOCATION_ID, STATE_KEYS];
 
-/** What a notification is about, and its result. */
+/** The completion or signal that a notification belongs to, and its result. */
 export interface DecodedNotification {
   readonly id:
     | { readonly kind: "completion"; readonly completionId: number }
@@ -80,7 +80,7 @@ export function decodeNotification(body: Uint8Array): DecodedNotification {
   return { id, result };
 }
 
-/** Reads what a notification is about and whether it has failed, without copying its result. */
+/** Reads a notification's id and whether it is a failure, without copying its result. */
 export function peekNotification(
   body: Uint8Array,
 ): Pick<DecodedNotification, "id"> & { readonly hasFailed: boolean } {

@@ -1,10 +1,10 @@
-/** Filters of object lists as people write them: in a URL, a command or the console. */
+/** Parses the filters of object lists, as users write them in a URL, a command or the console. */
 
-/** Values by the kind of their condition, such as `gte`. */
+/** The operands of one field's conditions, by operator, such as `gte`. */
 type Filter = Readonly<Record<string, unknown>>;
 type Where = Readonly<Record<string, Filter>>;
 
-/** A field, the kind of its condition, and the value as it was written. */
+/** A field, an operator, and the value as the user wrote it. */
 export type WrittenCondition = readonly [field: string, how: string, value: string];
 
 const SIGNS: Readonly<Record<string, string>> = {
@@ -16,7 +16,7 @@ const SIGNS: Readonly<Record<string, string>> = {
   "^=": "prefix",
 };
 
-/** Reads words like `status=open` and `touched>=5`. A text says what is wrong with them. */
+/** Parses conditions like `status=open` and `touched>=5`. Returns a message if one is invalid. */
 export function parseConditions(words: readonly string[]): Where | string {
   const conditions: WrittenCondition[] = [];
   for (const word of words) {
@@ -30,7 +30,10 @@ export function parseConditions(words: readonly string[]): Where | string {
   return joinConditions(conditions);
 }
 
-/** A text says what is wrong with them. Lists check the names themselves. */
+/**
+ * Combines conditions into one filter for each field, or returns an error message. The list query
+ * validates the names later.
+ */
 export function joinConditions(conditions: readonly WrittenCondition[]): Where | string {
   const filters = new Map<string, Filter>();
   for (const [field, how, written] of conditions) {
@@ -43,7 +46,10 @@ export function joinConditions(conditions: readonly WrittenCondition[]): Where |
   return Object.fromEntries(filters);
 }
 
-/** A number, `true`, `false`, `null` and a quoted text are JSON. All else is a text as it is. */
+/**
+ * Parses a number, `true`, `false`, `null` or a quoted string as JSON. Anything else is a literal
+ * string.
+ */
 function readValue(written: string): unknown {
   try {
     const value: unknown = JSON.parse(written);

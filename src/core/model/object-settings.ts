@@ -1,11 +1,13 @@
-/** What objects say in their metadata about expiry and lists, such as `stet.expires-after`. */
+/**
+ * Parses the metadata of virtual objects about expiry and indexing, such as `stet.expires-after`.
+ */
 import { type AboutPath, parseAboutFields } from "./about-fields.ts";
 import type { Parsed } from "./call-template.ts";
 import { countJsonItems, findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
 import { daysOfMonths, parseWholeMs } from "./rate-text.ts";
 import { xxh3 } from "./xxh3.ts";
 
-/** The names of the metadata, by the settings with which operators replace them. */
+/** The metadata keys, by the name of the setting with which an operator overrides each. */
 export const OBJECT_METADATA = {
   expires_after: "stet.expires-after",
   on_expiry: "stet.on-expiry",
@@ -14,7 +16,9 @@ export const OBJECT_METADATA = {
 
 export type ObjectSettingName = keyof typeof OBJECT_METADATA;
 
-/** What an operator sets of these outlasts new revisions, until an operator withdraws it. */
+/**
+ * An operator's values for these settings survive new revisions, until an operator withdraws them.
+ */
 export const LASTING_SETTINGS = ["expires_after", "on_expiry"] as const;
 
 export function isObjectSetting(name: string): name is ObjectSettingName {
@@ -24,19 +28,19 @@ export function isObjectSetting(name: string): name is ObjectSettingName {
 /** A value in the state of an object, by which objects can be listed. */
 export interface IndexField {
   readonly name: string;
-  /** As JSON: the name in the state, and the path from there. It identifies the field. */
+  /** Identifies the field: a JSON list of the state key and the path within its value. */
   readonly source: string;
 }
 
 /** Every index has this field. All objects have the same value in it, so it sorts them by key. */
 export const KEY_SOURCE = "[]";
 
-/** What an index keeps of a value. A missing value, a list and an object are `null`. */
+/** A value as an index stores it. A missing value, a list and an object become `null`. */
 export type IndexValue = string | number | boolean | null;
 
 /**
- * The index keeps this for a field whose state is not JSON. Lists show it as `null`. No value of a
- * user equals it, since `asIndexValue` replaces half surrogates.
+ * The index stores this for a field whose state is not JSON, and lists show it as `null`. No user
+ * value equals it, since `asIndexValue` replaces lone surrogates.
  */
 export const UNREADABLE = "\udfff";
 
@@ -46,7 +50,7 @@ const EXPIRY_MS = { min: 1_000, max: 100 * 366 * DAY_MS };
 export const TEXT_LENGTH_MAX = 200;
 const SHORTENED = new RegExp(`^.{${TEXT_LENGTH_MAX}}…[\\da-z]{1,13}$`, "s");
 
-/** `never` is undefined. */
+/** Parses `stet.expires-after` to milliseconds. The value is undefined for `never`. */
 export function parseExpiresAfter(text: string): Parsed<number | undefined> {
   if (text === "never") return { ok: true, value: undefined };
   const ms = parseWholeMs(text) ?? 0;
@@ -80,11 +84,12 @@ const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
 /**
- * Reads fields from the state of one object. It scans instead of parsing, which is faster, and is
- * the same on every replica: `JSON.parse` of Node 24 can take an escaped name for another one that
- * the process has parsed before.
+ * Returns a function that reads index fields from the state of one object. It scans instead of
+ * parsing, which is faster and gives the same result on every replica: `JSON.parse` of Node 24 can
+ * confuse an escaped name with another name that the process has parsed before.
  *
- * @param marksUnreadable false for an index of format 5, which has `null` for all but strict JSON
+ * @param marksUnreadable false for an index of format 5, which stores `null` for anything that is
+ *   not strict JSON
  */
 export function fieldReader(
   stateValue: (name: string) => Uint8Array | undefined,
@@ -105,7 +110,7 @@ export function fieldReader(
   };
 }
 
-/** The name in the state from which a field is read; undefined for the key. */
+/** Returns the state key from which a field is read, or undefined for the object's own key. */
 export function stateNameOf(source: string): string | undefined {
   return pathOf(source)[0] as string | undefined;
 }
@@ -137,7 +142,10 @@ function scanValue(bytes: Uint8Array | undefined, path: AboutPath["path"]): Inde
   return value === NOT_JSON ? UNREADABLE : asIndexValue(value);
 }
 
-/** Filters go through this as well, so they find a long text whole, and as a list shows it. */
+/**
+ * Converts a value to its form in the index. Filters are converted too, so a long text matches both
+ * in full and in the shortened form that lists show.
+ */
 export function asIndexValue(value: unknown): IndexValue {
   if (typeof value === "boolean") return value;
   // Adding zero turns -0 into 0.

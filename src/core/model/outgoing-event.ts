@@ -1,4 +1,6 @@
-/** Outgoing events as invocations: each destination is a virtual object that nodes serve. */
+/**
+ * Outgoing events are invocations: each destination is a virtual object that the nodes implement.
+ */
 import type { InvocationMetadata } from "./invocation-status.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 
@@ -9,10 +11,13 @@ export const EVENT_HANDLER = "send";
 export const END_NOTICE_HEADER = "stet-end";
 /** Header with the message of the failure, which may be encrypted. */
 export const END_ERROR_HEADER = "stet-end-error";
-/** Metadata of the failure of a dead letter: what the receiver has answered. */
+/** The metadata key under which a dead letter's failure holds the receiver's response. */
 export const ANSWER_METADATA = "answer";
 
-/** What a rule says about an invocation that has ended or is paused; the payload is its result. */
+/**
+ * The notice that an event rule sends when an invocation ends or pauses. The event's payload is the
+ * invocation's result.
+ */
 export interface EndNotice {
   readonly rule: string;
   readonly invocationId: string;
@@ -24,9 +29,11 @@ export interface EndNotice {
   readonly failure:
     | { readonly code: number; readonly reason: "error" | "cancelled" | "killed" }
     | undefined;
-  /** Only if it is paused. Then `failure` is that of its last attempt, if that has failed. */
+  /**
+   * Set if the invocation is paused. `failure` is then that of its last attempt, if that failed.
+   */
   readonly isPaused?: true | undefined;
-  /** The rule leaves results out, or this one is too large. */
+  /** The rule leaves results out, or the result is too large. */
   readonly omitsResult: boolean;
 }
 
@@ -41,7 +48,8 @@ export function isEventService(service: string): boolean {
 }
 
 /**
- * The scope whose key encrypts what an invocation has. An event without a scope is its sender's.
+ * Returns the scope whose key encrypts an invocation's contents. An event without a scope uses its
+ * sender's scope.
  */
 export function contentScopeOf(metadata: InvocationMetadata): string | undefined {
   const { target, senderScope, invokedBy } = metadata;

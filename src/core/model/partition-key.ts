@@ -36,8 +36,8 @@ export function serviceBucketOf(idempotencyKey: string): number {
 }
 
 /**
- * The idempotency key with last four digits that bring it into a bucket. That takes 512 tries on
- * average, so only the bytes of the digits are written for each.
+ * Replaces the last four characters of an idempotency key with digits that put it into the given
+ * bucket. That takes 512 tries on average, so each try rewrites only the bytes of the digits.
  */
 export function keyInBucket(idempotencyKey: string, bucket: number): string {
   const bytes = scratchFor(idempotencyKey.length);
@@ -88,7 +88,7 @@ function hashServiceBucket(service: string, bucket: number, target: Uint8Array):
   xxh3Into(bytes, { start: 0, end: end + 8 }, { target, offset: 0 });
 }
 
-/** Room for a string of that many UTF-16 units; long ones get a buffer of their own. */
+/** Returns a buffer for a string of `length` UTF-16 units. Only long strings allocate a new one. */
 function scratchFor(length: number): Uint8Array {
   const needed = length * 3 + 1;
   return needed <= SCRATCH_BYTES ? scratch : new Uint8Array(needed);

@@ -1,7 +1,7 @@
 /**
- * The queues that SQL and operators know: each exclusive caller of an object waits in the queue of
- * its key; all others share one for each service and partition key, and for each scope and limit
- * key.
+ * Identifies the queues that SQL and operators see. An exclusive call of an object waits in the
+ * queue of its key. All other calls share one queue for each combination of service, partition key,
+ * scope and limit key.
  */
 import { allocateShared } from "#base/shared-bytes";
 import { utf8Length, writeUtf8 } from "#base/utf8";
@@ -9,31 +9,34 @@ import type { InvocationId } from "./ids.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 import { xxh3 } from "./xxh3.ts";
 
-/** What decides the queue of an invocation. */
+/** The fields of an invocation that determine its queue. */
 export interface Queued {
   readonly id: InvocationId;
   readonly target: InvocationTarget;
   readonly limitKey: string | undefined;
 }
 
-/** Digits of the id of an invocation before and after its partition key. */
+/** The partition key's digits in an invocation id run from `ID_PREFIX` to `ID_KEY_END`. */
 const ID_PREFIX = "inv_1".length;
 const ID_KEY_END = ID_PREFIX + 11;
 
-/** Where the id of a queue has the number, and where the id of an invocation has the key before. */
+/**
+ * The layout of a queue id: the range of an invocation id that it copies as its partition key, and
+ * the width of the number that follows.
+ */
 export const QUEUE_ID_PARTS = {
   keyStart: ID_PREFIX,
   keyEnd: ID_KEY_END,
   numberDigits: 22,
 } as const;
 
-/** Name of the lock that it needs; undefined if it needs none. */
+/** Returns the name of the lock that the invocation needs, if it needs one. */
 export function lockNameOf({ target }: Pick<Queued, "target">): string | undefined {
   const isLocking = target.serviceType === "virtual-object" && target.handlerType === "exclusive";
   return isLocking ? `${target.service}/${target.key}` : undefined;
 }
 
-/** A number that the queue shares with no other. */
+/** Returns the 64-bit hash that identifies the invocation's queue. */
 export function queueNumberOf(queued: Queued): bigint {
   const { id, target, limitKey = "" } = queued;
   const place = `${id.slice(ID_PREFIX, ID_KEY_END)}\0${target.service}`;
@@ -48,7 +51,7 @@ export function queueIdOf(queued: Queued): string {
   return `vq_1${queued.id.slice(ID_PREFIX, ID_KEY_END)}${number}`;
 }
 
-/** Reads the number of a queue from its id; undefined if nothing has such an id. */
+/** Reads the number of a queue from its id. Returns undefined if the id is malformed. */
 export function queueNumberIn(id: string): bigint | undefined {
   const digits = /^vq_1\w{11}(\d{22})$/.exec(id)?.[1];
   return digits === undefined ? undefined : BigInt(digits);

@@ -1,4 +1,4 @@
-/** Rates, bursts and budgets as people write them. A parser returns its problem as a string. */
+/** Parses and prints rates, bursts and budgets. A parser returns an error message as a string. */
 import { formatDuration, parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import { type Budget, CALLS, type Rate } from "./flow.ts";
@@ -8,7 +8,10 @@ const RATE_PERIOD_MS_MIN = 100;
 const RATE_PERIOD_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
 
 const UNIT_NAME = /^[a-z][a-z0-9_-]{0,31}$/;
-/** Whoever writes `5k` or `1e6` means a number, not 5 of the unit "k". */
+/**
+ * Matches suffixes that are part of a number: `5k` does not mean 5 of the unit "k", nor `1e6` 1 of
+ * "e6".
+ */
 const NUMBER_SUFFIX = /^(?:[kmb]|e\d.*)$/;
 const NUMBER = "(\\d{1,4}(?:\\.\\d+)?) ?";
 /** A lowercase `m` means minutes. */
@@ -16,14 +19,14 @@ const MONTHS_AND_YEARS = new RegExp(
   `^P?(?:${NUMBER}[yY](?:ears?|rs?)?,? ?)?(?:${NUMBER}(?:[mM]o(?:nths?|ns?|s)?|M),? ?)?` +
     "(?:(\\d{1,4}) ?[dD](?:ays?)?)?$",
 );
-/** The first spelling of each is printed. */
+/** The accepted spellings of each calendar period. Printing uses the first. */
 const CALENDAR_PERIODS = {
   hour: ["1h", "h", "hour", "1hour"],
   day: ["1d", "d", "day", "1day"],
   month: ["1mo", "mo", "month", "1month"],
 } as const satisfies Record<Budget["per"], readonly string[]>;
 
-/** So many calls, or so many of a unit. */
+/** A count of calls or of another unit. */
 type Amount = Pick<Rate, "unit" | "count">;
 
 /** Reads `50` or `20000tokens`. */
@@ -62,7 +65,7 @@ export function parseRate(text: string): Rate | string {
   return { ...amount, periodMs };
 }
 
-/** Leaves out the burst, which is written on its own. */
+/** Prints a rate without its burst, which is a separate setting. */
 export function printRate(rate: Rate): string {
   return `${printAmount(rate)}/${printSpan(rate.periodMs)}`;
 }
@@ -84,7 +87,7 @@ export function printBudget(budget: Omit<Budget, "offsets">): string {
   return `${printAmount(budget)}/${CALENDAR_PERIODS[budget.per][0]}`;
 }
 
-/** Undefined unless the text is a duration of whole milliseconds. */
+/** Parses a duration to milliseconds. Returns undefined if it is invalid or not a whole number. */
 export function parseWholeMs(text: string): number | undefined {
   try {
     const ms = parseDurationMs(text);
@@ -95,7 +98,10 @@ export function parseWholeMs(text: string): number | undefined {
   }
 }
 
-/** About how many days `6mo`, `1 year` or `P1Y6M` are; undefined without months and years. */
+/**
+ * Estimates the days in a duration like `6mo`, `1 year` or `P1Y6M`. Returns undefined if it has no
+ * months or years.
+ */
 export function daysOfMonths(text: string): number | undefined {
   const [, years, months, days] = MONTHS_AND_YEARS.exec(text) ?? [];
   if (years === undefined && months === undefined) return undefined;

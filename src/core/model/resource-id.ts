@@ -1,7 +1,7 @@
 import { decodeBase62, encodeBase62 } from "./base62.ts";
 import type { DeploymentId } from "./ids.ts";
 
-/** Why a textual id was refused; the text is part of the public error messages. */
+/** The reasons for refusing a textual id. These texts are part of public error messages. */
 export type IdError =
   | "bad length"
   | "base62 decode error"
@@ -26,7 +26,7 @@ export function idError(error: IdError): { readonly ok: false; readonly error: I
 /**
  * Checks `<type>_1` at the start of an id, and returns the index of the payload.
  *
- * The order of the checks is that of the original: it decides which error a caller sees.
+ * The checks run in the same order as Restate's, since the order decides which error a caller sees.
  */
 export function checkIdPrefix(text: string, type: string): ParsedId<number> {
   const separator = text.indexOf("_");

@@ -1,16 +1,16 @@
-/** Roles as settings and tokens name them. `security/permissions` says what each may do. */
+/** The role names that settings and tokens use. `security/permissions` says what each may do. */
 
 export const ROLE_NAMES = ["reader", "operator", "deployer", "caller", "metrics", "admin"] as const;
 
 export type Role = (typeof ROLE_NAMES)[number];
 
-/** Roles by name, in which `*` stands for any characters. */
+/** Maps name patterns to roles. In a pattern, `*` matches any characters. */
 export type RolesByName = Readonly<Record<string, Role>>;
 
 /**
- * What a token is limited to, each by patterns in which `*` stands for any characters. One of them
- * has to fit; a list that is left out limits nothing. What has no scope or no key fits `*` and the
- * empty pattern.
+ * The services, scopes and keys to which a token is restricted, as patterns in which `*` matches
+ * any characters. One pattern of each list must match, and an absent list restricts nothing. A
+ * missing scope or key matches `*` and the empty pattern.
  */
 export interface Patterns {
   readonly services?: readonly string[] | undefined;
@@ -18,34 +18,37 @@ export interface Patterns {
   readonly keys?: readonly string[] | undefined;
 }
 
-/** The limits of a token or a person. */
+/** The restrictions of a token or a person. */
 export interface TokenRestrictions extends Patterns {
-  /** For a person with several groups: one of these has to fit as a whole, too. */
+  /** For a person in several groups, one of these alternatives must also match as a whole. */
   readonly anyOf?: readonly Patterns[] | undefined;
 }
 
-/** A role within limits. */
+/** A role that applies only to the matching services, scopes and keys. */
 export interface Grant {
   readonly role: Role;
   readonly limits: Patterns;
 }
 
-/** All that somebody may do. */
+/** All roles of a token or a person, unrestricted and restricted. */
 export interface Rights {
-  /** These roles hold everywhere. */
+  /** The roles that apply without restrictions. */
   readonly roles: readonly Role[];
-  /** Left out if there are none. */
+  /** The restricted roles. Absent if there are none. */
   readonly grants?: readonly Grant[] | undefined;
 }
 
-/** The kinds of patterns, by the word that people use for one of them. */
+/** Maps the singular word that users write for a kind of pattern to its field. */
 export const LIMIT_KINDS = { service: "services", scope: "scopes", key: "keys" } as const;
 
-/** A role with limits, in whose patterns `{1}` stands for what the first `*` of the name fits. */
+/**
+ * A role with restrictions. In its patterns, `{1}` stands for the text that the first `*` of the
+ * name matched.
+ */
 export type LimitedRule = Patterns & { readonly role: Role };
 
-/** What each name gives; in a name, `*` stands for any characters. */
+/** Maps name patterns to the roles that they grant. In a name, `*` matches any characters. */
 export type RoleRules = Readonly<Record<string, Role | LimitedRule>>;
 
-/** Such as `{1}`. */
+/** Matches a placeholder such as `{1}`. */
 export const PLACEHOLDER = /\{(\d+)\}/g;

@@ -1,6 +1,6 @@
 /**
- * What a rule can limit. The rule book, its records and its rows take their fields from here, so
- * that a new one does not compile until each of them has it.
+ * The quantities that a rule can limit. The stored rules, their records and their rows all take
+ * their fields from here, so a new field does not compile until each of them handles it.
  */
 export interface RuleLimits {
   /** Invocations that may run at a time. */

@@ -1,10 +1,16 @@
-/** Patterns of rules as people write them: `mail/ada@example.com` names a template's value. */
+/**
+ * Converts rule patterns between their written and stored forms. A written pattern may contain a
+ * template's value, as in `mail/ada@example.com`.
+ */
 import { asComponent } from "./call-template.ts";
 import { LIMIT_COMPONENTS_MAX } from "./flow-metadata.ts";
 
 const PATTERN_LENGTH_MAX = 1_000;
 
-/** The pattern that rules are stored and matched by: a part that no path can have is its hash. */
+/**
+ * Returns the form in which a pattern is stored and matched: each part that is not a valid path
+ * component is replaced by its hash.
+ */
 export function hashPattern(written: string): string {
   return written
     .split("/")
@@ -12,7 +18,7 @@ export function hashPattern(written: string): string {
     .join("/");
 }
 
-/** Refuses the slips that `hashPattern` would turn into a rule that never applies. */
+/** Finds mistakes that `hashPattern` would turn into a rule that never applies. */
 export function findWrittenPatternProblem(written: string): string | undefined {
   if (written === "") return "pattern cannot be empty";
   if (written.length > PATTERN_LENGTH_MAX) {
@@ -36,7 +42,7 @@ function findPartProblem(part: string): string | undefined {
   return /[\p{C}\uFFFD]/u.test(part) ? "it has an invisible or damaged character" : undefined;
 }
 
-/** A path with the texts of its rule's pattern in place of their hashes. */
+/** Replaces the hashes in a path with the corresponding texts from its rule's written pattern. */
 export function unhashPath(path: string, written: string | undefined): string {
   const texts = written?.split("/") ?? [];
   return path

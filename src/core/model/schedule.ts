@@ -10,13 +10,13 @@ import type { Header } from "./journal-entry.ts";
 import { writeKeyPartition } from "./partition-key.ts";
 import { sha256 } from "./sha256.ts";
 
-/** When a schedule is due; all times in milliseconds since the Unix epoch. */
+/** The times at which a schedule is due. All times are milliseconds since the Unix epoch. */
 export type ScheduleTiming =
   /** Cron expression in a time zone. */
   | { readonly kind: "cron"; readonly expression: string; readonly zone: string }
-  /** Every multiple of the interval since the epoch, moved by the offset. */
+  /** Every multiple of the interval since the epoch, shifted by the offset. */
   | { readonly kind: "interval"; readonly everyMs: number; readonly offsetMs: number }
-  /** Rising. */
+  /** Explicit times, in ascending order. */
   | { readonly kind: "dates"; readonly timesMs: readonly number[] };
 
 export function isSameTiming(left: ScheduleTiming, right: ScheduleTiming): boolean {
@@ -24,13 +24,13 @@ export function isSameTiming(left: ScheduleTiming, right: ScheduleTiming): boole
   return Object.entries(left).every(([name, value]) => `${value}` === `${fields.get(name)}`);
 }
 
-/** What happens to a due time while an earlier run of the schedule has not ended. */
+/** The policy for a due time that arrives while an earlier run of the schedule is unfinished. */
 export type ScheduleOverlap = "skip" | "queue-one" | "queue-all" | "cancel" | "allow";
 
-/** What happens to due times that passed while no node could act on them. */
+/** The policy for due times that passed while no node could act on them. */
 export type ScheduleCatchUp = "none" | "last" | "all";
 
-/** What a schedule calls. `{due}` in the key stands for the due time. */
+/** The call that a schedule makes. `{due}` in the key stands for the due time. */
 export interface ScheduledCallee {
   readonly service: string;
   readonly handler: string;
@@ -39,120 +39,127 @@ export interface ScheduledCallee {
   readonly limitKey: string | undefined;
   readonly headers: readonly Header[];
   readonly payload: Uint8Array;
-  /** Member of the payload, a JSON object, that gets the due time. */
+  /** The member of the payload, a JSON object, that receives the due time. */
   readonly dueMember: string | undefined;
 }
 
-/** What users say of a schedule. */
+/** A schedule as the user defines it. */
 export interface ScheduleDefinition {
   readonly name: string;
-  /** Names those that are declared together. */
+  /** The name shared by schedules that are declared together. */
   readonly set: string | undefined;
   readonly call: ScheduledCallee;
   readonly timing: ScheduleTiming;
-  /** No due time is before. */
+  /** The earliest possible due time. */
   readonly startMs: number | undefined;
-  /** No due time is after. */
+  /** The latest possible due time. */
   readonly endMs: number | undefined;
-  /** Calls after which it is over. */
+  /** The number of calls after which the schedule ends. */
   readonly callsMax: number | undefined;
-  /** Each due time is acted on up to that much later, always by the same. */
+  /** The maximum delay after each due time. The delay is deterministic. */
   readonly jitterMs: number;
   readonly overlap: ScheduleOverlap;
   readonly catchUp: ScheduleCatchUp;
-  /** Due times that are older are not caught up with. */
+  /** Missed due times older than this are not caught up. */
   readonly catchUpWindowMs: number;
-  /** Failures in a row after which it pauses; 0: never. */
+  /** The number of consecutive failures that pauses the schedule; 0 means never. */
   readonly failuresMax: number;
 }
 
-/** Why a schedule acts on a time. */
+/** The reason why a schedule fires: a regular due time, a backfill or a manual trigger. */
 export type FiringCause = "time" | "backfill" | "trigger";
 
-/** A time that leads to a call. */
+/** A due time for which a schedule makes a call. */
 export interface Firing {
   readonly dueMs: number;
   readonly cause: FiringCause;
 }
 
-/** A call that has not ended. */
+/** A call of a schedule that has not ended yet. */
 export interface ScheduleRun extends Firing {
   readonly number: number;
   readonly invocationId: InvocationId;
   readonly startedAtMs: number;
-  /** The schedule has cancelled it for a later due time. */
+  /** The schedule has cancelled this run in favour of a later due time. */
   readonly isReplaced?: boolean | undefined;
 }
 
-/** What became of a due time. */
+/** The outcome of a due time. */
 export interface ScheduleResult extends Firing {
   readonly outcome: "succeeded" | "failed" | "skipped" | "missed";
   readonly atMs: number;
   readonly invocationId: InvocationId | undefined;
-  /** Why it failed, or was skipped. */
+  /** The reason why the call failed or was skipped. */
   readonly reason: string | undefined;
-  /** Last of the due times that were missed in a row, of which `dueMs` is the first. */
+  /** The last of several consecutive missed due times, of which `dueMs` is the first. */
   readonly untilMs: number | undefined;
 }
 
-/** Due times that were left out, from the first to the last. */
+/** A range of missed due times, from the first to the last. */
 export interface MissedTimes {
   readonly dueMs: number;
   readonly untilMs: number;
 }
 
-/** The next due time, and when it is acted on. */
+/** The next due time, and the time at which the schedule fires for it. */
 export interface NextDue {
   readonly dueMs: number;
   readonly wakeMs: number;
 }
 
-/** Due times of the past that are acted on, one by one. */
+/** A range of past due times that the schedule works through one by one. */
 export interface ScheduleBackfill {
-  /** The next of them. */
+  /** The next due time of the range. */
   readonly dueMs: number;
-  /** When it is acted on. */
+  /** The time at which the schedule fires for `dueMs`. */
   readonly wakeMs: number;
-  /** No due time is after. */
+  /** The end of the range, inclusive. */
   readonly endMs: number;
-  /** Time between two of them. */
+  /** The time to wait between two calls of the backfill. */
   readonly everyMs: number;
-  /** What was missed meanwhile, and is made up for afterwards; in order. */
+  /** Ranges that were missed during this backfill, in order. They are backfilled after it. */
   readonly later: readonly MissedTimes[];
-  /** When its times were due, if the schedule has others by now. */
+  /** The timing that produced these due times, if the schedule's timing has changed since. */
   readonly timing?: ScheduleTiming | undefined;
 }
 
-/** Why a schedule rests. */
+/** The time and reason of a schedule's pause. */
 export interface SchedulePause {
   readonly atMs: number;
   readonly reason: "operator" | "failures";
-  /** It was paused together with others, and is resumed with them. */
+  /** The schedule was paused together with other schedules, and resumes with them. */
   readonly isJoint?: boolean | undefined;
 }
 
-/** How the handler was registered when it was called last. */
+/** The registration of the schedule's handler at the time of the last call. */
 export interface ResolvedCallee {
   readonly target: InvocationTarget;
   readonly retention: Retention;
   readonly flow?: CallFlow | undefined;
-  /** Its service requires a scope and the schedule has none, so each call fails. */
+  /** The service requires a scope and the schedule has none, so each call fails. */
   readonly lacksScope?: boolean | undefined;
   /**
-   * The leader reads each call as it starts, since key, input and headers depend on the due time.
-   * Without this, as in format 5, all calls have the `flow` that was read last.
+   * The leader computes `flow` for each call as it starts, since key, input and headers depend on
+   * the due time. Without this flag, as in format 5, all calls use the `flow` computed last.
    */
   readonly isReadPerCall?: boolean | undefined;
-  /** The due time of the one call that `flow` and `problem` are for. Rows keep none of them. */
+  /**
+   * The due time of the single call to which `flow` and `problem` apply. Rows store none of these.
+   */
   readonly readForMs?: number | undefined;
-  /** Why that call fails without an invocation, as that of a client would with 400. */
+  /**
+   * The reason why that call fails without an invocation, where a client's call would get a 400.
+   */
   readonly problem?: string | undefined;
 }
 
-/** What the server knows of a schedule. */
+/** The stored state of a schedule. */
 export interface ScheduleStatus {
   readonly definition: ScheduleDefinition;
-  /** Log index of its creation: results of an earlier schedule of that name are none of its. */
+  /**
+   * Log index of the schedule's creation, used to ignore results of an earlier schedule with the
+   * same name.
+   */
   readonly incarnation: number;
   /** Log index of the last change of its definition. */
   readonly revision: number;
@@ -163,26 +170,26 @@ export interface ScheduleStatus {
   readonly next: NextDue | undefined;
   readonly backfill: ScheduleBackfill | undefined;
   readonly callee: ResolvedCallee | undefined;
-  /** Calls so far, and those of them that were for a due time, not for a trigger or a backfill. */
+  /** The number of calls so far. `dueCallCount` excludes those of triggers and backfills. */
   readonly callCount: number;
   readonly dueCallCount: number;
   /**
-   * No schedule of this name has ever called for a later due time, so that such a call is new.
-   * Undefined if that is not known.
+   * No schedule of this name has made a call for a later due time than this, so such a call is
+   * certainly new. Undefined if unknown.
    */
   readonly calledUpToMs: number | undefined;
   readonly failuresInRow: number;
   readonly running: readonly ScheduleRun[];
   /** Due times that wait for the end of a run, in order. */
   readonly waiting: readonly Firing[];
-  /** The last ones, newest first. */
+  /** The most recent results, newest first. */
   readonly results: readonly ScheduleResult[];
 }
 
-/** Why a schedule makes no calls though it should. */
+/** The reasons why a schedule makes no calls although it should. */
 export type ScheduleTrouble = "stopped" | "no-handler";
 
-/** Undefined if calls are made, or an operator has paused it. */
+/** Returns the schedule's problem, or undefined if it makes its calls or an operator paused it. */
 export function troubleOf(status: ScheduleStatus): ScheduleTrouble | undefined {
   const { pause, callee, failuresInRow, next } = status;
   if (pause !== undefined) return pause.reason === "failures" ? "stopped" : undefined;
@@ -191,9 +198,7 @@ export function troubleOf(status: ScheduleStatus): ScheduleTrouble | undefined {
   return isLost ? "no-handler" : undefined;
 }
 
-/**
- * Due times that are acted on later than this were missed: the schedule says what becomes of them.
- */
+/** A due time that fires later than this counts as missed, and the catch-up policy applies. */
 export const LATE_MS_MAX = 60_000;
 
 /** Headers that tell a handler which schedule called it, and for which time. */
@@ -205,16 +210,22 @@ export const DUE_PLACEHOLDER = "{due}";
 const encoder = new TextEncoder();
 const partitionKey = new Uint8Array(8);
 
-/** Identity of a schedule, in the form of an invocation's, so that messages find it. */
+/**
+ * Derives the id of a schedule. It has the form of an invocation id, so messages can be routed to
+ * it.
+ */
 export function scheduleIdOf(name: string): InvocationId {
   writeKeyPartition(name, partitionKey);
   return invocationIdFromParts(partitionKey, sha256(encoder.encode(`schedule,${name}`)));
 }
 
-/** Calls of one schedule that run side by side, where that is allowed. */
+/** The most calls of one schedule that run concurrently, if its overlap policy is `allow`. */
 export const SCHEDULE_RUNS_MAX = 1_000;
 
-/** Whether the first waiting due time may start. It then waits only until the leader reads it. */
+/**
+ * Returns whether the first waiting due time may start. It then waits only for the leader to
+ * prepare its call.
+ */
 export function mayStartWaiting(status: ScheduleStatus): boolean {
   const { pause, waiting, running, callee, definition } = status;
   if (pause !== undefined || waiting.length === 0) return false;
@@ -222,19 +233,22 @@ export function mayStartWaiting(status: ScheduleStatus): boolean {
   return running.length < (overlaps ? SCHEDULE_RUNS_MAX : 1);
 }
 
-/** The id of a call follows from its time, so each trigger needs a time of its own. */
+/**
+ * Returns a time that no known trigger has used. A call's id is derived from its time, so each
+ * trigger needs a distinct one.
+ */
 export function unusedTriggerTime(status: ScheduleStatus, fromMs: number): number {
   const { running, waiting, results } = status;
   const used = [...running, ...waiting, ...results].filter(({ cause }) => cause === "trigger");
   return used.reduce((latest, { dueMs }) => Math.max(latest, dueMs + 1), fromMs);
 }
 
-/** When the schedule next has something to do by itself; undefined if never. */
+/** Returns when the schedule next needs to wake up, or undefined if it has no timed work. */
 export function wakeTimeOf(status: ScheduleStatus): number | undefined {
   const { pause, next, backfill, running, definition } = status;
   if (pause !== undefined) return undefined;
   if (mayStartWaiting(status)) return status.modifiedAtMs;
-  // The past waits for the end of a call, so that none of its times is left out.
+  // A backfill waits for a running call to end, so that none of its due times is skipped.
   const runsMax = definition.overlap === "allow" ? SCHEDULE_RUNS_MAX : 1;
   const pastMs = running.length < runsMax ? backfill?.wakeMs : undefined;
   if (next === undefined || pastMs === undefined) return next?.wakeMs ?? pastMs;
@@ -242,8 +256,8 @@ export function wakeTimeOf(status: ScheduleStatus): number | undefined {
 }
 
 /**
- * Whether a call for a due time certainly is the first one, so that there is no need to look for
- * another. Others can only make calls of the same id where a key or a scope leads to it.
+ * Returns whether the call for a due time is certainly the first with its id, which saves looking
+ * for a duplicate. Other callers can produce the same id only if the target has a key or a scope.
  */
 export function isFirstCall(
   { calledUpToMs }: ScheduleStatus,
@@ -254,7 +268,7 @@ export function isFirstCall(
   return isSpread && cause === "time" && calledUpToMs !== undefined && dueMs > calledUpToMs;
 }
 
-/** A call as it follows from schedule and due time. */
+/** The call that results from a schedule and a due time. */
 export interface FiredCall {
   readonly id: InvocationId;
   readonly target: InvocationTarget;
@@ -263,7 +277,7 @@ export interface FiredCall {
   readonly payload: Uint8Array;
 }
 
-/** The call of a due time; the same schedule and time always give the same id. */
+/** Builds the call for a due time. The same schedule and time always give the same id. */
 export function callOf(
   { name, call }: Pick<ScheduleDefinition, "name" | "call">,
   { target: { key, ...registered } }: Pick<ResolvedCallee, "target">,
@@ -277,7 +291,7 @@ export function callOf(
   return { id, target, idempotencyKey, headers, payload: payloadOf(call, due) };
 }
 
-/** Many schedules are due at one moment. */
+/** Caches the last formatted due time, since many schedules are due at the same time. */
 let recentDueMs = 0;
 let recentDueText = formatTime(0);
 
@@ -289,19 +303,19 @@ function textOfDue(dueMs: number): string {
   return recentDueText;
 }
 
-/** Where a call lives, and under which id. */
+/** Derives the id of a call, which also determines its partition. */
 function identityOf(
   target: InvocationTarget,
   schedule: string,
   firing: string,
 ): Pick<FiredCall, "id" | "idempotencyKey"> {
   if (target.key === undefined && target.scope === undefined) {
-    // It may live anywhere, and starts soonest in the partition of its schedule.
+    // The call may run in any partition, and starts soonest in that of its schedule.
     writeKeyPartition(schedule, partitionKey);
     const id = invocationIdFromParts(partitionKey, sha256(encoder.encode(firing)));
     return { id, idempotencyKey: undefined };
   }
-  // A run of a workflow is named by its key alone.
+  // A workflow run is identified by its key alone.
   const idempotencyKey = target.handlerType === "workflow" ? undefined : firing;
   const id = deriveInvocationId({ target, idempotencyKey });
   if (id === undefined) throw new Error("A workflow run, or a key, determines the id");
@@ -312,7 +326,7 @@ const OPENING = 0x7b;
 const CLOSING = 0x7d;
 const SPACE = 0x20;
 
-/** The payload with the due time as its first member; the rest stays as it was written. */
+/** Returns the payload with the due time as its first member. The rest stays byte for byte. */
 function payloadOf({ payload, dueMember }: ScheduledCallee, due: string): Uint8Array {
   if (dueMember === undefined) return payload;
   if (encryptedKindOf(payload) !== undefined)
@@ -320,7 +334,7 @@ function payloadOf({ payload, dueMember }: ScheduledCallee, due: string): Uint8A
   return withMember(payload, { member: dueMember, due });
 }
 
-/** A JSON object with the due time as its first member. */
+/** Inserts the due time as the first member of a JSON object. */
 export function withMember(payload: Uint8Array, { member: name, due }: DueTime): Uint8Array {
   const rest = payload.subarray(payload.indexOf(OPENING) + 1);
   const first = rest.find((byte) => byte > SPACE);

@@ -2,7 +2,7 @@ import { utf8Length } from "#base/utf8";
 
 const VALUE_BYTES_MAX = 36;
 
-/** What is wrong with a scope, or with one component of a limit key; undefined if all is well. */
+/** Validates a scope or one component of a limit key. Returns an error message if it is invalid. */
 export function findValueProblem(value: string): string | undefined {
   if (value === "") return "value cannot be empty";
   const bytes = utf8Length(value);

@@ -1,34 +1,34 @@
-/** Types of settings, with what their values are in memory. */
+/** Maps each type of setting to the type of its values in memory. */
 interface SettingValues {
   readonly boolean: boolean;
-  /** A whole number from 0 on. */
+  /** A non-negative integer. */
   readonly count: number;
   readonly duration: number;
-  /** One of `words`. */
+  /** One of the setting's `words`. */
   readonly word: string;
-  /** As `parseAboutFields` reads them; none unless they are set. */
+  /** Fields in the syntax of `parseAboutFields`. There are none by default. */
   readonly fields: string;
-  /** Replaces the metadata `stet.<name>`, and removes it if it is empty. */
+  /** Overrides the metadata `stet.<name>`. An empty text removes that metadata. */
   readonly text: string;
 }
 
 /**
- * What can be set for a service: by its deployment, by an operator, and for all services by the
- * configuration. A new one is a row here and its default in the configuration; discovery, the
- * registry, the admin API, the console and the commands follow.
+ * A setting of a service. Its deployment or an operator can set it, and the configuration can set
+ * it for all services. To add one, add a row to `SETTINGS` and a default to the configuration.
+ * Discovery, the registry, the admin API, the console and the commands all read that table.
  */
 interface ServiceSetting {
   readonly key: string;
   readonly type: keyof SettingValues;
   readonly words?: readonly string[];
-  /** In the admin API, the console and commands. */
+  /** The name in the admin API, the console and commands. */
   readonly name: string;
-  /** In the manifest of a deployment; absent if code sets it in its metadata. */
+  /** The name in a deployment's manifest. Absent if deployments set it through metadata. */
   readonly manifestName?: string;
   readonly description: string;
-  /** Whether the configuration can limit what deployments and operators ask for. */
+  /** Whether the configuration can cap the values that deployments and operators set. */
   readonly hasMaximum: boolean;
-  /** Set by the handler of a workflow, and without effect on other services. */
+  /** The setting belongs to a workflow's handler, and has no effect on other services. */
   readonly isForWorkflows?: true;
 }
 
@@ -187,11 +187,11 @@ const SETTINGS = [
 
 type Setting = (typeof SETTINGS)[number];
 
-/** The rows of the table. */
+/** All settings that a service can have. */
 export const SERVICE_SETTINGS: readonly (ServiceSetting & Pick<Setting, "key" | "name">)[] =
   SETTINGS;
 
-/** Those without a default. */
+/** The keys of the settings that have no default. */
 type TextKey = Extract<Setting, { readonly type: "fields" | "text" }>["key"];
 
 /** A value for each setting. */
@@ -201,20 +201,20 @@ export type ServiceOptions = {
 
 export type SettingValue = SettingValues[keyof SettingValues];
 
-/** The settings that are set. */
+/** Values for any subset of the settings. */
 export type SetOptions = {
   readonly [Key in keyof ServiceOptions]?: ServiceOptions[Key] | undefined;
 };
 
-/** Those that the configuration has a default for. */
+/** The settings that have a default in the configuration. */
 export type ConfiguredOptions = Omit<ServiceOptions, "public">;
 
-/** Upper limits of the configuration; undefined is unlimited. */
+/** The caps that the configuration puts on settings. Undefined means unlimited. */
 export type OptionMaxima = Readonly<
   Record<Extract<Setting, { readonly hasMaximum: true }>["key"], number | undefined>
 >;
 
-/** Makes a value for each setting, of its type. */
+/** Builds options by calling `valueFor` for each setting, which must return that setting's type. */
 export function mapSettings<Value extends SettingValue | undefined>(
   valueFor: (setting: (typeof SERVICE_SETTINGS)[number]) => Value,
 ): undefined extends Value ? SetOptions : ServiceOptions {

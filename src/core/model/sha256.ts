@@ -6,7 +6,7 @@ const INITIAL = new Int32Array(8);
 fillConstants();
 const schedule = new Int32Array(64);
 const state = new Int32Array(8);
-/** Room for inputs of a few blocks, which are nearly all. */
+/** Scratch buffer for inputs of a few blocks, which covers nearly all inputs. */
 const room = new Uint8Array(4 * BLOCK_BYTES);
 
 /** The first 32 bits of the fractional parts of square and cube roots of primes. */

@@ -1,5 +1,5 @@
 /**
- * Cuts a text that is only there to be read, and says how much is missing.
+ * Truncates a text that is meant only for display, and appends how much was cut.
  *
  * @param lengthMax UTF-16 units that are kept
  */

@@ -3,7 +3,7 @@ const OPENING = new Set([0x5b, 0x7b]);
 const CLOSING = new Set([0x5d, 0x7d]);
 const SPACE = 0x20;
 
-/** The single messages in an append of a JSON stream, as they are written there. */
+/** Splits an append of a JSON stream into its messages, without parsing them. */
 export function splitMessages(data: Uint8Array): Uint8Array[] {
   const messages: Uint8Array[] = [];
   let [start, depth, isQuoted] = [0, 0, false];

@@ -1,4 +1,4 @@
-/** What clients and handlers ask of a stream, and what they are answered. */
+/** The requests that clients and handlers make to a stream, and their responses. */
 
 import type { ErrorCode } from "#core/errors/index";
 import type { InvocationResult } from "./failure.ts";
@@ -6,15 +6,15 @@ import type { InvocationId } from "./ids.ts";
 import type { StreamAddress, StreamOffset } from "./stream.ts";
 import type { StreamMessages } from "./stream-messages.ts";
 
-/** The settings of the node that has taken a request. They go into the record with it. */
+/** The stream settings of the node that received a request. They go into the request's record. */
 export interface StreamBounds {
   readonly bytesMax: number;
   readonly producersMax: number;
-  /** How long a stream without an expiry of its own is kept after its last append. */
+  /** The time for which a stream without an explicit expiry is kept after its last append. */
   readonly retentionMs: number;
 }
 
-/** At most one of the two is set. */
+/** The expiry of a stream. At most one of the two fields is set. */
 export interface StreamExpiry {
   /** Time without a read or an append after which the stream expires. */
   readonly ttlMs: number | undefined;
@@ -28,7 +28,7 @@ export interface StreamProducer {
   readonly sequence: number;
 }
 
-/** What clients ask over HTTP. */
+/** A change that a client requests over HTTP. */
 export type StreamWrite =
   | (StreamExpiry & {
       /** Succeeds without a change if the stream exists with the same settings. */
@@ -39,7 +39,7 @@ export type StreamWrite =
     })
   | {
       readonly kind: "append";
-      /** Compared only if there are messages. */
+      /** Compared with the stream's content type only if there are messages. */
       readonly contentType: string;
       readonly messages: StreamMessages | undefined;
       readonly closes: boolean;
@@ -54,15 +54,17 @@ export type StreamWrite =
   | { readonly kind: "ensure" }
   /** Discards the writer's draft, and begins another. */
   | { readonly kind: "begin"; readonly writer: string }
-  /** Notes a read, which extends a TTL. */
+  /** Records a read, which extends a TTL. */
   | { readonly kind: "touch" }
-  /** Stands in a batch for a write that its leader has refused. */
+  /** Replaces a write of a batch that the leader has refused. */
   | { readonly kind: "refuse"; readonly code: ErrorCode; readonly message: string };
 
-/** What handlers ask of the built-in object. Most calls create a missing JSON stream. */
+/**
+ * A handler's call of the built-in streams object. Most calls create a JSON stream if none exists.
+ */
 export type StreamCall =
   | { readonly kind: "append"; readonly messages: StreamMessages }
-  /** What it leaves out stays as it is. */
+  /** Changes the stream's settings. Undefined fields keep their value. */
   | (StreamExpiry & {
       readonly kind: "configure";
       readonly keptBytes: number | undefined;
@@ -72,12 +74,12 @@ export type StreamCall =
   | {
       readonly kind: "open";
       readonly writer: string;
-      /** Members for the writer's resets, without their braces. */
+      /** Extra JSON members for the writer's reset messages, without the surrounding braces. */
       readonly reset: Uint8Array;
       /** Whether a draft stays if the writer ends without a commit. */
       readonly keeps: boolean;
     }
-  /** Without an offset, it reads from the start. */
+  /** Reads from an offset, or from the start if there is none. */
   | { readonly kind: "read"; readonly from: StreamOffset | undefined }
   | { readonly kind: "close" }
   | { readonly kind: "delete" }
@@ -96,23 +98,25 @@ export interface StreamRequest {
   readonly address: StreamAddress;
   readonly bounds: StreamBounds;
   readonly action: StreamCall;
-  /** The result if it succeeds, where only the node can make that: it has a signed token. */
+  /**
+   * The result to return on success, if it contains a signed token, which only the node can make.
+   */
   readonly answer: Uint8Array | undefined;
 }
 
 /** A handler's call of `stet.streams` or `stet.links`. */
 export type BuiltInRequest =
   | StreamRequest
-  /** The node has answered it by itself. */
+  /** The node has computed the result itself. */
   | { readonly kind: "answered"; readonly result: InvocationResult };
 
 export interface StreamRefusal {
   readonly kind: "refused";
   readonly code: ErrorCode;
   readonly message: string;
-  /** With `STREAM_CLOSED`: the end of the stream. */
+  /** The end of the stream, for the code `STREAM_CLOSED`. */
   readonly end?: StreamOffset | undefined;
-  /** With `STREAM_PRODUCER_FENCED` the present epoch, with `…_GAP` the next sequence number. */
+  /** The current epoch for `STREAM_PRODUCER_FENCED`, or the next sequence number for `…_GAP`. */
   readonly expected?: number | undefined;
 }
 
@@ -122,9 +126,9 @@ export interface StreamSuccess {
   readonly isNew: boolean;
   readonly end: StreamOffset;
   readonly isClosed: boolean;
-  /** The highest sequence number of the producer that has asked. */
+  /** The highest sequence number of the requesting producer. */
   readonly sequence?: number | undefined;
-  /** After `begin`: the id of the new draft. */
+  /** The id of the new draft, in response to `begin`. */
   readonly draft?: string | undefined;
 }
 
@@ -132,7 +136,9 @@ export type StreamOutcome = StreamSuccess | StreamRefusal;
 
 /** Writes that one node has collected for one partition. It sends one batch at a time. */
 export interface StreamBatch {
-  /** Names a run of the node. With the number, it tells a batch that comes again. */
+  /**
+   * Identifies one run of the sending node. Together with `number`, it detects a repeated batch.
+   */
   readonly sender: string;
   readonly number: number;
   readonly bounds: StreamBounds;
@@ -140,21 +146,24 @@ export interface StreamBatch {
 }
 
 export interface AddressedWrite {
-  /** It follows from the address; replicas need not compute it again. */
+  /** The stream's id, derived from the address in advance so that replicas need not compute it. */
   readonly id: InvocationId;
   readonly address: StreamAddress;
   readonly write: StreamWrite;
 }
 
-/** The bytes of users that a write or a call carries. */
+/** Returns the size of the user data in a write or a call. */
 export function streamBytesOf(action: StreamWrite | StreamCall): number {
   if (action.kind === "open") return action.reset.length;
   return "messages" in action ? (action.messages?.data.length ?? 0) : 0;
 }
 
-/** A stream that has to hear of the end of an invocation. */
+/** A stream that must be notified when an invocation ends. */
 export interface StreamTie {
   readonly id: InvocationId;
-  /** The stream closes with the invocation. Otherwise the invocation has its writer. */
+  /**
+   * If true, the stream closes when the invocation ends. Otherwise the invocation is one of its
+   * writers.
+   */
   readonly isOwner: boolean;
 }

@@ -1,6 +1,6 @@
 /** The messages of JSON streams stay bytes, so that large numbers and spellings do not change. */
 
-/** What one append adds. */
+/** The messages that one append adds. */
 export interface StreamMessages {
   /** In a JSON stream, the messages with commas between them. Other streams have one message. */
   readonly data: Uint8Array;
@@ -12,7 +12,7 @@ export const JSON_STREAM_TYPE = "application/json";
 const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 const encoder = new TextEncoder();
 
-/** A content type without its parameters. Streams compare these. */
+/** Strips the parameters from a content type. Streams compare content types in this form. */
 export function mediaTypeOf(contentType: string): string {
   if (contentType === JSON_STREAM_TYPE) return contentType;
   return (contentType.split(";", 1)[0] as string).trim().toLowerCase();
@@ -29,7 +29,7 @@ export function isTextStream(contentType: string): boolean {
 /**
  * Reads a message, or a list of them, which may be empty. The result has no line breaks.
  *
- * @returns what is wrong with it otherwise, which quotes nothing of it
+ * @returns the messages, or else an error message that does not quote the body
  */
 export function readJsonMessages(body: Uint8Array): StreamMessages | string {
   let text: string;
@@ -56,9 +56,9 @@ function isReset(message: unknown): boolean {
 }
 
 /**
- * The message that tells readers to forget the last messages.
+ * Builds the message that tells readers to discard the last `drop` messages.
  *
- * @param members further members without their braces; may be empty
+ * @param members further JSON members without their braces; may be empty
  */
 export function resetMessage(drop: number, members: Uint8Array): Uint8Array {
   const start = `{"stet":"reset","drop":${drop}${members.length === 0 ? "" : ","}`;

@@ -17,7 +17,10 @@ export const OBJECTS_SERVICE = "stet.objects";
 
 const INVOCATIONLESS = [STREAMS_SERVICE, LINKS_SERVICE, LIMITS_SERVICE, OBJECTS_SERVICE];
 
-/** Whether calls of a service start no invocation. The id that their handler is told names none. */
+/**
+ * Returns whether calls of a service start no invocation. The callee id that the handler receives
+ * for such a call refers to nothing.
+ */
 export function isInvocationless(service: string | undefined): boolean {
   return service !== undefined && INVOCATIONLESS.includes(service);
 }
@@ -29,24 +32,24 @@ export interface StreamAddress {
   readonly name: string;
 }
 
-/** A place between two appends. */
+/** A position between two appends. */
 export interface StreamOffset {
-  /** The number of appends before it. */
+  /** The number of appends before this offset. */
   readonly position: number;
-  /** Tells it from the same position in another history. */
+  /** Distinguishes the offset from the same position in another history of the stream. */
   readonly hash: number;
 }
 
 export const FIRST_OFFSET: StreamOffset = { position: 0, hash: 0 };
 
-/** Reads `name` or `@scope/name`, and returns what is wrong with it otherwise. */
+/** Parses `name` or `@scope/name`. Returns an error message if the text is invalid. */
 export function parseStreamAddress(text: string): StreamAddress | string {
   const [, scope, name = text] = /^@([^/]*)\/?(.*)$/s.exec(text) ?? [];
   const address = { scope, name };
   return findAddressProblem(address) ?? address;
 }
 
-/** The problem quotes nothing of the address. */
+/** Returns an error message if the address is invalid. The message does not quote the address. */
 export function findAddressProblem({ scope, name }: StreamAddress): string | undefined {
   const ofScope = scope === undefined ? undefined : findValueProblem(scope);
   if (ofScope !== undefined) return `the scope of the stream is wrong: ${ofScope}`;
@@ -54,7 +57,7 @@ export function findAddressProblem({ scope, name }: StreamAddress): string | und
   if (utf8Length(name) > NAME_BYTES_MAX) {
     return `the name of a stream can have at most ${NAME_BYTES_MAX} bytes`;
   }
-  // Without a scope in front of it, the name would read as one.
+  // Without a scope in front of it, such a name would be parsed as a scope.
   if (scope === undefined && name.startsWith("@")) {
     return 'without a scope, the name of a stream cannot begin with "@"';
   }
@@ -70,7 +73,7 @@ export function formatStreamAddress({ scope, name }: StreamAddress): string {
   return scope === undefined ? name : `@${scope}/${name}`;
 }
 
-/** Where the ingress serves a stream. */
+/** Returns the URL path at which the ingress serves a stream. */
 export function streamPathOf({ scope, name }: StreamAddress): string {
   const encoded = joinSegments(name.split("/"));
   return `/${STREAMS_SERVICE}/${formatStreamAddress({ scope, name: encoded })}`;
@@ -78,7 +81,10 @@ export function streamPathOf({ scope, name }: StreamAddress): string {
 
 const encoder = new TextEncoder();
 
-/** The id of a stream. It has the partition key of its scope, or else of an object of its name. */
+/**
+ * Derives the id of a stream. It has the partition key of the stream's scope, or else that of an
+ * object whose key is the stream's name.
+ */
 export function streamIdOf(address: StreamAddress): InvocationId {
   const target = {
     serviceType: "virtual-object",
@@ -92,7 +98,7 @@ export function streamIdOf(address: StreamAddress): InvocationId {
   return mintInvocationId(target, 0, digest);
 }
 
-/** Offsets of one stream sort as texts. */
+/** Formats an offset so that the offsets of one stream sort correctly as strings. */
 export function formatOffset({ position, hash }: StreamOffset): string {
   return `${`${position}`.padStart(16, "0")}_${`${hash}`.padStart(16, "0")}`;
 }

@@ -20,7 +20,7 @@ export interface TraceContext extends SpanReference {
 
 const TRACE_PARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
 const TRACE_PARENT_LENGTH = 55;
-/** What the W3C asks every system to pass on. */
+/** The length of `tracestate` that the W3C requires every system to propagate. */
 const STATE_LENGTH_MAX = 512;
 const PRINTABLE = /^[\x20-\x7e]+$/;
 
@@ -28,7 +28,7 @@ const PRINTABLE = /^[\x20-\x7e]+$/;
 export function traceContextOf(parent: string, state: string): string | undefined {
   if (!TRACE_PARENT.test(parent)) return undefined;
   if (!PRINTABLE.test(state)) return parent;
-  // The newest members come first, and none may be cut in two.
+  // The newest members come first, so drop whole members from the end.
   const isLong = state.length > STATE_LENGTH_MAX;
   const kept = isLong
     ? state.slice(0, Math.max(0, state.lastIndexOf(",", STATE_LENGTH_MAX)))
@@ -36,7 +36,7 @@ export function traceContextOf(parent: string, state: string): string | undefine
   return kept === "" ? parent : `${parent}\n${kept}`;
 }
 
-/** The `traceparent` alone, which is all that earlier builds understand. */
+/** Returns only the `traceparent`, which is all that earlier versions understand. */
 export function traceParentIn(context: string): string {
   return context.slice(0, TRACE_PARENT_LENGTH);
 }
@@ -45,7 +45,10 @@ export function traceIdIn(context: string): string {
   return context.slice(3, 35);
 }
 
-/** The headers that pass a context on. We know only version 00, and so we send that. */
+/**
+ * Returns the headers that propagate a context. They use version 00, the only one that Stet
+ * supports.
+ */
 export function traceHeadersOf(context: string): (readonly [name: string, value: string])[] {
   const [parent = "", state] =
     context.length > TRACE_PARENT_LENGTH ? context.split("\n") : [context];
@@ -57,7 +60,7 @@ export function traceHeadersOf(context: string): (readonly [name: string, value:
   return state ? [header, ["tracestate", state]] : [header];
 }
 
-/** Reads the flag without parsing the rest. */
+/** Reads the sampled flag without parsing the rest. */
 export function isSampledIn(context: string): boolean {
   return Number.parseInt(context.charAt(TRACE_PARENT_LENGTH - 1), 16) % 2 === 1;
 }

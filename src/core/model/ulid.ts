@@ -1,5 +1,7 @@
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-/** The text that is being made. Adding characters to a string would allocate for each of them. */
+/**
+ * Scratch space for the character codes. Appending to a string would allocate for each character.
+ */
 const codes = new Array<number>(26).fill(0);
 
 /** Bytes of randomness in a ULID. */

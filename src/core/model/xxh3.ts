@@ -27,7 +27,10 @@ const STRIPE_BYTES = 64;
 const STRIPES_PER_BLOCK = (SECRET_BYTES - STRIPE_BYTES) / 8;
 const BLOCK_BYTES = STRIPE_BYTES * STRIPES_PER_BLOCK;
 
-/** V8 changes a field with a fraction in place, but allocates for each value of a variable. */
+/**
+ * Result registers. They start as fractions, since V8 updates a double field in place, but
+ * allocates for each value of a variable.
+ */
 const r = { high: 0.5, low: 0.5, sumHigh: 0.5, sumLow: 0.5 };
 
 /** Hashes `input[start, end)` and writes the result big-endian at `offset` of `output`. */
@@ -148,7 +151,7 @@ function hashUpTo240(input: Uint8Array, start: number, length: number): void {
   avalancheSum();
 }
 
-// Accumulators of the long form: eight 64-bit lanes as halves, lane i at 2i (low) and 2i+1 (high).
+// The eight 64-bit accumulators for long inputs: number i is at 2i (low) and 2i+1 (high).
 const lanes = new Uint32Array(16);
 const INITIAL_LANES = [
   PRIME32_3,

@@ -1,4 +1,6 @@
-/** Stored form of the audit log, but for its entries, which are text. Numbers are never reused. */
+/**
+ * Stored form of the audit log, except its entries, which are text. Field numbers are never reused.
+ */
 import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type {
   AuditBatch,
@@ -22,7 +24,7 @@ const entryCodec: Codec<AuditEntry> = message<AuditEntry>({
   text: field(2, string),
 });
 
-/** In records, and between nodes. */
+/** The fields of an audit batch, used in log records and in requests between nodes. */
 export const auditBatchFields = {
   source: field(1, message<AuditPosition>(position)),
   begun: repeated(2, begunCodec),

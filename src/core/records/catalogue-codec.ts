@@ -1,4 +1,4 @@
-/** Stored form of the catalogue of objects. Numbers are never reused. */
+/** Stored form of the catalogue of objects. Field numbers are never reused. */
 import {
   bool,
   field,

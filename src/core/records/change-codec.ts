@@ -1,4 +1,4 @@
-/** Stored form of the change feed. Numbers are never reused. */
+/** Stored form of the change feed. Field numbers are never reused. */
 import {
   bytes,
   type Codec,
@@ -66,13 +66,13 @@ const sinkCodec = message<ChangeSink>({
   plannedUpTo: optional(3, uint),
 });
 
-/** In records, and between nodes. */
+/** The fields of `configure-changes`, used in log records and in requests between nodes. */
 export const configureChangesFields = {
   revision: field(1, uint),
   settings: optional(2, settingsCodec),
 };
 
-/** In records, and between nodes. */
+/** The fields of `move-change-sink`, used in log records and in requests between nodes. */
 export const moveChangeSinkFields = {
   feedId: field(1, uint),
   from: field(2, sinkCodec),

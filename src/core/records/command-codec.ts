@@ -138,7 +138,7 @@ const deliver = variant<CommandOf<"deliver">>(4, {
   cut: optional(3, uint),
 });
 
-/** Messages on their way to their receiver, in its log and between nodes. */
+/** Encodes a delivery of outbox messages, both between nodes and in the receiver's log. */
 export const deliverCodec: Codec<CommandOf<"deliver">> = deliver.codecOf("deliver");
 
 const expiryCodec: Codec<Expiry> = message<Expiry>({
@@ -287,16 +287,16 @@ const recordCodec: Codec<LogRecord> = message<LogRecord>({
   command: field(2, commandCodec),
 });
 
-/** Payload from which a record gets a buffer of its own size: it would grow, copy by copy. */
+/** From this payload size on, a record gets a presized buffer, which avoids copying as it grows. */
 const LARGE_BYTES = 64 * 1024;
-/** What a record has beside its payload, mostly. */
+/** Bytes that usually suffice for the rest of a record, beside its payload. */
 const SPARE_BYTES = 4 * 1024;
 
 /**
  * Encodes a record for the log; the caller owns the result.
  *
- * @param payloadBytes what the values in it take, roughly
- * @param format the newest that all nodes read
+ * @param payloadBytes the approximate size of the values in the record
+ * @param format the newest format that all nodes can read
  */
 export function encodeRecord(
   record: LogRecord,

@@ -1,4 +1,7 @@
-/** What every kind of record says of itself. A new kind does not compile without its row. */
+/**
+ * The size and the rows to prefetch for each kind of record. A new kind does not compile without
+ * its row.
+ */
 
 import {
   type AttemptEvent,
@@ -21,9 +24,9 @@ import { valueIn } from "./journal-command.ts";
 type Visit = (id: InvocationId) => void;
 
 interface CommandKind<Of> {
-  /** Of the values that it carries: what its record takes, but for a few hundred. */
+  /** Bytes of the values that the command carries. Its record is larger by a few hundred bytes. */
   readonly bytes: IfContents<Of, (command: Of) => number, ((command: Of) => number) | 0>;
-  /** Names the invocations whose rows it certainly looks at, so that they are loaded together. */
+  /** Visits the invocations whose rows the command certainly reads, so that they load together. */
   readonly rows: ((command: Of, visit: Visit) => void) | "none";
 }
 
@@ -112,7 +115,7 @@ export function payloadBytesOf(command: Command): number {
   return bytes === 0 ? 0 : bytes(command as never);
 }
 
-/** Visits the invocations whose status a command certainly looks at. */
+/** Visits the invocations whose status a command certainly reads. */
 export function forEachInvocation(command: Command, visit: Visit): void {
   const { rows } = COMMAND_KINDS[command.kind];
   if (rows !== "none") rows(command as never, visit);
@@ -137,7 +140,7 @@ export function importedBytesOf(row: ImportedRow): number {
 }
 
 function eventBytes(event: AttemptEvent): number {
-  // A record may have the value beside the body that it came in.
+  // A record may hold the value twice: in the command's body, and in the decoded command.
   if (event.kind === "command") {
     const copyBytes = event.command.kind === "built-in" ? event.body.length : 0;
     return event.body.length + (valueIn(event.command)?.length ?? copyBytes);

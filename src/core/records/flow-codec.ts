@@ -1,4 +1,4 @@
-/** Stored form of what rules and calls say about flow control. Numbers are never reused. */
+/** Stored form of the flow-control data of rules and calls. Field numbers are never reused. */
 import {
   bool,
   type Codec,
@@ -26,7 +26,7 @@ import type {
 /** One item of `Units`. */
 export const unitCodec = pair(string, uint);
 
-/** A small integer with a sign, which takes the lowest bit. */
+/** A small signed integer in zigzag encoding: the lowest bit is the sign. */
 const signed: Codec<number> = {
   wireType: 0,
   write: (writer, value) => writer.writeVarint(value < 0 ? -2 * value - 1 : 2 * value),

@@ -1,4 +1,4 @@
-/** Stored form of groups, and of their messages. Numbers are never reused. */
+/** Stored form of groups and their messages. Field numbers are never reused. */
 import {
   bool,
   field,

@@ -1,4 +1,4 @@
-/** The rows of an import, as the command sends them and as the log stores them. */
+/** The rows of an import, as the command line sends them and as the log stores them. */
 import {
   bool,
   bytes,

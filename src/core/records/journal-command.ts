@@ -1,4 +1,4 @@
-/** Stored form of what a journal command asks for. Numbers are never reused. */
+/** Stored form of decoded journal commands. Field numbers are never reused. */
 
 import {
   bytes,
@@ -109,7 +109,7 @@ export function valueIn(command: JournalCommand): Uint8Array | undefined {
     : undefined;
 }
 
-/** The same command with another value. */
+/** Returns a copy of the command with its value replaced. */
 export function withValue(command: JournalCommand, value: Uint8Array): JournalCommand {
   if ("call" in command) return { ...command, call: { ...command.call, payload: value } };
   if ("value" in command) return { ...command, value };

@@ -3,15 +3,15 @@ import type { AttemptEvent } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
 import { valueIn, withValue } from "./journal-command.ts";
 
-/** A shorter value is written as it is. */
+/** Values from this size on are stored only once. Shorter ones are not worth it. */
 export const LEAN_BYTES_MIN = 1024;
 const NOTHING = new Uint8Array();
 
 type CommandEvent = Extract<AttemptEvent, { readonly kind: "command" }>;
 
 /**
- * A command of a handler whose value stands in the body that it came in, and nowhere else: where it
- * starts there, and how long it is.
+ * A handler's command whose value is stored only inside its wire body. `valueStart` and
+ * `valueLength` locate the value there.
  */
 export interface LeanEvent extends Omit<CommandEvent, "kind"> {
   readonly kind: "lean-command";
@@ -19,7 +19,9 @@ export interface LeanEvent extends Omit<CommandEvent, "kind"> {
   readonly valueLength: number;
 }
 
-/** The same command with large values written once; the result is for encoding only. */
+/**
+ * Returns a copy of the command that holds each large value only once. Use it only for encoding.
+ */
 export function leanCommand(command: Command): Command {
   if (command.kind !== "attempt-event") return command;
   const events = command.events.map((event) =>
@@ -28,7 +30,7 @@ export function leanCommand(command: Command): Command {
   return { ...command, events: events as readonly AttemptEvent[] };
 }
 
-/** What was meant, with the value as a view of the body. */
+/** Restores the full event from a lean one. The value becomes a view of the body. */
 export function wholeEvent(event: AttemptEvent | LeanEvent): AttemptEvent {
   if (event.kind !== "lean-command") return event;
   const { type, body, requiresAck, valueStart, valueLength } = event;

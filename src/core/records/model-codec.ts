@@ -48,7 +48,7 @@ export const deploymentIdCodec: Codec<DeploymentId> = text<DeploymentId>();
 
 const stringPair = pair(string, string);
 
-/** A field that rows of earlier builds lack; `absent` stands for it there. */
+/** Declares a field that rows of earlier versions lack. In such rows it reads as `absent`. */
 export function added<T>(number: number, codec: Codec<T>, absent: T): Field<T> {
   return { ...field(number, codec), initial: () => absent };
 }
@@ -111,7 +111,9 @@ const callerCodec = union<InvokedBy>({
   "restart-as-new": variant(4, { invocationId: field(1, invocationIdCodec) }),
 });
 
-/** Nearly no call has a side, and the state machine leaves the property out then. */
+/**
+ * Leaves out the property `side` when it is unset, as the state machine does. Few calls have one.
+ */
 export const invokedByCodec: Codec<InvokedBy> = {
   ...callerCodec,
   read(reader) {

@@ -1,4 +1,6 @@
-/** Stored form of answers. Field and case numbers are never reused; see the README. */
+/**
+ * Stored form of a partition's replies. Field and case numbers are never reused; see the README.
+ */
 
 import {
   bool,
@@ -98,9 +100,9 @@ export const rememberedReplyCodec: Codec<RememberedReply> = message<RememberedRe
   reply: field(3, partitionReplyCodec),
 });
 
-/** Requests whose invocations have ended one after the other. */
+/** A batch of client requests whose invocations have ended, in the order of their ends. */
 export interface StoredEnds {
-  /** When the last of them ended, in milliseconds since the Unix epoch. */
+  /** The time at which the last of the invocations ended, in milliseconds since the Unix epoch. */
   readonly timeMs: number;
   readonly requests: readonly EndedRequest[];
 }

@@ -129,7 +129,7 @@ const started = {
   runningAtMs: field(7, uint),
 };
 
-/** Field 4 of the union below, with a length. */
+/** The tag of the case `suspended` in `statusCodec`: field 4, length-delimited. */
 const SUSPENDED_TAG = (4 << 3) | 2;
 
 export const statusCodec: Codec<InvocationStatus> = union<InvocationStatus>({
@@ -163,9 +163,9 @@ export const statusCodec: Codec<InvocationStatus> = union<InvocationStatus>({
   }),
 });
 
-/** Of a stored status, without decoding it. */
+/** Returns whether an encoded status is `suspended`, without decoding it. */
 export function isSuspended(status: Uint8Array): boolean {
-  // The length comes first, in as many bytes as have their highest bit set, and one more.
+  // Skip the leading length, a varint that ends with the first byte below 0x80.
   const lengthEnd = status.findIndex((byte) => byte < 0x80);
   return status[lengthEnd + 1] === SUSPENDED_TAG;
 }
@@ -242,7 +242,7 @@ export const promiseCodec: Codec<PromiseStatus> = message<PromiseStatus>({
   listenerPage: optional(3, uint),
 });
 
-/** Sinks that share a row, apart from what they wait for. */
+/** A page of sinks, stored in a separate row from the invocation or promise that they wait for. */
 export interface StoredSinkPage {
   readonly sinks: readonly ResponseSink[];
 }
@@ -251,7 +251,7 @@ export const sinkPageCodec: Codec<StoredSinkPage> = message<StoredSinkPage>({
   sinks: repeated(1, sinkCodec),
 });
 
-/** The one case of `sinkCodec` that another partition can answer. */
+/** The only case of `sinkCodec` to which another partition can send a result. */
 const invocationSinkCodec: Codec<InvocationSink> = union<InvocationSink>({
   invocation: invocationSinkVariant,
 });
@@ -331,7 +331,10 @@ const storedRuleCodec = message<StoredRule>({
   waits: optional(13, waitRuleCodec),
 });
 
-/** Every build reads a limit: a pause is stored as one of zero, for what no scope can be. */
+/**
+ * Stores every kind of rule in the form of a limit, which every version can read. A pause becomes a
+ * limit of zero, with a pattern that no scope can match.
+ */
 function storedRule(rule: PartitionRule): StoredRule {
   switch (rule.kind) {
     case "limit":

@@ -104,7 +104,7 @@ const backfillCodec: Codec<ScheduleBackfill> = lasting<ScheduleBackfill>({
   wakeMs: field(2, uint),
   endMs: field(3, uint),
   everyMs: field(4, uint),
-  // These are written once the cluster allows `strict-schedules`.
+  // These two fields are written only once the format allows `strict-schedules`.
   later: repeated(5, missedCodec),
   timing: optional(6, timingCodec),
 });

@@ -1,4 +1,4 @@
-/** Stored form of streams, and of what is asked of them. Numbers are never reused. */
+/** Stored form of streams and of requests to them. Field numbers are never reused. */
 import {
   bool,
   bytes,
@@ -71,7 +71,7 @@ const producerCodec = message<StreamProducer>({
   sequence: field(3, uint),
 });
 
-// --- requests and answers -----------------------------------------------------------------------
+// --- requests and responses ---------------------------------------------------------------------
 
 const problem = { code: field(1, text<ErrorCode>()), message: field(2, string) };
 const content = { contentType: field(1, string), messages: optional(2, messagesCodec) };

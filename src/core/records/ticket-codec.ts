@@ -1,4 +1,4 @@
-/** Stored form of tickets, and of the rows of limits. Numbers are never reused. */
+/** Stored form of tickets and of the rows of limits. Field numbers are never reused. */
 import {
   bool,
   bytes,
@@ -44,7 +44,7 @@ import { invocationIdCodec, optionalList } from "./model-codec.ts";
 const scratch = new Uint8Array(8);
 const view = new DataView(scratch.buffer);
 
-/** Any number, as its eight bytes. */
+/** A floating-point number, stored as its eight bytes. */
 const double: Codec<number> = {
   wireType: 2,
   write: (writer, value) => {
@@ -100,7 +100,7 @@ const settlementCodec = message<Settlement>({
 
 const addressed = { targetId: field(1, invocationIdCodec), number: field(2, uint) };
 
-/** Cases of the messages of an outbox. */
+/** Cases of `outboxMessageCodec`. */
 export const ticketMessageVariants = {
   "ask-ticket": variant<TicketMessageOf<"ask-ticket">>(10, {
     targetId: field(1, invocationIdCodec),

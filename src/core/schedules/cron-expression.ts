@@ -1,4 +1,4 @@
-/** Cron expressions as other tools write them. */
+/** Interprets cron expressions in the dialects of other tools. */
 
 const DAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
@@ -6,28 +6,29 @@ const DAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 const fieldsOf = (expression: string) => expression.trim().split(/\s+/);
 
 /**
- * The same times for an expression that ends with a year and has no seconds, as EventBridge has it.
- * There one of the two days is always `?`, which then stands where others have hour or month.
+ * Rewrites an expression in EventBridge's dialect, which ends with a year and has no seconds.
+ * Returns undefined for any other. The dialect is recognisable because its day or weekday is always
+ * `?`, in a position where other six-field expressions have the hour or the month.
  */
 function withoutYear(expression: string): string | undefined {
   const plain = expression.replace(/^\s*cron\((.*)\)\s*$/, "$1");
   const [minute, hour, day, month, weekday = "", year, ...others] = fieldsOf(plain);
   if (year === undefined || others.length > 0 || (day !== "?" && weekday !== "?")) return undefined;
-  // Sunday is 1 there.
+  // EventBridge numbers Sunday as 1.
   const named = weekday.replace(/(?<![#/\d])[1-7]/g, (digit) => DAYS[Number(digit) - 1] ?? digit);
   const rest = [minute, hour, day, month, named].join(" ");
   return year === "*" ? rest : `0 ${rest} ${year}`;
 }
 
 /**
- * The expression to go by. Builds that took those with a year at the end have stored some: they are
- * read as their authors meant them.
+ * Returns the expression to evaluate. Earlier versions accepted and stored expressions in
+ * EventBridge's dialect, so those are translated to what their authors meant.
  */
 export function meantBy(expression: string): string {
   return withoutYear(expression) ?? expression;
 }
 
-/** Why an expression is refused that could mean something else; undefined if it could not. */
+/** Returns an error message if the expression is ambiguous, and undefined otherwise. */
 export function findCronProblem(expression: string): string | undefined {
   const meant = withoutYear(expression);
   if (meant !== undefined) {
@@ -40,9 +41,9 @@ export function findCronProblem(expression: string): string | undefined {
 }
 
 /**
- * Whether a day has to match both the day of the month and the weekday. As in a crontab, one of
- * both is enough only if neither begins with a star: days 8-14 and every seventh weekday are the
- * second Sunday.
+ * Returns whether a day must match both the day of the month and the weekday. As in a crontab,
+ * either is enough only if neither field begins with a star. So days 8-14 and every seventh weekday
+ * mean the second Sunday.
  */
 export function needsBothDays(expression: string): boolean {
   const fields = fieldsOf(expression);

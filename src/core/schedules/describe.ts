@@ -1,9 +1,9 @@
-/** Schedules in words, which pages and commands show as they are. */
+/** Describes schedules in words, which the console and the command line show unchanged. */
 import { formatDuration } from "#base/duration";
 import { plural } from "#base/plural";
 import { formatTime, type ScheduleDefinition, type ScheduleStatus } from "#core/model/index";
 
-/** What it does, in a word. */
+/** Returns the state of a schedule as one word. */
 export function stateOf({
   pause,
   next,
@@ -15,7 +15,7 @@ export function stateOf({
   return isOver ? "finished" : "active";
 }
 
-/** When it is due. */
+/** Describes when a schedule is due. */
 export function describeTiming({ timing }: ScheduleDefinition): string {
   switch (timing.kind) {
     case "cron":
@@ -32,7 +32,7 @@ export function describeTiming({ timing }: ScheduleDefinition): string {
 
 const OVER = "over: nothing is due any more";
 
-/** What it does now, and waits for. */
+/** Describes what a schedule is doing and what it waits for. */
 export function describeSchedule(status: ScheduleStatus): string {
   const { pause, next, backfill, running, waiting, failuresInRow, results } = status;
   const why = results.find(({ outcome }) => outcome === "failed")?.reason ?? "";

@@ -2,9 +2,12 @@ import { Cron } from "croner";
 import type { ScheduleTiming } from "#core/model/index";
 import { meantBy, needsBothDays } from "./cron-expression.ts";
 
-/** Expressions that are kept parsed: one takes 80 KB, and less than 0.1 ms to be parsed again. */
+/** Size of the cache of parsed expressions. Each takes 80 KB, and under 0.1 ms to parse again. */
 const PARSED_MAX = 64;
-/** Answers that are kept: many schedules share one, and who stores a schedule asks twice. */
+/**
+ * Size of the cache of next due times. Many schedules share an expression, and storing a schedule
+ * needs its due time twice.
+ */
 const ANSWERS_MAX = 16_384;
 /** Cron works in seconds. */
 const SECOND_MS = 1_000;
@@ -12,14 +15,16 @@ const SECOND_MS = 1_000;
 const parsed = new Map<string, Cron>();
 const answers = new Map<string, Answer>();
 
-/** The first due time after `fromMs`, which is also that after any time before it. */
+/**
+ * A cached result: `dueMs` is the next due time for every time from `fromMs` until just before it.
+ */
 interface Answer {
   readonly fromMs: number;
   readonly dueMs: number | undefined;
 }
 
 /**
- * The first due time after another.
+ * Returns the first due time after `timeMs`.
  *
  * @returns undefined if there is none
  * @throws an error whose message says what is wrong with a cron expression
@@ -37,11 +42,11 @@ export function dueAfter(timing: ScheduleTiming, timeMs: number): number | undef
   }
 }
 
-/** The last due time up to another; undefined if there is none. */
+/** Returns the last due time at or before `timeMs`, or undefined if there is none. */
 export function dueUpTo(timing: ScheduleTiming, timeMs: number): number | undefined {
   switch (timing.kind) {
     case "cron": {
-      // It looks for what is before a time, in whole seconds.
+      // `previousRuns` finds times strictly before the reference, in whole seconds.
       const reference = new Date((Math.floor(timeMs / SECOND_MS) + 1) * SECOND_MS);
       return cronOf(timing).previousRuns(1, reference)[0]?.getTime();
     }
@@ -60,7 +65,8 @@ function parseCron(expression: string, zone: string): Cron {
     timezone: zone,
     paused: true,
     domAndDow: needsBothDays(meant),
-    // Lists of hours are made up for after a gap, and not repeated, as single hours are.
+    // At a daylight-saving change, treat a list of hours like a single hour: run a skipped time
+    // after the gap, and do not run a repeated time twice.
     fixedTimeRule: "no-wildcard",
   });
 }
@@ -92,7 +98,7 @@ function cronOf(timing: ScheduleTiming & { readonly kind: "cron" }): Cron {
   return cron;
 }
 
-/** Keeps an entry as the newest, and forgets the oldest when there are too many. */
+/** Caches an entry as the newest, and evicts the oldest if the map is full. */
 function keep<V>(map: Map<string, V>, countMax: number, key: string, value: V): void {
   map.delete(key);
   if (map.size >= countMax) map.delete(map.keys().next().value as string);
@@ -100,9 +106,9 @@ function keep<V>(map: Map<string, V>, countMax: number, key: string, value: V): 
 }
 
 /**
- * Reads a time as clocks of a zone show it, such as `2027-01-31T09:00`.
+ * Parses a local time in a zone, such as `2027-01-31T09:00`.
  *
- * @returns milliseconds since the Unix epoch, or undefined if it is no time
+ * @returns milliseconds since the Unix epoch, or undefined if the text is not a valid time
  */
 export function parseLocalTime(text: string, zone: string): number | undefined {
   const [, date, time = "00:00", second = ":00", fraction = ""] = LOCAL_TIME.exec(text) ?? [];

@@ -1,4 +1,4 @@
-/** When schedules are due: pure functions over definitions and times. */
+/** Computes when schedules are due, with pure functions over definitions and times. */
 export { findCronProblem } from "./cron-expression.ts";
 export { describeIdleReason, describeSchedule, describeTiming, stateOf } from "./describe.ts";
 export { dueAfter, dueUpTo, parseLocalTime } from "./due-times.ts";

@@ -11,24 +11,27 @@ import {
 } from "#core/model/index";
 import { dueAfter, dueUpTo } from "./due-times.ts";
 
-/** Time between calls for due times that were missed; tells them from what an operator asks. */
+/**
+ * The `everyMs` of a backfill that catches up on missed due times. A backfill that an operator
+ * requests always has a larger value, which tells the two apart.
+ */
 const CATCH_UP_MS = 0;
-/** Ranges of missed times that wait for the end of a backfill. */
+/** The most ranges of missed times that can wait for the end of a backfill. */
 const LATER_MAX = 100;
 
-/** What a schedule does at some moment. */
+/** The plan for one wake-up of a schedule: the calls to make, and its state afterwards. */
 export interface WakePlan {
   readonly firings: readonly Firing[];
-  /** Due times that are left out, from the first to the last. */
+  /** The range of due times that are skipped as missed. */
   readonly missed: MissedTimes | undefined;
   readonly next: NextDue | undefined;
   readonly backfill: ScheduleBackfill | undefined;
 }
 
-/** The first due time after a moment, within start and end of the schedule. */
+/** Returns the first due time after `timeMs` that is within the schedule's start and end. */
 export function nextDueOf(definition: ScheduleDefinition, timeMs: number): NextDue | undefined {
   const { timing, startMs, endMs, name, jitterMs } = definition;
-  // What is due at the start counts.
+  // A due time exactly at the start is included.
   const afterMs = startMs === undefined ? timeMs : Math.max(timeMs, startMs - 1);
   const dueMs = dueAfter(timing, afterMs);
   if (dueMs === undefined || (endMs !== undefined && dueMs > endMs)) return undefined;
@@ -36,12 +39,12 @@ export function nextDueOf(definition: ScheduleDefinition, timeMs: number): NextD
 }
 
 /**
- * Finds out what a schedule has to do now. Each call acts on one due time at most, in order.
+ * Plans what a schedule has to do now. Each plan fires at most one due time, in order.
  *
- * The schedule wakes at another time afterwards: that sets the next timer, and keeps a plan from
- * being carried out twice.
+ * The plan always changes the schedule's wake time. That sets the next timer, and prevents the plan
+ * from being applied twice.
  *
- * @param isStrict all nodes know `later` of a backfill
+ * @param isStrict all nodes understand the field `later` of a backfill
  */
 export function planWake(
   status: ScheduleStatus,
@@ -66,7 +69,7 @@ function planNow(status: ScheduleStatus, nowMs: number, isStrict: boolean | unde
     const following = followingOf(definition, backfill, nowMs);
     const callsLeft = backfill.everyMs === CATCH_UP_MS ? countLeft(status) : Infinity;
     if (callsLeft === 0) return { ...plan, backfill: undefined };
-    // Those that were missed count as calls for due times where such are counted.
+    // If the schedule has `callsMax`, catch-up calls count towards it like regular calls.
     const cause = callsLeft === Infinity ? "backfill" : "time";
     const firings = [{ dueMs: backfill.dueMs, cause }] as const;
     return { ...plan, firings, backfill: callsLeft === 1 ? undefined : following };
@@ -75,8 +78,8 @@ function planNow(status: ScheduleStatus, nowMs: number, isStrict: boolean | unde
 }
 
 /**
- * Due times of the past, within a range; undefined if there are none. It takes the place of another
- * one that a user has asked for, but not of times that were missed.
+ * Plans a backfill of the due times in a range, or returns undefined if it has none. The new
+ * backfill replaces one that a user requested earlier, but keeps pending missed times for later.
  */
 export function planBackfill(
   { definition, backfill: before }: ScheduleStatus,
@@ -93,7 +96,9 @@ export function planBackfill(
   return { dueMs, wakeMs: nowMs, endMs, everyMs: Math.max(everyMs, CATCH_UP_MS + 1), later };
 }
 
-/** Calls for missed times one after the other, whatever the rule about overlaps. */
+/**
+ * Builds a backfill that calls the missed times one after the other, whatever the overlap policy.
+ */
 function catchUpWith([first, ...later]: readonly MissedTimes[], wakeMs: number) {
   if (first === undefined) return undefined;
   return { dueMs: first.dueMs, wakeMs, endMs: first.untilMs, everyMs: CATCH_UP_MS, later };
@@ -110,7 +115,7 @@ function followingOf(
   return isOver ? catchUpWith(backfill.later, wakeMs) : { ...backfill, dueMs, wakeMs };
 }
 
-/** Calls for due times until the schedule is over. */
+/** Returns how many more calls for due times `callsMax` allows. */
 function countLeft({ definition, dueCallCount, waiting }: ScheduleStatus): number {
   const { callsMax = Infinity } = definition;
   const waitingCount = waiting.filter(({ cause }) => cause === "time").length;
@@ -140,7 +145,8 @@ function planDue(
       const missed = { dueMs, untilMs: lastMs };
       const plan = { ...actOn(definition, lastMs), firings: [] };
       if (backfill === undefined) return { ...plan, backfill: catchUpWith([missed], nowMs) };
-      // One that is under way has other times: those between were called for.
+      // The running backfill covers an earlier range, and the times in between have had their
+      // calls. Only strict schedules can queue a separate range; others extend the running one.
       if (isStrict !== true) return { ...plan, backfill: { ...backfill, endMs: lastMs } };
       if (backfill.later.length === LATER_MAX) return { ...plan, missed };
       return { ...plan, backfill: { ...backfill, later: [...backfill.later, missed] } };
@@ -153,7 +159,9 @@ function actOn(definition: ScheduleDefinition, dueMs: number): Omit<WakePlan, "b
   return { firings, missed: undefined, next: nextDueOf(definition, dueMs) };
 }
 
-/** Due times between two moments; undefined if there are none. */
+/**
+ * Returns the range of due times after `fromMs` and up to `toMs`, or undefined if there are none.
+ */
 export function dueBetween(
   definition: ScheduleDefinition,
   fromMs: number,
@@ -165,7 +173,7 @@ export function dueBetween(
   return { dueMs, untilMs: Math.max(dueMs, lastDueOf(definition, toMs) ?? dueMs) };
 }
 
-/** Leaves out all due times up to a moment. */
+/** Skips all due times up to `timeMs` as missed. */
 function leaveOut(
   definition: ScheduleDefinition,
   dueMs: number,
@@ -181,7 +189,7 @@ function lastDueOf({ timing, endMs }: ScheduleDefinition, timeMs: number): numbe
 
 const encoder = new TextEncoder();
 
-/** A delay that looks random and is the same on every node. */
+/** Returns the jitter: a pseudo-random delay that is the same on every node. */
 function delayOf(name: string, dueMs: number, jitterMs: number): number {
   if (jitterMs === 0) return 0;
   const hash = sha256(encoder.encode(`${name} ${dueMs}`));

@@ -1,9 +1,9 @@
 /**
- * Decodes commands of handlers into what they ask for.
+ * Decodes the commands that handlers send.
  *
- * Everything that the server would stumble over later is refused here, with `WireFormatError`:
- * broken protobuf, missing results and targets, keys that are not UTF-8. Byte fields of the result
- * are views of the body.
+ * Anything that would make the server fail later is refused here with `WireFormatError`: broken
+ * protobuf, missing results and targets, and keys that are not UTF-8. Byte fields of the result are
+ * views of the body.
  */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import {
@@ -20,7 +20,7 @@ import {
 } from "#core/model/index";
 import { LIST_ITEMS_MAX } from "./list-items-max.ts";
 
-/** Whom a call addresses, before it is resolved against the schema. */
+/** A call as the handler sent it, before its target is resolved against the schema. */
 export interface CallRequest {
   readonly service: string;
   readonly handler: string;
@@ -33,7 +33,7 @@ export interface CallRequest {
   readonly limitKey: string | undefined;
 }
 
-/** Whom AttachInvocation and GetInvocationOutput address. */
+/** The target of AttachInvocation and GetInvocationOutput. */
 export type AttachTarget =
   | { readonly kind: "invocation"; readonly invocationId: string }
   | {
@@ -86,11 +86,11 @@ type Reader = (body: Uint8Array) => {
   readonly kind: JournalCommand["kind"] | "complete-awakeable";
 };
 
-/** A decoded command; the kinds that name others are not resolved yet. */
+/** A decoded command. References to other invocations and services are not resolved yet. */
 export type WireCommand = ReturnType<(typeof COMMAND_READERS)[keyof typeof COMMAND_READERS]>;
 
 const COMMANDS_START = COMMAND_TYPES.input;
-/** By type, counted from the first one. */
+/** The readers, indexed by message type minus `COMMANDS_START`. */
 const READERS: ((body: Uint8Array) => WireCommand)[] = [];
 for (const [name, read] of Object.entries(COMMAND_READERS)) {
   READERS[COMMAND_TYPES[name as keyof typeof COMMAND_READERS] - COMMANDS_START] = read;
@@ -257,7 +257,8 @@ interface CallParts {
 }
 
 /**
- * Reads a Call, or a OneWayCall, whose field 4 is the time to start and shifts what follows it.
+ * Reads a Call or a OneWayCall. In a OneWayCall, field 4 is the start time, and the fields after it
+ * are shifted by one.
  *
  * @param shift 0 for Call, 1 for OneWayCall
  */

@@ -18,7 +18,7 @@ import {
 } from "./future-codec.ts";
 import { LIST_ITEMS_MAX } from "./list-items-max.ts";
 
-/** What an SDK asks for after an error. */
+/** The reaction that an SDK requests after an error. */
 export type ErrorBehavior = "retry" | "pause" | "fail";
 
 export interface ErrorMessage {
@@ -38,7 +38,7 @@ export interface RunProposal {
   readonly result: InvocationResult;
 }
 
-/** What a Suspension message says, or why it says nothing. */
+/** The future that a Suspension message awaits, or the reason why it has no usable one. */
 export type DecodedSuspension =
   | { readonly kind: "future"; readonly future: Future }
   | { readonly kind: "empty"; readonly reason: string }
@@ -72,7 +72,10 @@ export function decodeErrorMessage(body: Uint8Array): ErrorMessage {
   return error;
 }
 
-/** Messages for people: a broken character must not hide the failure behind another one. */
+/**
+ * Reads a text for people, tolerating invalid UTF-8, so that a decoding error does not hide the
+ * handler's failure.
+ */
 function readLossyString(reader: ByteReader): string {
   const bytes = reader.readBytes();
   try {
@@ -105,7 +108,10 @@ export function decodeRunProposal(body: Uint8Array): RunProposal {
   return { completionId, result };
 }
 
-/** Decodes an AwaitingOn message (v7); undefined if it awaits nothing, or too deep a tree. */
+/**
+ * Decodes an AwaitingOn message (v7). Returns undefined if it awaits nothing or its tree is too
+ * deep.
+ */
 export function decodeAwaitingOn(body: Uint8Array, depthMax: number): Future | undefined {
   const reader = new ByteReader(body, LIST_ITEMS_MAX);
   let future: Future | typeof TOO_DEEP | undefined;

@@ -9,7 +9,7 @@ export const CONTROL_TYPES = {
   proposeRunCompletionAck: 0x0007,
 } as const;
 
-/** Frame flag of commands and proposals: an acknowledgement is asked for. */
+/** The frame flag with which a command or a proposal requests an acknowledgement. */
 export const REQUIRES_ACK = 0x8000;
 
 const CONTROL_NAMES = new Map<number, string>(

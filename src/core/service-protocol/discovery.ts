@@ -38,7 +38,7 @@ export const DISCOVERY_ACCEPT = MANIFEST_TYPES.join(", ");
 /** Path of discovery, after the path prefix of the deployment's URI. */
 export const DISCOVERY_PATH = "/discover";
 
-/** Outcome of parsing a manifest. The code is undefined where the original gives none. */
+/** The result of parsing a manifest. The error code is undefined where Restate gives none. */
 export type ParsedManifest =
   | { readonly ok: true; readonly manifest: Manifest }
   | {
@@ -71,11 +71,11 @@ const readOnMaxAttempts = oneOf({ PAUSE: "pause", KILL: "kill" } as const);
 /**
  * Parses the response of a discovery request.
  *
- * All manifest versions have one schema; an unknown field is an error. What needs the registry, or
- * the service type of a handler, is checked when it is registered.
+ * All manifest versions share one schema, and an unknown field is an error. Checks that need the
+ * registry, or a handler's service type, happen at registration.
  *
  * @param contentType value of the response header; undefined if it was absent
- * @param body        the response body; not kept
+ * @param body the response body; not kept
  */
 export function parseManifest(contentType: string | undefined, body: Uint8Array): ParsedManifest {
   const mediaType = contentType?.split(";", 1)[0]?.trim().toLowerCase();

@@ -6,7 +6,6 @@ import { briefBytes } from "#base/brief-bytes";
 import { copyBytes } from "#base/copy-bytes";
 import type { JournalEntry } from "#core/model/index";
 
-/** Bytes before the body. */
 export const FRAME_HEADER_BYTES = 8;
 
 /** Bodies up to this size share a buffer with their neighbours; larger ones are referenced. */
@@ -30,9 +29,9 @@ export interface OversizeFrame {
 }
 
 /**
- * Cuts a byte stream into frames, however it was chunked.
+ * Splits a byte stream into frames, however it was chunked.
  *
- * Memory is taken as bytes arrive, not as a header announces them.
+ * It allocates memory as bytes arrive, not for the size that a header announces.
  */
 export class FrameDecoder {
   readonly #bodyBytesMax: number;
@@ -50,7 +49,7 @@ export class FrameDecoder {
     this.#bodyBytesMax = bodyBytesMax;
   }
 
-  /** Memory taken for a body that has not arrived completely. */
+  /** Bytes allocated for a body that has not arrived completely. */
   get bufferedBytes(): number {
     return this.#partialBody?.length ?? 0;
   }
@@ -60,20 +59,22 @@ export class FrameDecoder {
     return this.#partialBody === undefined ? 0 : this.#awaitedBytes;
   }
 
-  /** Hands over a chunk. Call `next` until it returns undefined, before the chunk changes. */
+  /** Supplies the next chunk. Call `next` until it returns undefined, before the chunk changes. */
   push(chunk: Uint8Array): void {
     this.#chunk = chunk;
     this.#position = 0;
   }
 
-  /** A copy of what `next` has not read of the chunk, for a reader that pauses after a frame. */
+  /**
+   * Removes and returns a copy of the chunk's unread bytes, for a reader that pauses after a frame.
+   */
   takeRest(): Uint8Array {
     const rest = copyBytes(this.#chunk, this.#position, this.#chunk.length);
     this.push(EMPTY);
     return rest;
   }
 
-  /** The next complete frame of what was pushed. */
+  /** Returns the next complete frame, or undefined if it needs more input. */
   next(): Frame | OversizeFrame | undefined {
     if (!this.#fillHeader()) return undefined;
     const type = this.#typeAndFlags >>> 16;
@@ -159,10 +160,10 @@ export function encodeFrame(type: number, body: Uint8Array): Uint8Array {
 }
 
 /**
- * Encodes messages as few buffers: small bodies are copied together, large ones are referenced.
+ * Encodes messages into few buffers: small bodies are copied together, large ones are referenced.
  *
  * @param messages bodies must not change until the buffers are sent
- * @param buffers  what goes before them; it is extended and returned
+ * @param buffers the buffers that precede the messages; this array is extended and returned
  */
 export function encodeFrames(
   messages: readonly Pick<JournalEntry, "type" | "body">[],

@@ -1,7 +1,7 @@
 import type { ByteReader } from "#base/byte-reader";
 import type { Combinator, Future } from "#core/model/index";
 
-/** A tree that is nested deeper than the limit; it was not read any further. */
+/** Stands for a tree that is nested deeper than the limit, and was not read any further. */
 export const TOO_DEEP = "too-deep";
 
 const COMBINATORS: readonly Combinator[] = [
@@ -12,7 +12,9 @@ const COMBINATORS: readonly Combinator[] = [
   "all-succeeded-or-first-failed",
 ];
 
-/** Most nodes have few lists: one that is empty takes no memory, and is never written to. */
+/**
+ * Shared empty lists, which save memory since most nodes use few of their lists. Never modify them.
+ */
 const NO_NUMBERS: number[] = [];
 const NO_TEXTS: string[] = [];
 const NO_FUTURES: Future[] = [];
@@ -25,7 +27,7 @@ interface FutureParts {
   nested: Future[];
 }
 
-/** A future without anything, to be filled. */
+/** Returns an empty future for a decoder to fill. */
 export function emptyFuture(): FutureParts {
   return {
     combinator: "unknown",
@@ -55,7 +57,7 @@ export function readFuture(reader: ByteReader, depthMax: number): Future | typeo
       if (future.nested === NO_FUTURES) future.nested = [];
       future.nested.push(child);
     } else if (tag === 0x28) {
-      // What a later version adds is treated as the combinator that resumes first.
+      // Treat a combinator of a later version as `unknown`, which resumes the handler earliest.
       future.combinator = COMBINATORS[reader.readUint32()] ?? "unknown";
     } else if (!readFutureLeaf(reader, tag, future)) reader.skip(tag);
   }

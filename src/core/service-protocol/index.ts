@@ -1,8 +1,8 @@
 /**
- * The handler wire protocol: framing, versions, messages, discovery manifests.
+ * The wire protocol of handlers: framing, versions, messages and discovery manifests.
  *
- * Pure: bytes in, values out. It does not open connections, and it does not know what the server
- * does with a command. Callers must treat `WireFormatError` as a violation by the peer.
+ * The code is pure: bytes in, values out. It opens no connections, and is independent of what the
+ * server does with a command. Callers must treat `WireFormatError` as a violation by the peer.
  */
 
 export type { AttachTarget, CallRequest, WireCommand } from "./command-codec.ts";

@@ -1,6 +1,6 @@
 import { WireFormatError } from "#base/byte-reader";
 
-/** A JSON object whose fields are taken out one by one; what is left over is unknown. */
+/** Reads a JSON object by taking its fields out one by one. `finish` rejects any that are left. */
 export class JsonShape {
   readonly #fields: Map<string, unknown>;
   readonly #path: string;
@@ -20,7 +20,7 @@ export class JsonShape {
     return value === null ? undefined : value;
   }
 
-  /** Takes a field that must be there. */
+  /** Takes a required field. */
   takeRequired<T>(name: string, read: (value: unknown, path: string) => T): T {
     const value = this.take(name);
     if (value === undefined) throw new WireFormatError(`missing field \`${name}\``);
@@ -93,12 +93,12 @@ export function readList<T>(
   return value.map((item, index) => readItem(item, `${path}[${index}]`));
 }
 
-/** Makes a reader of one of a few words, each with its meaning. */
+/** Returns a reader that accepts one of the given words, and maps it to its value. */
 export function oneOf<T>(words: Readonly<Record<string, T>>): (value: unknown, path: string) => T {
   return (value, path) => {
     if (typeof value === "string" && Object.hasOwn(words, value)) return words[value] as T;
     const expected = Object.keys(words).join(", ");
-    // Anything else may be nested too deeply to be printed.
+    // Print only strings: any other value may be nested too deeply to print.
     const found = typeof value === "string" ? JSON.stringify(value) : "no string";
     throw new WireFormatError(`${path} is ${found}, not one of ${expected}`);
   };

@@ -1,7 +1,7 @@
 export const PROTOCOL_VERSION_MIN = 5;
 export const PROTOCOL_VERSION_MAX = 7;
 
-/** A version of the handler service protocol that is spoken here. */
+/** A version of the service protocol that the server supports. */
 export type ProtocolVersion = 5 | 6 | 7;
 
 /** Range of versions, both ends included. */
@@ -10,7 +10,7 @@ export interface VersionRange {
   readonly max: number;
 }
 
-/** True if the server can speak this version. */
+/** Returns whether the server supports this protocol version. */
 export function isSpokenVersion(version: number): version is ProtocolVersion {
   return (
     Number.isInteger(version) && version >= PROTOCOL_VERSION_MIN && version <= PROTOCOL_VERSION_MAX
@@ -31,7 +31,10 @@ export function chooseVersion(
   return version >= deployment.min && isSpokenVersion(version) ? version : undefined;
 }
 
-/** Content type of an invocation stream, both ways; compared exactly by everyone. */
+/**
+ * Returns the content type of an invocation stream, in both directions. Both sides compare it
+ * exactly.
+ */
 export function invocationContentType(version: number): string {
   return `application/vnd.restate.invocation.v${version}`;
 }

@@ -1,4 +1,4 @@
-/** Wire form of the Start message, hand-written: every attempt. */
+/** Wire form of the Start message. It is hand-written for speed, since every attempt sends one. */
 import { briefBytes } from "#base/brief-bytes";
 import { ByteWriter, lengthDelimitedSize, varint64Size, varintSize } from "#base/byte-writer";
 import { utf8Length } from "#base/utf8";
@@ -9,9 +9,9 @@ import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frame-codec.ts";
 export interface StartMessage {
   /** The 24 bytes of the invocation id. */
   readonly id: Uint8Array;
-  /** The same id as text. */
+  /** The invocation id as text. */
   readonly debugId: string;
-  /** Journal messages that follow, at least 1. */
+  /** The number of journal messages that follow, at least 1. */
   readonly knownEntries: number;
   readonly state: readonly (readonly [key: string, value: Uint8Array])[];
   readonly partialState: boolean;

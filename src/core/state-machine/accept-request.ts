@@ -19,7 +19,7 @@ import { noteJoin } from "./repeated-request.ts";
 import { addSink, type DirectSink } from "./sinks.ts";
 import type { Turn } from "./turn.ts";
 
-/** Outcome of a request. */
+/** Says whether a request created a new invocation or found an existing one. */
 export interface Acceptance {
   readonly status: "accepted" | "previously-accepted";
   readonly executionTimeMs: number | undefined;
@@ -27,9 +27,9 @@ export interface Acceptance {
 
 /** The caller of an invocation. */
 export interface Requester {
-  /** Where to send the result; undefined if no caller waits. */
+  /** The sink that gets the result. Undefined if no caller waits. */
   readonly sink: DirectSink | undefined;
-  /** As in the command; undefined for other invocations and schedules. */
+  /** The `submission` of the `invoke` command. Undefined for calls from handlers and schedules. */
   readonly submission: string | undefined;
   readonly isExpiry?: true | undefined;
 }
@@ -44,7 +44,8 @@ export function acceptRequest(
 ): Acceptance {
   const existing = turn.state.invocations.get(request.id);
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
-  // The sender of a record would take a repeat's answer for a confirmation, so it gets a new try.
+  // A source would take the response to a repeat for an acknowledgement of its record. So a refused
+  // record always gets a new try, even from the same submission.
   const isNewTry = !isOwn || request.flow?.refusable !== undefined;
   if (existing?.kind === "completed" && wasRefused(existing) && isNewTry) {
     // A refusal does not use up the idempotency key, or the key of a workflow.
@@ -118,7 +119,7 @@ function joinExisting(
     readonly request: InvocationRequest;
     readonly existing: InvocationStatus;
     readonly sink: DirectSink;
-    /** A repetition of the request that created the invocation. */
+    /** The request repeats the one that created the invocation. */
     readonly isOwn: boolean;
   },
 ): void {
@@ -131,7 +132,7 @@ function joinExisting(
   attach(turn, { id: request.id, status: existing, sink });
 }
 
-/** Answers with the stored result, or adds the caller to those who wait. */
+/** Replies with the stored result, or adds the caller to the invocation's sinks. */
 export function attach(
   turn: Turn,
   {

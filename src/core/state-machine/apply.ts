@@ -66,7 +66,8 @@ export function apply(
   if (command.kind !== "check-digest") applyCommand(turn, command);
   rememberAnswer(turn, command, firstEffect);
   if (loopback.length > 1 && keepsLineages(state)) state.invocations.expect(eventIdsIn(loopback));
-  // Messages may cause messages; each chain ends, since calls start nothing before an attempt runs.
+  // Messages may cause more messages. Each chain ends, since a called handler sends nothing until
+  // an attempt runs.
   for (let i = 0; i < loopback.length; i++) applyMessage(turn, loopback[i] as OutboxMessage);
   if (state.limits.order.firstDue !== limitsDue) effects.push({ kind: "limits-due" });
 }
@@ -139,8 +140,9 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
 }
 
 /**
- * Records that depend on other partitions. If those had passed a cut, this one passes it right
- * before the record, so that nothing before the cut depends on anything after it.
+ * Applies a record that depends on other partitions. If those partitions had passed a cut, this
+ * partition passes it just before the record, so that nothing before a cut depends on anything
+ * after it.
  */
 function applyAfterCut(
   turn: Turn,
@@ -163,7 +165,7 @@ type OwnTablesKind =
   | "review-claims"
   | "write-streams";
 
-/** Commands of the features that have tables of their own beside those of invocations. */
+/** Applies the commands of features that have separate tables, such as schedules and streams. */
 function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): void {
   switch (command.kind) {
     case "ingest":

@@ -1,23 +1,23 @@
 import type { RequestId } from "./command.ts";
 
-/** What a node gives to the audit log at once, in the order in which it is to stand there. */
+/** The entries that a node adds to the audit log in one record, in order. */
 export interface AuditBatch {
   readonly source: AuditPosition;
-  /** Changes that begin: they get an entry even if their node dies before they end. */
+  /** Changes that are starting. Each gets an entry even if its node dies before it ends. */
   readonly begun: readonly BegunChange[];
   readonly entries: readonly AuditEntry[];
   /** Entries that were added before this time are removed. */
   readonly keepFromMs: number;
-  /** Beyond, the oldest entries are removed early. */
+  /** Size limit of the audit log. Above it, the oldest entries are removed early. */
   readonly bytesMax: number;
 }
 
-/** Tells a batch from all others, so that one that comes again has no effect. */
+/** Identifies a batch, so that a repeated batch has no effect. */
 export interface AuditPosition {
   readonly nodeId: number;
   /** Random name of this run of the node's process. */
   readonly run: string;
-  /** From 1 in each run; the next one is sent when this one is known to be applied. */
+  /** Counts from 1 in each run. The node sends the next batch only after this one was applied. */
   readonly batch: number;
 }
 
@@ -29,31 +29,34 @@ export interface BegunChange {
 }
 
 export interface AuditEntry {
-  /** The change that has ended with this; undefined for what never began. */
+  /** The id of the begun change that this entry ends, if there is one. */
   readonly begunId: number | undefined;
   /** Members of a JSON object, without braces. */
   readonly text: string;
 }
 
-/** What a partition remembers of a node that has sent entries. */
+/** The state that the partition keeps for each node that has sent entries. */
 export interface AuditSource extends AuditPosition {
-  /** Runs before this one, the latest first: what comes late of them has no effect. */
+  /** The node's earlier runs, newest first. Late batches from them are ignored. */
   readonly runsBefore: readonly string[];
   readonly begun: readonly OpenChange[];
 }
 
-/** A change of which the end is not known. */
+/** A change that has begun, and whose end has not been reported. */
 export interface OpenChange extends BegunChange {
   readonly sinceMs: number;
 }
 
-/** Entries that follow each other, and are removed together. */
+/** Consecutive entries that are removed together. */
 export interface AuditSegment {
   /** Number of its first entry. */
   readonly first: number;
   /** Hash of the entry before, which may have been removed. */
   readonly previous: string;
-  /** Number and hash of its last entry; those of the one before while it has none. */
+  /**
+   * Number and hash of the last entry. While the segment is empty, they are those of the entry
+   * before.
+   */
   readonly last: number;
   readonly hash: string;
   readonly bytes: number;
@@ -63,9 +66,12 @@ export interface AuditSegment {
 
 /** The audit log, as the state machine needs it. */
 export interface AuditTable {
-  /** In order; empty until something is added. */
+  /** Returns all segments in order. There are none until an entry is added. */
   segments(): readonly AuditSegment[];
-  /** The last of them. Each entry asks for it, and a full log has a thousand. */
+  /**
+   * Returns the last segment without listing all. Each new entry needs it, and a full log has a
+   * thousand segments.
+   */
   newestSegment(): AuditSegment | undefined;
   /** Adds a segment, or changes the one with the same first entry. */
   putSegment(segment: AuditSegment): void;
@@ -73,7 +79,7 @@ export interface AuditTable {
   dropSegment(segment: AuditSegment): void;
   addEntry(number: number, line: string): void;
   source(nodeId: number): AuditSource | undefined;
-  /** Of all nodes, in the order of their ids. */
+  /** Returns the sources of all nodes, ordered by node id. */
   sources(): readonly AuditSource[];
   putSource(source: AuditSource): void;
 }

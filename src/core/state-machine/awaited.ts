@@ -1,4 +1,4 @@
-/** Tells whether an awakeable or a promise can still get its result, as a signed link must know. */
+/** Determines whether an awakeable or a promise can still get its result, for signed links. */
 import {
   decodeNotification,
   type InvocationId,
@@ -20,7 +20,10 @@ export interface Awaited {
   readonly promise?: string | undefined;
 }
 
-/** `unknown`: the invocation has not begun, or it has ended and is not kept. */
+/**
+ * The state of an awakeable or promise. `unknown` means that the invocation has not started, or has
+ * ended and was not retained.
+ */
 export type AwaitedState = "open" | "answered" | "ended" | "unknown";
 
 export function stateOfAwaited(state: PartitionState, awaited: Awaited): AwaitedState {
@@ -32,7 +35,7 @@ export function stateOfAwaited(state: PartitionState, awaited: Awaited): Awaited
     if (found?.result !== undefined) return "answered";
   }
   if (status.kind === "completed") return "ended";
-  // A promise keeps its result for a run that has not begun, but nothing keeps a signal.
+  // Before the run starts, a promise can store its result, but a signal would be lost.
   if (!takesNotifications(status)) return signal === undefined ? "open" : "unknown";
   if (signal !== undefined && state.journals.index(id).notifications.has(signalKey(signal))) {
     return "answered";
@@ -40,7 +43,7 @@ export function stateOfAwaited(state: PartitionState, awaited: Awaited): Awaited
   return startedFacts(status).journal.outputIndex === undefined ? "open" : "ended";
 }
 
-/** The result that an awakeable or promise has got, as long as the partition keeps it. */
+/** Returns the result of an awakeable or promise, as long as the partition retains it. */
 export function resultOfAwaited(
   state: PartitionState,
   { invocationId: id, signal, promise }: Awaited,
@@ -57,7 +60,7 @@ export function resultOfAwaited(
   return result?.kind === "success" || result?.kind === "failure" ? result : undefined;
 }
 
-/** The first entry with this signal, in a journal that exists. */
+/** Returns the first journal entry with this signal. The journal must exist. */
 export function findSignalEntry(
   { journals }: PartitionState,
   id: InvocationId,
@@ -70,7 +73,7 @@ export function findSignalEntry(
   return journals.view(id).entries.find(isIt);
 }
 
-/** The reply to a command with `ifOpen` that must not take effect. */
+/** Returns the refusal for a command with `ifOpen`, or undefined if the command may take effect. */
 export function refusalUnlessOpen(
   state: PartitionState,
   awaited: Awaited,

@@ -1,8 +1,8 @@
-/** What a partition keeps for the change feed: numbered changes, and where they begin and end. */
+/** The log of numbered changes that a partition keeps for the change feed. */
 import type { InvocationId, InvocationResult, InvocationTarget } from "#core/model/index";
 import type { RequestId } from "./command.ts";
 
-/** Who has changed the state. */
+/** The source of a change of state. */
 export type ChangeCause = "handler" | "operator" | "purge" | "expiry";
 
 interface StateChangeBase {
@@ -12,7 +12,7 @@ interface StateChangeBase {
   readonly invocationId: InvocationId | undefined;
 }
 
-/** Contents are as the tables have them: encrypted, if the cluster encrypts. */
+/** A change in the feed. Its contents are in stored form: encrypted, if the cluster encrypts. */
 export type Change =
   | (StateChangeBase & { readonly kind: "set"; readonly name: string; readonly value: Uint8Array })
   | (StateChangeBase & { readonly kind: "clear"; readonly name: string })
@@ -25,11 +25,11 @@ export type Change =
       readonly result: InvocationResult;
     };
 
-/** The place after a change. */
+/** The position just after a change. */
 export interface ChangePosition {
   /** Changes of a partition count from 1, without gaps. */
   readonly number: number;
-  /** 32 bits that depend on all changes up to here: another history has another mark. */
+  /** A 32-bit checksum of all changes up to here, which distinguishes diverged histories. */
   readonly mark: number;
 }
 
@@ -38,7 +38,10 @@ export interface ChangeRow extends ChangePosition {
   readonly previousMark: number;
   readonly timeMs: number;
   readonly change: Change;
-  /** Where it was before a restore into other partitions. Readers still know it by that place. */
+  /**
+   * The change's position before a restore into other partitions. Readers still identify it by
+   * that.
+   */
   readonly origin?: ChangeOrigin | undefined;
 }
 
@@ -46,7 +49,9 @@ export interface ChangeOrigin extends ChangePosition {
   readonly partition: number;
 }
 
-/** Consecutive changes that are removed together; its position is that of its last change. */
+/**
+ * Consecutive changes that are removed together. The segment's position is that of its last change.
+ */
 export interface ChangeSegment extends ChangePosition {
   readonly bytes: number;
   /** Size of its largest change. */
@@ -58,14 +63,14 @@ export interface ChangeSegment extends ChangePosition {
 export interface ChangeLogSettings {
   /** Random, and new each time the feed is turned on. */
   readonly feedId: number;
-  /** Undefined: all services. */
+  /** Restricts the feed to these services. If undefined, it covers all. */
   readonly only: { readonly services: readonly string[] } | undefined;
   readonly retentionMs: number;
-  /** For this partition. */
+  /** Size limit of the changes in this partition. */
   readonly bytesMax: number;
 }
 
-/** How far the changes have been delivered to a Kafka topic or to files. */
+/** The position up to which changes have been delivered to a Kafka topic or to files. */
 export interface ChangeSink {
   /** Names the destination. */
   readonly name: string;
@@ -76,11 +81,11 @@ export interface ChangeSink {
 
 /** Everything about the changes of a partition except the changes themselves. */
 export interface ChangeLogHead {
-  /** Of the settings; a record with a lower one came late. */
+  /** Revision of the settings. A record with a lower revision is stale. */
   readonly revision: number;
-  /** Undefined: the feed is off. */
+  /** Undefined while the feed is off. */
   readonly settings: ChangeLogSettings | undefined;
-  /** The place before the oldest change that is kept. */
+  /** The position just before the oldest retained change. */
   readonly start: ChangePosition;
   /** Oldest first. */
   readonly segments: readonly ChangeSegment[];
@@ -98,20 +103,23 @@ export interface ChangeTable {
   removeUpTo(number: number): void;
 }
 
-/** The place after the newest change. */
+/** Returns the position just after the newest change. */
 export function endOfChanges({ start, segments }: ChangeLogHead): ChangePosition {
   const { number, mark } = segments.at(-1) ?? start;
   return { number, mark };
 }
 
-/** Turns the feed on or off, or changes it. Sent again, it removes the changes that are too old. */
+/**
+ * Turns the feed on or off, or changes its settings. A repeat removes the changes that have
+ * expired.
+ */
 export interface ConfigureChanges {
   readonly kind: "configure-changes";
   readonly revision: number;
   readonly settings: ChangeLogSettings | undefined;
 }
 
-/** Replaces a sink if it is still where the sender saw it. */
+/** Replaces a sink's position, if it still equals `from` (compare and swap). */
 export interface MoveChangeSink {
   readonly kind: "move-change-sink";
   readonly feedId: number;

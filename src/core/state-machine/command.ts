@@ -31,7 +31,7 @@ import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
 import type { ScheduleTurn } from "./schedules.ts";
 
-/** Names a request that waits at the leader of `epoch`. */
+/** Identifies a request that waits at the leader of `epoch`. */
 export interface RequestId {
   /** Raft term of the leader that took the request. */
   readonly epoch: number;
@@ -45,7 +45,7 @@ export interface LogRecord {
   readonly command: Command;
 }
 
-/** Everything that is due at some time, as stored. For a new kind, follow the type errors. */
+/** Any stored timer. To add a kind, extend one of the two types and fix the compiler's errors. */
 export type AnyTimer = Timer | Expiry;
 
 /** Timers that the leader proposes as soon as they are due. */
@@ -55,7 +55,10 @@ export type Timer =
       readonly timeMs: number;
       readonly invocationId: InvocationId;
       readonly completionId: number;
-      /** Run that sleeps; 0 in timers of builds that did not note it. */
+      /**
+       * The incarnation of the sleeping invocation. It is 0 in timers from versions that did not
+       * store it.
+       */
       readonly incarnation: number;
     }
   | { readonly kind: "start"; readonly timeMs: number; readonly invocationId: InvocationId }
@@ -65,7 +68,7 @@ export type Timer =
   | { readonly kind: "group"; readonly timeMs: number; readonly groupId: InvocationId }
   /** A stream may have expired. */
   | { readonly kind: "stream"; readonly timeMs: number; readonly streamId: InvocationId }
-  /** A schedule has something to do. */
+  /** A schedule is due to wake up. */
   | { readonly kind: "schedule"; readonly timeMs: number; readonly scheduleId: InvocationId };
 
 /** Expired data of completed invocations; the leader proposes its removal at the next cleanup. */
@@ -81,14 +84,14 @@ export interface Expiry {
  */
 export type PartitionRule = LimitRule | PauseRule | EventRule | ObjectRule | WaitRule | LineageRule;
 
-/** How many invocations of a scope or limit key may run at a time. */
+/** Limits how many invocations of a scope or limit key may run at a time. */
 export interface LimitRule extends RuleLimits {
   readonly kind: "limit";
   /** `scope`, `scope/l1` or `scope/l1/l2`; each component literal or `*`. */
   readonly pattern: string;
   /**
-   * Every rule has this once the format allows `flow-control`. Calls under a rule without it wait
-   * in order of arrival, as in earlier builds.
+   * Every rule has this once the format allows `flow-control`. Under a rule without it, calls wait
+   * in order of arrival, as in earlier versions.
    */
   readonly flow?: FlowLimits | undefined;
 }
@@ -96,11 +99,14 @@ export interface LimitRule extends RuleLimits {
 /** A paused queue: none of its invocations starts. */
 export interface PauseRule {
   readonly kind: "pause";
-  /** Path of the waiting invocations: a mark that no scope can have, and the queue's number. */
+  /**
+   * The path under which the invocations wait: a prefix that no scope can have, and the queue's
+   * number.
+   */
   readonly path: string;
 }
 
-/** How a resumed or restarted invocation changes its pin. */
+/** The change to the pinned deployment of a resumed or restarted invocation. */
 export type PinChange =
   | { readonly kind: "keep" }
   /** The next attempt chooses the latest deployment and its protocol version. */
@@ -118,7 +124,7 @@ export type PinChange =
 
 /** The result of a step, as an operator has entered it. */
 export interface GivenResult {
-  /** Place of the step in the journal. */
+  /** Index of the step's entry in the journal. */
   readonly index: number;
   readonly result: InvocationResult;
 }
@@ -133,8 +139,9 @@ export type Command =
       /** The id was generated for this request: no earlier record contains it. */
       readonly isFresh?: boolean | undefined;
       /**
-       * The same in every try of one request: with the id of the invocation it tells a repeated
-       * request from another one. Empty if the id alone does. Undefined in records of format 3.
+       * Equal in every try of one client request. Together with the invocation id, it distinguishes
+       * a repeated request from a different one. Empty if the id alone does that, and undefined in
+       * records of format 3.
        */
       readonly submission?: string | undefined;
     }
@@ -153,18 +160,18 @@ export type Command =
       readonly kind: "deliver";
       /** Partition whose outbox the messages come from. */
       readonly producer: number;
-      /** Outbox sequence of the first message; the others follow without gaps. */
+      /** The messages, with consecutive outbox sequence numbers. */
       readonly items: readonly DeliveredMessage[];
-      /** Last cut of the producer: this record comes after it. */
+      /** The last cut that the producer has passed. This record belongs after it. */
       readonly cut?: number | undefined;
     }
   | {
       readonly kind: "truncate-outbox";
       readonly upTo: number;
-      /** Last cut of any receiver that has acknowledged: this record comes after it. */
+      /** The last cut that any acknowledging receiver has passed. This record belongs after it. */
       readonly cut?: number | undefined;
     }
-  /** Comes after a cut, and does nothing else. */
+  /** Makes the partition pass a cut, and does nothing else. */
   | { readonly kind: "mark-cut"; readonly cut: number }
   | {
       readonly kind: "attach-invocation";
@@ -176,7 +183,10 @@ export type Command =
       readonly invocationId: InvocationId;
       readonly signal: SignalId;
       readonly result: NotificationResult;
-      /** Refuses it if the invocation has ended, or has the result already. Needs `streams`. */
+      /**
+       * Refuse the signal if the invocation has ended or already has it. Needs the feature
+       * `streams`.
+       */
       readonly ifOpen?: boolean | undefined;
       readonly requestId: RequestId | undefined;
       readonly deduplicationId?: string | undefined;
@@ -189,7 +199,7 @@ export type Command =
     })
   | (InvocationOperation<"resume-invocation"> & {
       readonly pinChange: PinChange;
-      /** For a step of the handler's own code that has no result yet. */
+      /** A result for a `run` step that has none yet. */
       readonly given?: GivenResult | undefined;
     })
   | (InvocationOperation<"restart-invocation"> & {
@@ -197,19 +207,19 @@ export type Command =
       readonly from: number;
       readonly pinChange: PinChange;
       readonly retention: Retention;
-      /** In place of the payload that it had. */
+      /** Replaces the payload of the restarted call. */
       readonly input?: Uint8Array | undefined;
-      /** Content type of that input. */
+      /** Content type of the new input. */
       readonly inputType?: string | undefined;
-      /** The limit, cost and group of that input. */
+      /** The limit, cost and group of the new input. */
       readonly flow?: CallFlow | undefined;
-      /** It fails at its start if the state is no longer what the prefix has seen. */
+      /** Fail the new invocation at its start if the state differs from what the kept steps saw. */
       readonly checksState?: boolean | undefined;
-      /** What the prefix has acquired and not released. */
+      /** The permits that the kept steps have acquired and not released. */
       readonly permits?: readonly Permit[] | undefined;
-      /** The calls that open the writers of streams again which the prefix has not ended. */
+      /** The calls that reopen the stream writers that the kept steps left open. */
       readonly writers?: readonly StreamRequest[] | undefined;
-      /** In place of what a step of the prefix got, if it got anything. */
+      /** Sets or replaces the result of one of the kept steps. */
       readonly given?: GivenResult | undefined;
     })
   | InvocationOperation<"purge-invocation">
@@ -221,55 +231,58 @@ export type Command =
   | {
       readonly kind: "patch-state";
       readonly mutation: StateMutation;
-      /** Id of the workflow's run: unless it exists, the promises are removed as well. */
+      /** Id of the workflow's run. If that run does not exist, the promises are removed as well. */
       readonly promisesOf?: InvocationId | undefined;
       readonly requestId: RequestId | undefined;
       readonly deduplicationId?: string | undefined;
     }
   | (InvocationOperation<"complete-promise"> & {
-      /** The workflow that has it, whose run `invocationId` names, whether or not it exists. */
+      /**
+       * The workflow that owns the promise. `invocationId` is the id of its run, which need not
+       * exist.
+       */
       readonly instance: WorkflowInstance;
       readonly promise: string;
       readonly result: InvocationResult;
-      /** Refuses it if the invocation has ended, or has the result already. Needs `streams`. */
+      /** Refuse if the run has ended or the promise has a result. Needs the feature `streams`. */
       readonly ifOpen?: boolean | undefined;
     })
   | { readonly kind: "update-rules"; readonly rules: readonly PartitionRule[] }
-  /** Something is due at a limit. `idle` names meters that may count nothing any more. */
+  /** A timed event of a limit is due. `idle` names meters that may have nothing left to count. */
   | {
       readonly kind: "wake-limits";
       readonly idle: readonly string[];
-      /** Invocations that ask for their tickets again, in case a home has lost them. */
+      /** Invocations that request their tickets again, in case a coordinator has lost them. */
       readonly claimants?: readonly InvocationId[] | undefined;
       /** Tickets that are granted again, in case their invocations have lost them. */
       readonly granted?: readonly string[] | undefined;
     }
   | {
       readonly kind: "review-claims";
-      /** Invocations whose claims are older than the present rules. */
+      /** Invocations whose claims predate the current rules. */
       readonly reviewed: readonly InvocationId[];
       /** Invocations of services that a paused cluster holds back, while others run. */
       readonly held: readonly InvocationId[];
-      /** Those of the held ones whose last grant no attempt has used. */
+      /** The subset of `held` whose last grant no attempt has used. */
       readonly neverStarted: readonly InvocationId[];
     }
   | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleTurn[] }
   | (ScheduleOperation<"put-schedule"> & {
       readonly definition: ScheduleDefinition;
       readonly next: NextDue | undefined;
-      /** Revision that is replaced; 0: none, undefined: any. */
+      /** The revision that the command expects to replace: 0 for no schedule, undefined for any. */
       readonly expected: number | undefined;
-      /** The handler as it is registered; only in strict records. */
+      /** The handler's current registration. Only records with `isStrict` have it. */
       readonly callee?: ResolvedCallee | undefined;
     })
   | (ScheduleOperation<"change-schedule"> & { readonly change: ScheduleChange })
   | { readonly kind: "tend-objects"; readonly step: TendStep }
   | ChangeLogCommand
   | AppendAudit
-  /** Changes nothing; every replica computes a digest of its tables as they are here. */
+  /** Changes nothing. Every replica computes a digest of its tables at this log index. */
   | { readonly kind: "check-digest" };
 
-/** A message with its place in the producer's outbox. */
+/** A message with its sequence number in the producer's outbox. */
 export interface DeliveredMessage {
   readonly sequence: number;
   readonly message: OutboxMessage;
@@ -282,7 +295,7 @@ export interface WorkflowInstance {
   readonly scope: string | undefined;
 }
 
-/** Replaces the whole state of a keyed instance, in the queue of its key. */
+/** Replaces the whole state of an object or workflow. It waits in the key's queue like a call. */
 export interface StateMutation {
   readonly serviceType: "virtual-object" | "workflow";
   readonly service: string;
@@ -290,11 +303,11 @@ export interface StateMutation {
   readonly scope: string | undefined;
   readonly expectedVersion: string | undefined;
   readonly state: readonly (readonly [key: string, value: Uint8Array])[];
-  /** The caller that waits until the change is made or skipped; undefined: none. */
+  /** The request that waits until the change is made or skipped, if any. */
   readonly waiter: RequestId | undefined;
 }
 
-/** What an operator can do with a schedule. */
+/** An operator's action on a schedule. */
 export type ScheduleChange =
   | { readonly kind: "delete" }
   | { readonly kind: "pause"; readonly isJoint?: boolean | undefined }
@@ -303,7 +316,7 @@ export type ScheduleChange =
       readonly next: NextDue | undefined;
       /** Due times that have passed since the pause began. */
       readonly missed?: MissedTimes | undefined;
-      /** The handler as it is registered; only in strict records. */
+      /** The handler's current registration. Only records with `isStrict` have it. */
       readonly callee?: ResolvedCallee | undefined;
     }
   | {
@@ -314,31 +327,32 @@ export type ScheduleChange =
     }
   | { readonly kind: "backfill"; readonly backfill: ScheduleBackfill };
 
-/** A command that asks something of one schedule and answers the operator. */
+/** An operator's command for one schedule. */
 interface ScheduleOperation<Kind extends string> {
   readonly kind: Kind;
   readonly scheduleId: InvocationId;
   readonly requestId: RequestId | undefined;
   /**
-   * No change loses or adds a call: a due time that has come is acted on, and calls are counted.
-   * Builds before format 4 did otherwise, so that their records are applied as they did.
+   * Apply the strict rules, under which no change loses or adds a call: a due time that has arrived
+   * still fires, and calls are counted. Records from before format 4 lack the flag, and must be
+   * applied as they were then.
    */
   readonly isStrict?: boolean | undefined;
-  /** The same in every try of one request, which takes effect once. */
+  /** Equal in every try of one request, so that the request takes effect only once. */
   readonly deduplicationId?: string | undefined;
 }
 
-/** A command that asks something of one invocation and answers the operator. */
+/** An operator's command for one invocation. */
 export interface InvocationOperation<Kind extends string> {
   readonly kind: Kind;
   readonly invocationId: InvocationId;
   readonly requestId: RequestId | undefined;
-  /** The same in every try of one request, which takes effect once. */
+  /** Equal in every try of one request, so that the request takes effect only once. */
   readonly deduplicationId?: string | undefined;
 }
 
 /** The command of one kind. */
 export type CommandOf<Kind extends Command["kind"]> = Extract<Command, { readonly kind: Kind }>;
 
-/** Pin after a change; exported for the commands that share it. */
+/** Re-exported for the commands that change a pin. */
 export type { Pin };

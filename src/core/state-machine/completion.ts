@@ -40,28 +40,28 @@ import type { Turn } from "./turn.ts";
 /** An invocation that has run and has not ended. */
 export type StartedStatus = InvokedStatus | SuspendedStatus | PausedStatus;
 
-/** How and with what an invocation ends. */
+/** The data needed to end an invocation: its last status, journal and result. */
 export interface Ending {
   readonly id: InvocationId;
   readonly status: StartedStatus;
   readonly journal: JournalPosition;
   readonly pin: Pin | undefined;
   readonly result: InvocationResult;
-  /** As it is stored. */
+  /** The value for `wasCancelled` of the completed status. */
   readonly wasCancelled?: boolean | undefined;
-  /** Waiting clients hear that a limit or group has refused the call. */
+  /** Report to waiting clients that a limit or group refused the call. */
   readonly isRefused?: boolean | undefined;
 }
 
 /**
- * Ends an invocation: answers all waiting callers, keeps its data for the retention, and passes on
- * its key and its concurrency slots.
+ * Ends an invocation: sends the result to all waiting callers, keeps its data for the retention
+ * period, and frees its key and its concurrency slots.
  */
 export function complete(turn: Turn, reported: Ending): void {
   const ending = reported.status.metadata.seat ? checkShape(turn, reported) : reported;
   const { id, status, result } = ending;
   const { metadata } = status;
-  // Asked first, since its journal may go with its end.
+  // Check this first, since ending the invocation may delete its journal.
   const isDone = metadata.isExpiry === true && hasDoneItsWork(turn, id, result);
   conclude(turn, ending);
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, isDone);
@@ -72,7 +72,9 @@ export function complete(turn: Turn, reported: Ending): void {
   if (metadata.seat !== undefined) reportEnd(turn, id, metadata, { result, hasRun: true });
 }
 
-/** Ends a call that has waited in a group, and keeps the result of another run as its own. */
+/**
+ * Ends a call that has waited in a group, and stores the result of the group's run as its result.
+ */
 export function completeWithShared(
   turn: Turn,
   id: InvocationId,
@@ -80,11 +82,11 @@ export function completeWithShared(
   result: InvocationResult,
 ): void {
   conclude(turn, endingWithoutRun(turn, id, status, { result, isRefused: false }));
-  // A restart waits for its group with the permits of its prefix.
+  // A restarted invocation holds the permits of its kept steps while it waits in its group.
   if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
 }
 
-/** How a call ends that has never started. */
+/** The outcome of a call that never started. */
 interface Outcome {
   readonly result: InvocationResult;
   readonly isRefused: boolean;
@@ -106,7 +108,7 @@ function endingWithoutRun(
 
 const NOT_INBOXED = { inboxedAtMs: undefined, resumed: undefined };
 
-/** Ends a call that a limit or its group has refused, and keeps that result like that of a run. */
+/** Ends a call that a limit or its group has refused, and retains the refusal like any result. */
 export function completeRefused(
   turn: Turn,
   id: InvocationId,
@@ -115,10 +117,11 @@ export function completeRefused(
 ): void {
   const { metadata } = status;
   const { parts = [], isAwaited } = metadata.flow?.group ?? {};
-  // The calls of a batch keep its refusal, and each of them is repeated or restarted by itself.
+  // A refused batch is not retained: its calls keep the refusal, and are retried one by one.
   const isBatch = parts.length > 0 && hasWaitRule(turn.state);
   const completionMs = isBatch ? 0 : metadata.retention.completionMs;
-  // A caller that hears the refusal tries again, so no restart may run the same input.
+  // A caller that receives the refusal retries. Drop the journal, so that a restart cannot run the
+  // same input a second time.
   const retention = isBatch || isAwaited ? { completionMs, journalMs: 0 } : metadata.retention;
   const refused = { ...status, metadata: { ...metadata, retention } };
   keepUnstarted(turn, id, refused, { result, isRefused: true });
@@ -134,14 +137,17 @@ function keepUnstarted(
   const { result } = outcome;
   leaveQueue(turn, id, status);
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
-  // The id of a refused call is free at once, so its events are those of a call that never ran.
+  // A refused call's id can be reused at once, so derive its events as for a call that never ran.
   conclude(turn, endingWithoutRun(turn, id, status, outcome), { id, status, result });
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) releaseLock(turn, instanceOf(metadata.target));
   reportEnd(turn, id, metadata, { result, hasRun: false });
 }
 
-/** Whether `completeRefused` has ended it. Without a group, it has asked a limit and never run. */
+/**
+ * Returns whether `completeRefused` ended the invocation. A call without a group counts as refused
+ * if it came under a limit, and failed without running.
+ */
 export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): boolean {
   const byLimit = metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
   return metadata.flow?.group?.isRefused ?? byLimit;
@@ -150,7 +156,7 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
 function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
   const { id, status, result, isRefused } = ending;
   const { metadata, sinks } = status;
-  // Before its callers hear of the end, since they may open the next writer.
+  // Do this before callers get the result, since they may then open the next writer.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, announced);
@@ -197,8 +203,8 @@ function forget(turn: Turn, { id, status, journal, result }: Ending): void {
 }
 
 /**
- * Ends an invocation that never ran. As on Restate, nothing of it is kept, unless it has a group:
- * there a repeat of a call that was replaced would replace the newer one.
+ * Ends an invocation that never ran. As in Restate, nothing is retained, unless the call has a
+ * group. There a result is needed, or a repeat of a replaced call would replace the newer call.
  */
 export function completeUnstarted(
   turn: Turn,
@@ -214,12 +220,12 @@ export function completeUnstarted(
     return;
   }
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
-  // A restart waits with the writers of its prefix.
+  // A restarted invocation holds the stream writers of its kept steps while it waits.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, { id, status, result });
   leaveQueue(turn, id, status);
-  // A restart also waits for its group and its key with the permits of its prefix.
+  // A restarted invocation also holds permits while it waits for its group or its key.
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) {
     turn.state.invocations.delete(id, result);
@@ -233,7 +239,7 @@ export function completeUnstarted(
   reportEnd(turn, id, metadata, { result, hasRun: false });
 }
 
-/** Whether a call leaves a result however it ends. */
+/** Returns whether a call retains a result however it ends, even without a start. */
 export function keepsEveryResult(turn: Turn, { flow }: InvocationMetadata): boolean {
   return flow?.group !== undefined && hasWaitRule(turn.state);
 }
@@ -253,7 +259,9 @@ function leaveQueue(turn: Turn, id: InvocationId, status: ScheduledStatus | Inbo
   }
 }
 
-/** A call takes its key before it waits for a limit. */
+/**
+ * Returns whether a waiting call holds its key's lock, which it takes before it waits for a limit.
+ */
 function holdsKey(status: ScheduledStatus | InboxedStatus): boolean {
   const isAtLimit = status.kind === "inboxed" && status.queue.kind === "limit";
   return isAtLimit && isExclusive(status.metadata.target);
@@ -271,7 +279,7 @@ export function purgeResult(turn: Turn, id: InvocationId, status: CompletedStatu
   const { metadata, completedAtMs, result } = status;
   if (status.journalLength > 0) deleteStoredJournal(turn, id, status);
   turn.state.invocations.delete(id);
-  // Callers that waited for one that ended earlier were answered, or asked again.
+  // If the invocation ended longer ago, its callers have got the result or have already retried.
   const mayBeAsked = completedAtMs + REPEATED_WITHIN_MS > turn.nowMs;
   if (mayBeAsked) noteEnd(turn, id, { submission: metadata.submission, result });
   const { completionMs, journalMs } = metadata.retention;
@@ -307,7 +315,9 @@ function deleteJournal(
   turn.state.journals.deleteEvents(id, eventCount);
 }
 
-/** Clears the data of a workflow. Callers that still wait for its promises get no answer. */
+/**
+ * Clears the state and promises of a workflow. Callers that still wait for a promise get no result.
+ */
 function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): void {
   const instance = instanceOf(target);
   const tended = beforeChange(turn, target.service, instance);
@@ -322,9 +332,13 @@ function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): 
   clearPromises(turn, id, instance);
 }
 
-/** @param id of the workflow's run, whether or not it exists */
+/**
+ * Removes all promises of a workflow.
+ *
+ * @param id the id of the workflow's run, which need not exist
+ */
 export function clearPromises(turn: Turn, id: InvocationId, instance: string): void {
-  // Tables have no order: messages get the same numbers on each replica only in one of their own.
+  // Tables are unordered. Sort, so that the messages get the same numbers on every replica.
   const promises = [...turn.state.objects.promises(instance)];
   promises.sort(([left], [right]) => compareCodePoints(left, right));
   for (const [, { listenerPage: page }] of promises) {

@@ -36,9 +36,9 @@ export type Effect =
       readonly token: number;
       readonly grant: LimitGrant;
     }
-  /** The time at which something is due at a limit has changed. */
+  /** The next time at which a limit must wake up has changed. */
   | { readonly kind: "limits-due" }
-  /** The rules of limits have changed, which may concern invocations that wait. */
+  /** The rules of limits have changed, which may affect waiting invocations. */
   | { readonly kind: "limits-changed" }
   /** A limit has refused a call or a permit; for metrics and the log. */
   | {
@@ -48,20 +48,20 @@ export type Effect =
       readonly cause: RefusalCause;
       readonly message: string;
     }
-  /** A stream has refused a call of a handler that does not wait for the answer. */
+  /** A stream has refused a handler's one-way call, so the handler will not see the refusal. */
   | {
       readonly kind: "stream-send-refused";
       readonly senderId: InvocationId;
       readonly message: string;
     }
   /**
-   * The queue of a service's objects has a new entry at this time. With 0, its rule has changed;
-   * without a time, one of its handlers of expiry has ended.
+   * A service's expiry queue has a new entry, due at `timeMs`. The time is 0 if the service's rule
+   * has changed, and undefined if one of its expiry handlers has ended.
    */
   | { readonly kind: "objects-due"; readonly service: string; readonly timeMs: number | undefined }
-  /** For metrics. */
+  /** An object has expired. Only metrics use this. */
   | { readonly kind: "object-expired"; readonly service: string }
-  /** Push a notification on the live attempt. */
+  /** Send a notification to the running attempt. */
   | {
       readonly kind: "notify";
       readonly invocationId: InvocationId;
@@ -82,7 +82,7 @@ export type Effect =
       readonly entryIndex: number;
       readonly completionId: number;
     }
-  /** The failed attempt is on record: its retry may be scheduled. */
+  /** The failed attempt is recorded, so the invoker may schedule its retry. */
   | {
       readonly kind: "attempt-failure-recorded";
       readonly invocationId: InvocationId;
@@ -126,6 +126,6 @@ export type JournalEvent =
   | {
       readonly kind: "suspended";
       readonly awaiting: Future;
-      /** As the attempt has reported them. Only signed links read them. */
+      /** The earlier races that the attempt reported. Only signed links read them. */
       readonly earlierRaces?: Future | undefined;
     };

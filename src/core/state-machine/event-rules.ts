@@ -1,4 +1,7 @@
-/** The ids of events, and rules that send an event when an invocation ends or is paused. */
+/**
+ * Derives the ids of outgoing events, and applies the rules that send an event when an invocation
+ * ends or is paused.
+ */
 import { assertPresent } from "#base/assert";
 import {
   CANCELED,
@@ -29,16 +32,16 @@ import type { Turn } from "./turn.ts";
 export interface EventRule {
   readonly kind: "event";
   readonly name: string;
-  /** Undefined: every service. */
+  /** If undefined, the rule matches every service. */
   readonly service: string | undefined;
-  /** Undefined: every handler. */
+  /** If undefined, the rule matches every handler. */
   readonly handler: string | undefined;
   readonly onCompleted: boolean;
   readonly onFailed: boolean;
   readonly onPaused?: boolean | undefined;
   readonly includesResult: boolean;
   readonly destination: string;
-  /** How long the event is kept after its delivery. */
+  /** The time for which the event is retained after its delivery. */
   readonly retentionMs: number;
 }
 
@@ -58,7 +61,7 @@ type Identity = Pick<InvocationRequest, "id" | "target">;
 const RESULT_BYTES_MAX = 512 * 1024;
 const NO_RESULT = new Uint8Array(0);
 
-/** A rule book is read for every end, and changes rarely. */
+/** Caches the event rules of each rule list, which is read at every end and rarely changes. */
 const known = new WeakMap<readonly PartitionRule[], readonly EventRule[]>();
 
 /** The event rules among the rules of a partition. */
@@ -81,7 +84,11 @@ export function announceEnd(turn: Turn, ended: Ended): void {
   }
 }
 
-/** @param failure that of the last attempt; undefined if only an operator has stopped it */
+/**
+ * Sends an event for each rule that matches the pause of an invocation.
+ *
+ * @param failure the failure of the last attempt; undefined if an operator paused it without one
+ */
 export function announcePause(
   turn: Turn,
   { id, status: { metadata } }: Pick<Ended, "id" | "status">,
@@ -98,7 +105,7 @@ export function announcePause(
     const headers: Header[] =
       failure && rule.includesResult ? [[END_ERROR_HEADER, failure.message]] : [];
     const target = eventTargetOf(rule.destination, eventKeyOf(turn, id, metadata));
-    // Each pause is a new one, also in a restored cluster.
+    // Each pause gets a new event id, even if a restored cluster repeats it.
     const identity = { target, id: uniqueIdOf(turn, target, id) };
     sendNotice(turn, rule, { id, metadata }, { ...identity, notice, headers, payload: NO_RESULT });
   }
@@ -109,17 +116,19 @@ export function sendsResultOf(rules: readonly PartitionRule[], target: Invocatio
   return eventRulesOf(rules).some((rule) => rule.includesResult && covers(rule, target));
 }
 
-/** No rule covers a delivery, so rules cannot loop. */
+/**
+ * Returns whether a rule matches a target. No rule matches event deliveries, so rules cannot loop.
+ */
 function covers(rule: EventRule, { service, handler }: InvocationTarget): boolean {
   const isNamed = (rule.service ?? service) === service && (rule.handler ?? handler) === handler;
   return isNamed && !isEventService(service);
 }
 
 /**
- * The id of an event, which its repeat in a restored cluster has too. A handler may decide
- * otherwise there, so an event with other contents gets another id.
+ * Derives the id of an event, so that a restored cluster that repeats the event gives it the same
+ * id. The handler may decide differently after the restore, so other contents give another id.
  *
- * @param place tells it from all other events of the cluster
+ * @param origin distinguishes the event from all other events of the cluster
  */
 export function eventIdOf(
   place: string,
@@ -128,14 +137,20 @@ export function eventIdOf(
   return idOf(target, JSON.stringify([place, headers, `${xxh3(payload)}`]));
 }
 
-/** The ids of the events among messages: unlike minted ones, they have to be looked up. */
+/**
+ * Returns the ids of the events among the messages. Unlike fresh ids, they may exist already, and
+ * must be looked up.
+ */
 export function eventIdsIn(messages: readonly OutboxMessage[]): readonly InvocationId[] {
   return messages.flatMap((each) =>
     each.kind === "invoke" && isEventService(each.request.target.service) ? each.request.id : [],
   );
 }
 
-/** What is stored for a new event: the scope of its sender, which a restart does not name. */
+/**
+ * Returns the sender's scope to store with a new event. It is stored separately, since `invokedBy`
+ * of a restarted event no longer names the sender.
+ */
 export function senderScopeOf(turn: Turn, request: InvocationRequest): string | undefined {
   const { target, invokedBy } = request;
   const isEvent = invokedBy.kind === "service" && isEventService(target.service);
@@ -207,7 +222,10 @@ function identify(
   return { target, id: eventIdOf(JSON.stringify(facts), { target, ...contents }) };
 }
 
-/** The key is a part of the id. Receivers get the invocation id in place of a lineage. */
+/**
+ * Returns the key of an event, which is part of its id. If the key is a lineage, receivers get the
+ * invocation id instead.
+ */
 function eventKeyOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): string {
   return metadata.target.key ?? (keepsLineages(turn.state) ? lastingNameOf(id, metadata) : id);
 }

@@ -9,44 +9,52 @@ type Counts = Record<Outcome, number>;
 interface Node {
   readonly future: Future;
   readonly parent: Node | undefined;
-  /** Place among the children of the parent. */
+  /** Index among the children of the parent. */
   readonly place: number;
   readonly children: Node[];
-  /** Outcomes of what the node itself waits for. */
+  /** Counts the outcomes of the node's leaves: its completions and signals. */
   readonly own: Counts;
-  /** Outcomes of its children. */
+  /** Counts the outcomes of the node's children. */
   readonly nested: Counts;
-  /** The first of its own that has an outcome, in the order in which the future names them. */
+  /** The first leaf that has an outcome, in the order in which the future lists them. */
   firstOwn: { readonly place: number; readonly outcome: Outcome } | undefined;
-  /** Place of the first child that is not pending; the number of children if all are. */
+  /** Index of the first child that is not pending, or the number of children if all are pending. */
   firstDone: number;
   outcome: Outcome;
 }
 
-/** A future with the outcomes that are known: each further one changes only what depends on it. */
+/**
+ * Evaluates an awaited future incrementally, to decide when a suspended invocation must resume.
+ *
+ * Each node counts the outcomes of its leaves and children. A new notification updates the nodes
+ * that wait for it, and their ancestors only as far as an outcome changes. The outcome `either`
+ * means that a node is done, but only the SDK can tell whether it succeeded.
+ */
 export class FutureTree {
   readonly #root: Node;
-  /** Nodes below which only the SDK knows how something went. */
+  /** The number of short-circuiting nodes whose outcome only the SDK can determine. */
   #stops = 0;
   #size = 0;
-  /** Which nodes wait for which result; created with the first notification. */
+  /** The leaves that wait for each notification. Built when the first notification arrives. */
   #waiting: Map<NotificationKey, { readonly node: Node; readonly place: number }[]> | undefined;
 
   constructor(future: Future, notifications: ReadonlyMap<NotificationKey, NotificationOutcome>) {
     this.#root = this.#build(future, notifications, { parent: undefined, place: 0 });
   }
 
-  /** True if there is something to do: the whole is done, or the SDK has to look at a part. */
+  /**
+   * True if the handler should resume: the whole future is done, or the SDK must evaluate a part.
+   */
   get isResolved(): boolean {
     return this.#root.outcome !== "pending" || this.#stops > 0;
   }
 
-  /** Number of things that are waited for, and of nodes. */
+  /** The total number of nodes and leaves. */
   get size(): number {
     return this.#size;
   }
 
-  /** Takes a notification that is the first of its key. */
+  /** Records the outcome of a notification, which must be the first with its key. */
   note(key: NotificationKey, outcome: NotificationOutcome): void {
     this.#waiting ??= findWaiting(this.#root, new Map());
     for (const { node, place } of this.#waiting.get(key) ?? []) {
@@ -87,7 +95,7 @@ export class FutureTree {
     return node;
   }
 
-  /** Follows a change as far up as it matters. */
+  /** Propagates a node's change towards the root, until an outcome stays the same. */
   #update(changed: Node): void {
     let node = changed;
     for (;;) {
@@ -141,20 +149,23 @@ function takeOwn(node: Node, place: number, outcome: Outcome): void {
   node.firstOwn = { place, outcome };
 }
 
-/** Those before the present first one are pending. */
+/** Advances `firstDone` past pending children. All children before it are known to be pending. */
 function findFirstDone(node: Node): void {
   const { children } = node;
   while (children[node.firstDone]?.outcome === "pending") node.firstDone++;
 }
 
-/** True if one outcome settles the node as soon as one child has it; the other one needs all. */
+/**
+ * Returns true if the node short-circuits: one child can settle it with one outcome, while the
+ * opposite outcome needs all children.
+ */
 function isDecided({ combinator }: Future): boolean {
   return (
     combinator === "first-succeeded-or-all-failed" || combinator === "all-succeeded-or-first-failed"
   );
 }
 
-/** Outcome of a node by those of its parts. */
+/** Computes the outcome of a node from those of its leaves and children. */
 function judge(node: Node): Outcome {
   const { own, nested } = node;
   const isOneMissing = own.pending + nested.pending > 0;
@@ -175,7 +186,7 @@ function judge(node: Node): Outcome {
         ? (["success", "failure"] as const)
         : (["failure", "success"] as const);
       if (own[deciding] + nested[deciding] > 0) return deciding;
-      // The child is done, but only the SDK knows how: let it look.
+      // A child is done, but only the SDK can tell its outcome, so the handler must resume.
       if (nested.either > 0) return "either";
       return isOneMissing ? "pending" : other;
     }

@@ -1,4 +1,4 @@
-/** Inputs and results that an operator has entered, as entries of a journal. */
+/** Writes inputs and results that an operator has entered into the entries of a journal. */
 import {
   COMMAND_TYPES,
   decodeInput,
@@ -23,7 +23,7 @@ const RESULT_TYPES: ReadonlyMap<number, number> = new Map([
 
 const PAYLOAD_HEADERS = /^content-(?:type|length|encoding)$/i;
 
-/** The journal with another payload as its input. */
+/** Returns the journal with its input payload replaced. */
 export function withInput(
   entries: readonly JournalEntry[],
   { input, inputType }: Pick<CommandOf<"restart-invocation">, "input" | "inputType">,
@@ -34,7 +34,7 @@ export function withInput(
   return entries.with(0, { ...first, body: encodeInput(headers, input) });
 }
 
-/** The headers of a call, without those that describe its old payload. */
+/** Returns the headers of a call, without those that describe its old payload. */
 export function headersForNewInput(
   headers: readonly Header[],
   contentType: string | undefined,
@@ -43,7 +43,10 @@ export function headersForNewInput(
   return contentType === undefined ? kept : [...kept, ["content-type", contentType]];
 }
 
-/** The journal in which a step has this result; undefined if it is no run, call or signal. */
+/**
+ * Returns the journal with a step's result set, or undefined if the step is not a run, call or
+ * signal.
+ */
 export function withResult(
   entries: readonly JournalEntry[],
   { index, result }: GivenResult,

@@ -1,4 +1,4 @@
-/** What `stet import` reads from another server. Storing a row twice changes nothing. */
+/** A row that `stet import` has read from another server. Storing a row twice changes nothing. */
 import type {
   Future,
   InvocationId,
@@ -24,7 +24,10 @@ export type CopiedRow =
       readonly entries: readonly JournalEntry[];
     };
 
-/** These come last, when all invocations exist: the open commands of journals, and then `wake`. */
+/**
+ * Rows that restore what invocations wait for. They are imported last, when all invocations exist:
+ * first the open commands of journals, then `wake`.
+ */
 export type WakingRow =
   | (OpenCommand & { readonly kind: "sleep"; readonly timeMs: number })
   | (OpenCommand & { readonly kind: "await-promise"; readonly name: string })
@@ -37,7 +40,7 @@ export type WakingRow =
   | { readonly kind: "wake"; readonly id: InvocationId; readonly isReady: boolean };
 
 interface OfObject {
-  /** As `instanceOf` computes it. */
+  /** The identity of the object, as `instanceOf` computes it. */
   readonly instance: string;
   readonly name: string;
 }
@@ -65,14 +68,16 @@ export interface ImportedInvocation {
   readonly metadata: ImportedMetadata;
   readonly pin: Pin | undefined;
   readonly runningAtMs: number;
-  /** The start of its journal. A completed invocation has its whole journal here, or none. */
+  /**
+   * The first entries of the journal. A completed invocation has its whole journal here, or none.
+   */
   readonly entries: readonly JournalEntry[];
   readonly stage: ImportedStage;
 }
 
 export type ImportedStage =
   | { readonly kind: "delayed" }
-  /** It joins its queue, so the invocation that holds its key must come first. */
+  /** The invocation joins its key's queue, so the holder of the key must be imported first. */
   | { readonly kind: "queued" }
   | { readonly kind: "suspended"; readonly awaiting: Future }
   | { readonly kind: "paused" }

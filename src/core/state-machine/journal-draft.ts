@@ -18,14 +18,18 @@ import type { JournalEvent } from "./effect.ts";
 import type { NotificationKey } from "./partition-state.ts";
 import type { Turn } from "./turn.ts";
 
-/** Events of an invocation from which on an error that repeats the one before is left out. */
+/**
+ * Once an invocation has this many journal events, errors that repeat the previous one are dropped.
+ */
 const REPEATS_UP_TO_EVENTS = 1_000;
 
 /** Working copy of a journal's position while one record extends it. */
 export class JournalDraft {
   readonly #turn: Turn;
   readonly id: InvocationId;
-  /** Token of the live attempt that is told of notifications; undefined when there is none. */
+  /**
+   * Token of the running attempt, which receives new notifications. Undefined if none is running.
+   */
   readonly #token: number | undefined;
   #length: number;
   #commandCount: number;
@@ -48,7 +52,7 @@ export class JournalDraft {
     this.#lastEvent = facts.journal.lastEvent;
   }
 
-  /** Where the journal stands now. */
+  /** Returns the journal's current position. */
   position(): JournalPosition {
     return {
       length: this.#length,
@@ -78,7 +82,7 @@ export class JournalDraft {
   }
 
   /**
-   * Appends a completion and tells the live attempt; drops it if the id is already completed
+   * Appends a completion and notifies the running attempt. Drops it if the id is already completed
    * (invariant 4 of the invocation semantics). Returns the entry index, or undefined if dropped.
    */
   appendCompletion(
@@ -97,7 +101,7 @@ export class JournalDraft {
     return entryIndex;
   }
 
-  /** Appends a signal and tells the live attempt. Repeated signals are all kept, in order. */
+  /** Appends a signal and notifies the running attempt. Repeated signals are all kept, in order. */
   appendSignal(signal: SignalId, result: NotificationResult): void {
     const entryIndex = this.#length;
     const body = encodeSignal(signal, result);
@@ -116,9 +120,9 @@ export class JournalDraft {
   }
 
   /**
-   * Appends a TransientError event.
+   * Appends a TransientError event, unless it repeats the last error since the last command.
    *
-   * @param keepsRepeats also if it repeats the last one since the last command, up to a number
+   * @param keepsRepeats append repeats too, until there are `REPEATS_UP_TO_EVENTS` events
    */
   appendErrorEvent(cause: AttemptFailure, keepsRepeats: boolean): void {
     const fingerprint = errorFingerprint(cause);
@@ -154,7 +158,10 @@ export class JournalDraft {
   }
 }
 
-/** The position of a journal after these entries; without `before`, they are its first. */
+/**
+ * Returns the position of a journal after these entries. Without `before`, the journal starts
+ * empty.
+ */
 export function positionAfter(
   entries: readonly JournalEntry[],
   before?: JournalPosition,

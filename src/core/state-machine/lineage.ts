@@ -1,9 +1,11 @@
 /**
- * Lineages: what an invocation has in common with its repeat in a restored cluster, where it may
- * have another id. The ids of its events follow from that.
+ * A lineage is a name that an invocation shares with its repeat in a restored cluster, where the
+ * invocation may have another id. The ids of outgoing events are derived from it, so that receivers
+ * can recognise a repeated event.
  *
- * No two invocations of one cluster may send events under the same lineage. One for which that is
- * not certain gets none, and is known by its own acceptance, which no repeat shares.
+ * No two invocations of one cluster may send events under the same lineage. If that is not certain
+ * for an invocation, it gets no stored lineage. It is then named by its id and the time and log
+ * index of its acceptance, which no repeat shares.
  */
 import { writeUtf8 } from "#base/utf8";
 import {
@@ -23,14 +25,14 @@ import type { PartitionState } from "./partition-state.ts";
 import type { IngestBatch, NumberedCall } from "./producers.ts";
 import type { Turn } from "./turn.ts";
 
-/** Turns lineages on. It comes last among the rules, while the cluster has destinations. */
+/** Turns lineages on. While the cluster has event destinations, this is the last of the rules. */
 export interface LineageRule {
   readonly kind: "lineage";
 }
 
 export const LINEAGE_RULE: PartitionRule = { kind: "lineage" };
 
-/** Stored for an invocation that its idempotency key or workflow key identifies. */
+/** The stored lineage of an invocation that its idempotency key or workflow key identifies. */
 const BY_KEY = "key";
 const LINEAGE_BYTES = 16;
 const room = new Uint8Array(1024);
@@ -39,7 +41,7 @@ export function keepsLineages(state: PartitionState): boolean {
   return state.rules().at(-1)?.kind === "lineage";
 }
 
-/** What is stored for a new invocation. */
+/** Returns the lineage to store for a new invocation, if it can have one. */
 export function lineageOfRequest(turn: Turn, request: InvocationRequest): string | undefined {
   const { lineage, target, idempotencyKey, retention } = request;
   if (lineage !== undefined || !keepsLineages(turn.state)) return lineage;
@@ -49,13 +51,14 @@ export function lineageOfRequest(turn: Turn, request: InvocationRequest): string
   return hasPurgedSince(turn, periodStartMs) ? undefined : BY_KEY;
 }
 
-/** The lineage of an invocation, whatever is stored for it. */
+/** Returns the effective lineage of an invocation, whether or not it has a stored one. */
 export function lineageOf(id: InvocationId, metadata: InvocationMetadata): string {
   const { lineage, restartedFrom, createdAtMs, retention } = metadata;
-  // A restart has a copy of the metadata, and is another invocation.
+  // A restart copies the metadata, but is a different invocation.
   if (lineage === undefined || restartedFrom !== undefined) return acceptanceOf(id, metadata);
   if (lineage !== BY_KEY) return lineage;
-  // The id is taken for the length of its retention, so a period of that length uses it once.
+  // The id stays in use for its retention, so it is created at most once in a period of that
+  // length.
   const { completionMs } = retention;
   return `${id}/${completionMs}#${Math.floor(createdAtMs / completionMs)}`;
 }
@@ -66,7 +69,7 @@ export function lineageAtEnd(
   id: InvocationId,
   { kind, metadata }: Pick<InvocationStatus, "kind" | "metadata">,
 ): string {
-  // Nothing is kept of one that never ran, so its id is free at once.
+  // An invocation that never ran is not retained, so its id can be reused at once.
   const isForgotten = kind === "scheduled" || kind === "inboxed";
   const acceptance = acceptanceOf(id, metadata);
   const lineage = isForgotten && needsRetention(metadata) ? acceptance : lineageOf(id, metadata);
@@ -75,31 +78,42 @@ export function lineageAtEnd(
   return mayRecur ? `${lineage}/${turn.state.nextSequence()}` : lineage;
 }
 
-/** The id of an invocation, or its lineage if a repeat would have another id. */
+/**
+ * Returns a name that survives a restore: the invocation's id, or its lineage if a repeat would
+ * have another id.
+ */
 export function lastingNameOf(id: InvocationId, metadata: InvocationMetadata): string {
   const { lineage, idempotencyKey, invokedBy } = metadata;
   const isMade = invokedBy.kind === "service" || invokedBy.kind === "subscription";
   return isMade && idempotencyKey === undefined ? (lineage ?? id) : id;
 }
 
-/** @param place the caller's lineage, and the number of its command */
+/**
+ * Derives the lineage of an invocation that a handler calls.
+ *
+ * @param origin the caller's lineage, and the number of its command
+ */
 export function lineageOfCallee(place: string): string {
   return hashOf(place);
 }
 
-/** The call of a record, with the lineage of its place in the stream. */
+/** Returns the call of a source's record, with a lineage derived from the record's position. */
 export function withRecordLineage(
   { subscriptionId, epoch, stream, generation }: IngestBatch,
   { offset, request }: NumberedCall,
 ): InvocationRequest {
-  // Rows of an outbox have keys; after a restore, their offsets may be those of other rows.
+  // Rows of a PostgreSQL outbox are identified by their idempotency keys. After a restore, their
+  // offsets may belong to other rows.
   if (request.idempotencyKey !== undefined) return request;
   const workflow = isWorkflowRun(request.target) ? request.id : "";
   const place = `${subscriptionId}/${epoch}/${generation}/${offset}/${workflow}/${stream}`;
   return { ...request, lineage: hashOf(place) };
 }
 
-/** Undefined if the schedule may have called for this due time before. */
+/**
+ * Derives the lineage of a scheduled call. Returns undefined for a trigger, and if the schedule may
+ * have made a call for this due time before.
+ */
 export function lineageOfFiring(
   turn: Turn,
   { definition, calledUpToMs }: ScheduleStatus,
@@ -109,13 +123,13 @@ export function lineageOfFiring(
   if (cause === "trigger" || !keepsLineages(turn.state)) return undefined;
   const { completionMs } = retention;
   const isFirst = calledUpToMs !== undefined && dueMs > calledUpToMs;
-  // An earlier call would still be there, and this one would join it.
+  // An earlier call for this due time would still be retained, and this call would join it.
   const wouldJoin = turn.nowMs < dueMs + completionMs && !hasPurgedSince(turn, dueMs);
   if (!isFirst && !wouldJoin) return undefined;
   return hashOf(`${id}/${completionMs}/${dueMs}/${definition.name}`);
 }
 
-/** An operator has freed an id before the end of its retention. */
+/** Records that an operator has freed an id before the end of its retention. */
 export function noteEarlyPurge(turn: Turn, metadata: InvocationMetadata): void {
   if (needsRetention(metadata)) turn.state.invocations.notePurge(metadata.createdAtMs);
 }
@@ -124,10 +138,12 @@ function hasPurgedSince({ state }: Turn, createdAtMs: number): boolean {
   return (state.invocations.purgedUpToMs() ?? -1) >= createdAtMs;
 }
 
-/** Whether only its retention keeps another invocation from getting the same lineage. */
+/**
+ * Returns whether only the invocation's retention prevents another from getting the same lineage.
+ */
 function needsRetention({ lineage, invokedBy, restartedFrom }: InvocationMetadata): boolean {
   if (lineage === undefined || restartedFrom !== undefined) return false;
-  // Calls of schedules count as those of the ingress.
+  // Calls of schedules are stored as invoked by the ingress.
   return lineage === BY_KEY || invokedBy.kind === "ingress";
 }
 

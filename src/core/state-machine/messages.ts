@@ -19,15 +19,16 @@ export function send(turn: Turn, message: OutboxMessage): void {
 }
 
 /**
- * Sends a message through the outbox even at home. For what may be of any size, such as a tree of
- * callees: one record does bounded work, and the outbox survives a change of leader.
+ * Sends a message through the outbox even if the receiver is local. Use it for work of unbounded
+ * size, such as a tree of callees: each record then does bounded work, and the outbox survives a
+ * change of leader.
  */
 export function sendLater(turn: Turn, message: OutboxMessage): void {
   const sequence = turn.state.outbox.add(message);
   turn.effects.push({ kind: "enqueue-outbox", sequence, message });
 }
 
-/** The answer for waiting callers. */
+/** An invocation's result, as it is sent to waiting callers. */
 export interface Answered {
   readonly invocationId: InvocationId;
   /** Undefined if there is no such invocation. */
@@ -36,7 +37,7 @@ export interface Answered {
   readonly isRefused?: boolean | undefined;
 }
 
-/** Answers one waiting caller with the result of an invocation. */
+/** Sends the result of an invocation to one sink. */
 export function answer(turn: Turn, sink: ResponseSink, from: Answered): void {
   if (sink.kind === "page") {
     const { invocationId: targetId, target, result } = from;
@@ -65,7 +66,7 @@ export function answer(turn: Turn, sink: ResponseSink, from: Answered): void {
   });
 }
 
-/** Answers a request of a client or operator, if it waits. */
+/** Replies to the request of a client or operator, if one is waiting. */
 export function reply(turn: Turn, requestId: RequestId | undefined, content: PartitionReply): void {
   if (requestId === undefined) return;
   const { epoch, sequence } = requestId;

@@ -11,12 +11,12 @@ import {
 } from "./change-log.ts";
 import type { Turn } from "./turn.ts";
 
-/** A segment takes at most this part of the retention, by time and by bytes. */
+/** A segment covers at most one in this many parts of the retention, by time and by bytes. */
 const SEGMENTS = 32;
-/** What a row counts beside its names and contents. */
+/** The overhead that is counted for each row, in addition to its names and contents. */
 const ROW_BYTES = 80;
 
-/** Does nothing unless the feed is on for the service. */
+/** Appends a change to the feed, if the feed is on for the service. */
 export function noteChange(turn: Turn, service: string, change: Change): void {
   const { changes } = turn.state;
   const { head } = changes;
@@ -30,7 +30,7 @@ export function noteChange(turn: Turn, service: string, change: Change): void {
   changes.putHead(hasNewSegment ? trimChanges(turn, { ...head, segments }) : { ...head, segments });
 }
 
-/** A change as the row that follows a position. */
+/** Builds the row for a change that follows the position `end`. */
 export function nextRow(
   end: ChangePosition,
   change: Change,
@@ -76,7 +76,10 @@ export function noteCompletion(
   noteChange(turn, target.service, change);
 }
 
-/** Removes the segments that are too old or too many bytes; size never removes the newest one. */
+/**
+ * Removes the oldest segments until age and size are within the settings. The size limit never
+ * removes the newest segment.
+ */
 export function trimChanges(turn: Turn, head: ChangeLogHead): ChangeLogHead {
   const { settings, segments } = head;
   if (settings === undefined) return head;
@@ -109,7 +112,7 @@ function sizeOf(change: Change): number {
   return ROW_BYTES + change.instance.length + name + value;
 }
 
-/** Different marks stay different. */
+/** Mixes a value into a mark. For a given value, different marks give different results. */
 function mix(mark: number, value: number): number {
   const mixed = Math.imul(mark ^ value, 0x9e3779b1);
   return (mixed ^ (mixed >>> 15)) >>> 0;

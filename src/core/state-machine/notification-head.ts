@@ -1,13 +1,13 @@
 import { peekNotification } from "#core/model/index";
 import type { NotificationKey, NotificationOutcome } from "./partition-state.ts";
 
-/** What a notification answers, and whether it counts as a failure when futures are resolved. */
+/** A notification's key, and whether it counts as a failure when futures are resolved. */
 export interface NotificationHead {
   readonly key: NotificationKey;
   readonly outcome: NotificationOutcome;
 }
 
-/** Reads the head of a journaled notification; the body was checked when it entered. */
+/** Reads the head of a notification in the journal. Its body was validated before it was stored. */
 export function readNotificationHead(body: Uint8Array): NotificationHead {
   const { id, hasFailed } = peekNotification(body);
   return {

@@ -22,22 +22,22 @@ export type Notification =
       readonly type: number;
       readonly completionId: number;
       readonly result: NotificationResult;
-      /** Run that asked for it; 0 if that is not known. */
+      /** The incarnation of the invocation that requested the result, or 0 if unknown. */
       readonly incarnation: number;
     }
   | { readonly kind: "signal"; readonly signal: SignalId; readonly result: NotificationResult };
 
 /**
- * Appends a notification to a journal and wakes the invocation if that is what it waits for.
+ * Appends a notification to a journal, and resumes the invocation if it was waiting for that.
  *
  *   free, scheduled, inboxed, completed -> dropped
- *   invoked                             -> appended, pushed on the live attempt; the cancel signal
- *                                          takes back a pause that waits for a step
+ *   invoked                             -> appended and sent to the running attempt; the cancel
+ *                                          signal withdraws a pause that waits for a step
  *   suspended                           -> appended, resumed if the awaited future is resolved
  *   paused                              -> appended; resumed only by the cancel signal
  *
- * A completion that an earlier run under this id asked for is dropped too. Signals are not told
- * apart: their ids are made by handlers, and awakeable ids name the invocation and nothing more.
+ * A completion that an earlier run with this id requested is dropped too. Signals cannot be
+ * filtered like that: handlers choose their ids, and an awakeable id does not identify the run.
  *
  * @returns false if it was dropped
  */
@@ -64,7 +64,10 @@ export function appendNotification(
   return true;
 }
 
-/** True if an earlier run under this id asked; its completion ids mean something else now. */
+/**
+ * Returns true if an earlier run with this id requested the completion. Its completion ids mean
+ * something else in the current run.
+ */
 function isOfEarlierRun(notification: Notification, { metadata }: InvocationStatus): boolean {
   if (notification.kind === "signal" || notification.incarnation === 0) return false;
   return notification.incarnation !== metadata.incarnation;

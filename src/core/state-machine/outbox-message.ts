@@ -12,12 +12,12 @@ import type { TicketMessage } from "./flow-control/tickets.ts";
 import type { GroupMessage } from "./groups/group-row.ts";
 import type { StreamMessage } from "./streams/handler-calls.ts";
 
-/** A sink that is an entry of another invocation. */
+/** A sink that is a journal entry of another invocation. */
 export type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation" }>;
 
 /**
- * A message from one invocation to another, in any partition. Stored in the sender's outbox in the
- * same write as its cause; applied once at the receiver, by sequence.
+ * A message from one invocation to another, in any partition. It is stored in the sender's outbox
+ * in the same write as its cause. The receiver applies it once, using its sequence number.
  */
 export type OutboxMessage =
   | GroupMessage
@@ -34,9 +34,12 @@ export type OutboxMessage =
       readonly completionId: number;
       readonly notificationType: number;
       readonly result: NotificationResult;
-      /** Run of the receiver that asked; 0 in messages of builds that did not note it. */
+      /**
+       * The incarnation of the receiver that requested the result. It is 0 in messages from
+       * versions that did not store it.
+       */
       readonly incarnation: number;
-      /** As in the sink. */
+      /** The sink's `runId`: the invocation whose result a call in a group gets. */
       readonly runId?: InvocationId | undefined;
     }
   | {
@@ -50,33 +53,39 @@ export type OutboxMessage =
       readonly kind: "attach";
       readonly targetId: InvocationId;
       readonly sink: InvocationSink;
-      /** False answers at once, with void when the target has not completed. */
+      /** If false, the target responds immediately, with void if it has not completed. */
       readonly blocking: boolean;
     }
-  /** To itself: answers those whose sinks are on a page; `targetId` ended with the result. */
+  /** A partition's message to itself: send the result of `targetId` to the sinks on a page. */
   | {
       readonly kind: "answer-page";
       readonly targetId: InvocationId;
       readonly page: number;
-      /** What ended; undefined where only invocations wait. */
+      /**
+       * The target of the ended invocation. Undefined if only invocations wait, which do not need
+       * it.
+       */
       readonly target: InvocationTarget | undefined;
-      /** Undefined: they are forgotten, and told nothing. */
+      /** If undefined, the sinks are dropped without a response. */
       readonly result: InvocationResult | undefined;
     }
-  /** To itself: continues to kill an invocation with a long journal. */
+  /** A partition's message to itself: continue to kill an invocation with a long journal. */
   | {
       readonly kind: "continue-kill";
       readonly targetId: InvocationId;
-      /** Run that is killed. */
+      /** The incarnation that is being killed. */
       readonly incarnation: number;
-      /** Journal entries below have been looked at. */
+      /** The journal entries before this index have been processed. */
       readonly from: number;
-      /** Waiting request of an operator; undefined if the kill follows from that of a caller. */
+      /** The operator's waiting request. Undefined if the kill was propagated from a caller. */
       readonly requestId: RequestId | undefined;
     }
-  /** To itself: continues to pass a key to its next waiter; `targetId` held it and has ended. */
+  /**
+   * A partition's message to itself: continue to pass a key's lock to its next waiter. `targetId`
+   * held the lock, and has ended.
+   */
   | { readonly kind: "release-lock"; readonly targetId: InvocationId; readonly instance: string }
-  /** To itself: starts more waiters of limits, including the receiver. */
+  /** A partition's message to itself: start more waiters of limits, including `targetId`. */
   | { readonly kind: "start-waiters"; readonly targetId: InvocationId }
   | TicketMessage;
 

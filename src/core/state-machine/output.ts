@@ -1,4 +1,4 @@
-/** How handlers end: by the Output in their journal. */
+/** Completes invocations with the Output command in their journal. */
 import { assert } from "#base/assert";
 import {
   CANCEL_SIGNAL,
@@ -29,7 +29,11 @@ export function completeWithOutput(
   complete(turn, { id, status, journal, pin, result, wasCancelled });
 }
 
-/** Handlers use the code of cancelled ones as well, and some fail later for another reason. */
+/**
+ * Returns whether an invocation failed because it was cancelled. That takes both the failure code
+ * and the cancel signal: handlers also use the code otherwise, and a cancelled handler may fail for
+ * another reason.
+ */
 export function endedByCancel(
   turn: Turn,
   id: InvocationId,

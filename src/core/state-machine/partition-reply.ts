@@ -5,48 +5,53 @@ import type {
   StreamOutcome,
 } from "#core/model/index";
 
-/** Answers, by request. Refusals are data; only routing failures reject. */
+/** A partition's reply to a request. Refusals are replies too; only routing failures are thrown. */
 export type PartitionReply =
   | {
-      /** To `call`, `attach-invocation`, `get-invocation-output`. */
+      /** Replies to `call`, `attach-invocation` and `get-invocation-output`. */
       readonly kind: "result";
       readonly invocationId: InvocationId;
-      /** What ran; undefined if nothing did. */
+      /** The target that ran. Undefined if nothing ran. */
       readonly target: InvocationTarget | undefined;
       readonly result: InvocationResult;
-      /** When a stored completion expires; undefined when the answer was waited for. */
+      /** The expiry time of a stored result. Undefined if the request waited for the result. */
       readonly expiresAtMs: number | undefined;
-      /** A limit or group has refused the call, so the failure is not that of its handler. */
+      /** A limit or group has refused the call, so the failure does not come from its handler. */
       readonly isRefused?: boolean | undefined;
     }
   | {
-      /** To `send`. */
+      /** Replies to `send`. */
       readonly kind: "submitted";
       readonly invocationId: InvocationId;
       readonly executionTimeMs: number | undefined;
       readonly status: "accepted" | "previously-accepted";
     }
   | {
-      /** To `ingest`. */
+      /** Replies to `ingest`. */
       readonly kind: "ingested";
-      /** Calls of the batch that were new. */
+      /** The number of calls in the batch that were new. */
       readonly takenCount: number;
-      /** Of the stream in this partition; undefined if it has taken none. */
+      /** The highest offset of the stream that this partition has accepted, if any. */
       readonly highestOffset: number | undefined;
-      /** The partition has all its calls before it; undefined if it knows nothing of the stream. */
+      /**
+       * The partition has all its records below this offset. Undefined if the stream is new to it.
+       */
       readonly resumeOffset?: number | undefined;
-      /** That of the stream's floor. */
+      /** The fingerprint stored with the stream's low watermark. */
       readonly landmark?: string | undefined;
-      /** To a batch of `ALL_STREAMS`; nodes of format 4 leave it out. */
+      /**
+       * The names of all known streams, for a batch of `ALL_STREAMS`. Nodes of format 4 leave it
+       * out.
+       */
       readonly streams?: readonly string[] | undefined;
     }
-  /** To `write-streams`: an outcome for each write. */
+  /** Replies to `write-streams`, with an outcome for each write. */
   | { readonly kind: "streams-written"; readonly outcomes: readonly StreamOutcome[] }
-  /** To `ingest`: the subscription was deleted or sought since. */
+  /** Replies to `ingest` if the subscription was deleted or had a seek after the batch was made. */
   | { readonly kind: "fenced" }
-  /** To `attach-invocation`, `get-invocation-output` and the operations below. */
+  /** Replies to `attach-invocation`, `get-invocation-output` and operations on an invocation. */
   | { readonly kind: "not-found" }
-  /** To `get-invocation-output`. */
+  /** Replies to `get-invocation-output`. */
   | { readonly kind: "not-completed" }
   /** The operation was carried out (HTTP 200). */
   | { readonly kind: "done" }
@@ -56,11 +61,14 @@ export type PartitionReply =
   | { readonly kind: "not-completed-yet" }
   | { readonly kind: "restarted"; readonly newInvocationId: InvocationId }
   | { readonly kind: "refused"; readonly reason: OperationRefusal }
-  /** The state differs from the expected one, and stays. */
+  /** The state differs from the expected version, and was left unchanged. */
   | { readonly kind: "state-changed" }
   | { readonly kind: "schedule-refused"; readonly reason: ScheduleRefusal };
 
-/** Why an operation on an invocation was refused; admin maps each to its status and text. */
+/**
+ * The reason for refusing an operation on an invocation. The admin API maps each to a status and a
+ * text.
+ */
 export type OperationRefusal =
   | { readonly kind: "not-running" }
   | { readonly kind: "not-started" }
@@ -79,9 +87,9 @@ export type OperationRefusal =
   | { readonly kind: "incomplete-prefix" }
   | { readonly kind: "index-out-of-range" };
 
-/** Why an operation on a schedule was refused. */
+/** The reason for refusing an operation on a schedule. */
 export type ScheduleRefusal =
-  /** It was changed or removed after it was read. */
+  /** The schedule was changed (`differs`) or removed (`gone`) after the caller read it. */
   | "differs"
   | "gone"
   | "scope-required"
@@ -90,7 +98,7 @@ export type ScheduleRefusal =
   | "handler-unknown"
   /** A client would get 400 for the same call. */
   | "invalid-call"
-  /** No time of the range is due. */
+  /** The range contains no due time. */
   | "nothing-due"
-  /** Until "stet cluster finish-upgrade". */
+  /** The operation is not available until "stet cluster finish-upgrade". */
   | "upgrade-unfinished";

@@ -26,7 +26,7 @@ export type NotificationOutcome = "success" | "failure";
 
 /** The parts of a journal that a record needs: its notifications, and rarely a single entry. */
 export interface JournalIndex {
-  /** First notification of each id. */
+  /** The outcome of the first notification with each key. */
   readonly notifications: ReadonlyMap<NotificationKey, NotificationOutcome>;
   entry(index: number): JournalEntry | undefined;
 }
@@ -41,7 +41,7 @@ export type InboxItem =
   | { readonly kind: "invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "mutation"; readonly mutation: StateMutation };
 
-/** An inbox item with its place. */
+/** An inbox item with its sequence number. */
 export interface QueuedItem {
   readonly sequence: number;
   readonly item: InboxItem;
@@ -52,11 +52,13 @@ export interface LimitWaiter {
   readonly sequence: number;
   readonly invocationId: InvocationId;
   readonly limitKey: string | undefined;
-  /** True if it holds the lock of a key, which other invocations may wait for. */
+  /** True if the invocation holds the lock of a key, which other invocations may wait for. */
   readonly holdsLock: boolean;
-  /** When it could first have started. */
+  /** The earliest time at which the invocation could have started. */
   readonly readySinceMs: number;
-  /** The log index of its acceptance, which orders waiters that became ready at the same time. */
+  /**
+   * The log index of the invocation's acceptance. It orders waiters with the same `readySinceMs`.
+   */
   readonly incarnation: number;
 }
 
@@ -64,26 +66,26 @@ export interface LimitWaiter {
 export interface PromiseStatus {
   readonly result: InvocationResult | undefined;
   readonly listeners: readonly PromiseListener[];
-  /** Page with the listeners that did not fit. */
+  /** The sink page that holds the listeners which did not fit into this row. */
   readonly listenerPage: number | undefined;
 }
 
-/** A GetPromise entry that waits. */
+/** A GetPromise command that waits for the promise. */
 export interface PromiseListener {
   readonly invocationId: InvocationId;
   readonly completionId: number;
-  /** Run of the invocation that waits. */
+  /** The incarnation of the waiting invocation. */
   readonly incarnation: number;
 }
 
-/** A journal event with its place. */
+/** A journal event with its position in the journal. */
 export interface StoredEvent {
   readonly afterJournalEntryIndex: number;
   readonly appendedAtMs: number;
   readonly event: JournalEvent;
 }
 
-/** The answer to a request, kept in case the request comes again. */
+/** The reply to a request, kept in case the request is retried. */
 export interface RememberedReply {
   readonly deduplicationId: string;
   /** When the request was applied, in milliseconds since the Unix epoch. */
@@ -91,31 +93,35 @@ export interface RememberedReply {
   readonly reply: PartitionReply;
 }
 
-/** A request for an invocation that has ended and left nothing else. */
+/** A request whose invocation has ended and was not retained. It is kept to detect retries. */
 export interface EndedRequest {
   readonly invocationId: InvocationId;
   readonly submission: string;
-  /** What it failed with; undefined if it succeeded, or if the failure is long. */
+  /** The invocation's failure. Undefined if it succeeded, or if the failure is too long to keep. */
   readonly failure: Failure | undefined;
 }
 
-/** Requests whose invocations have ended lately. */
+/** Requests whose invocations have ended recently. */
 export interface EndedRequestTable {
   /** Undefined if there is no such request, or if it ended too long ago. */
   find(invocationId: InvocationId, submission: string): EndedRequest | undefined;
-  /** Keeps a request, and forgets the oldest ones when the table is full. */
+  /** Adds a request, and evicts the oldest when the table is full. */
   add(request: EndedRequest, timeMs: number): void;
 }
 
 /** The status of each invocation. */
 export interface InvocationTable {
   get(id: InvocationId): InvocationStatus | undefined;
-  /** Announces that the record will read these, so that the store loads them with one read. */
+  /** Announces that the record will read these rows, so that the store loads them with one read. */
   expect(ids: readonly InvocationId[]): void;
   /** Declares that nothing has ever been stored under an id, which saves the store a read. */
   markFresh(id: InvocationId): void;
   put(id: InvocationId, status: InvocationStatus): void;
-  /** @param result the result, if the invocation ends now; the table does not keep it */
+  /**
+   * Removes an invocation's row.
+   *
+   * @param result the result, if the invocation ends now; the table does not keep it
+   */
   delete(id: InvocationId, result?: InvocationResult): void;
   /** Latest creation time among the invocations that operators have purged; see `lineage.ts`. */
   purgedUpToMs(): number | undefined;
@@ -126,12 +132,16 @@ export interface InvocationTable {
 export interface JournalTables {
   /** Starts an empty journal. The invocation must not have one yet. */
   create(id: InvocationId): void;
-  /** `index` must be the length of the journal. */
+  /** Appends an entry. `index` must be the length of the journal. */
   append(id: InvocationId, index: number, entry: JournalEntry): void;
   index(id: InvocationId): JournalIndex;
   /** Returns all entries, which may have to be read from disk. Prefer `index`. */
   view(id: InvocationId): JournalView;
-  /** @param length the number of entries in the journal */
+  /**
+   * Removes a journal.
+   *
+   * @param length the number of entries in the journal
+   */
   delete(id: InvocationId, length: number): void;
   appendEvent(id: InvocationId, index: number, event: StoredEvent): void;
   deleteEvents(id: InvocationId, count: number): void;
@@ -142,7 +152,9 @@ export interface JournalTables {
  * `instanceOf` of the model computes.
  */
 export interface ObjectTables {
-  /** Announces that the record will use these, so that the store loads them with one read. */
+  /**
+   * Announces that the record will use these objects, so that the store loads them with one read.
+   */
   expect(instances: readonly string[]): void;
   /** The invocation that holds the key. */
   lock(instance: string): InvocationId | undefined;
@@ -163,12 +175,15 @@ export interface ObjectTables {
   setStateValue(instance: string, key: string, value: Uint8Array | undefined): void;
   clearState(instance: string): void;
   hasState(instance: string): boolean;
-  /** False only without state and promises. Unlike `hasState`, it reads only one row. */
+  /**
+   * Returns false only if the object has neither state nor promises. Unlike `hasState`, it reads
+   * only one row.
+   */
   hasRows(instance: string): boolean;
   /** Only objects that can expire have times, and only while they have state. */
   times(instance: string): ObjectTimes | undefined;
   setTimes(instance: string, times: ObjectTimes | undefined): void;
-  /** Says that no call is expected for it soon, so that the store need not keep it in memory. */
+  /** Hints that no call of the object is expected soon, so the store may evict it from memory. */
   release(instance: string): void;
 
   promise(instance: string, key: string): PromiseStatus | undefined;
@@ -179,7 +194,7 @@ export interface ObjectTables {
 
 /** Sinks that did not fit into the row of the invocation or promise that they wait for. */
 export interface SinkPageTable {
-  /** The page must exist. */
+  /** Returns the sinks of a page, which must exist. */
   get(page: number): readonly ResponseSink[];
   add(page: number, sinks: readonly ResponseSink[]): void;
   delete(page: number): void;
@@ -209,18 +224,18 @@ export interface OutboxTable {
   truncate(upTo: number): void;
 }
 
-/** How far this partition has applied the outbox of each other partition. */
+/** The position up to which this partition has applied the outbox of each other partition. */
 export interface DeliveryTable {
   /** The number of the last message that was applied from a producer; 0 if there was none. */
   lastSequence(producer: number): number;
   setLastSequence(producer: number, sequence: number): void;
 }
 
-/** Recent answers to requests that must not take effect twice. */
+/** Recent replies to requests that must not take effect twice. */
 export interface ReplyTable {
-  /** The answer of an earlier record to the same request, if it is still remembered. */
+  /** Returns the reply that an earlier record gave to the same request, if it is still kept. */
   find(deduplicationId: string): PartitionReply | undefined;
-  /** Keeps an answer under its record's index, and forgets the oldest when the table is full. */
+  /** Stores a reply under its record's index, and evicts the oldest when the table is full. */
   add(logIndex: number, remembered: RememberedReply): void;
 }
 
@@ -229,10 +244,13 @@ export interface ReplyTable {
  * queues, and for limits while the format does not allow `flow-control`.
  */
 export interface FlowTables {
-  /** How many invocations hold a slot of `scope`, `scope/l1` or `scope/l1/l2`. */
+  /** Returns how many invocations hold a slot of `scope`, `scope/l1` or `scope/l1/l2`. */
   slotsInUse(path: string): number;
   setSlotsInUse(path: string, count: number): void;
-  /** The names that count the placeholders of deferred calls beside one, in no particular order. */
+  /**
+   * Returns the counters of deferred calls' placeholders that belong to the counter `name`, one for
+   * each cost, in no particular order.
+   */
   costedPlaceholders(name: string): readonly string[];
   /** The paths that have slots in use, in an order that differs between replicas. */
   pathsInUse(): readonly string[];
@@ -283,7 +301,7 @@ export interface PartitionState {
   isLocal(id: InvocationId): boolean;
   /** The next number of a partition-wide counter, from 1. It orders inboxes and limit queues. */
   nextSequence(): number;
-  /** The rule book, which flow control, events and lineages share. */
+  /** Returns the partition's rules, which flow control, events and lineages share. */
   rules(): readonly PartitionRule[];
   setRules(rules: readonly PartitionRule[]): void;
   /** Notes the last log index before a cut, unless the partition has passed that or a later cut. */

@@ -1,33 +1,54 @@
-/** What a partition knows of subscriptions, so that each of their records takes effect once. */
+/**
+ * Tracks the offsets of subscriptions in a partition, so that each of their records takes effect
+ * once.
+ *
+ * A subscription reads one or more streams, such as the partitions of a Kafka topic. For each
+ * stream, a partition keeps two marks. The high watermark is the highest offset that it has
+ * accepted, and filters out duplicates. The low watermark is an offset below which it has all its
+ * records, and tells a new reader where to resume. Epochs and generations fence off the batches
+ * from before a seek.
+ */
 import { type InvocationRequest, partitionKeyOf } from "#core/model/index";
 
-/** A subscription from its creation or a seek of all streams, to the next one or its deletion. */
+/**
+ * One epoch of a subscription. An epoch starts with the subscription's creation or a seek of all
+ * its streams, and ends with the next such seek or the deletion.
+ */
 export interface Producer {
   readonly subscriptionId: string;
-  /** From a counter of the registry, so also unique among subscriptions that reuse an id. */
+  /**
+   * Taken from a counter in the registry, so it is unique even among subscriptions that reuse an
+   * id.
+   */
   readonly epoch: number;
 }
 
-/** The call that a record of a stream stands for. */
+/** The call for one record of a stream, with the record's offset. */
 export interface NumberedCall {
   readonly offset: number;
   readonly request: InvocationRequest;
 }
 
-/** The next calls of one stream for one partition; without any, it asks for the highest offset. */
+/** The next calls of one stream for one partition. An empty batch queries the highest offset. */
 export interface IngestBatch extends Producer {
   readonly stream: string;
-  /** Rises when this stream alone is sought. */
+  /** Increases with each seek of this stream alone. */
   readonly generation: number;
-  /** By rising offset. All earlier calls of the stream for this partition are in its log. */
+  /**
+   * In ascending order of offset. All earlier calls of the stream for this partition are in its
+   * log.
+   */
   readonly calls: readonly NumberedCall[];
-  /** The partition has all its calls of the stream before this offset, even if those are none. */
+  /**
+   * The low watermark: the partition has all its calls of the stream below this offset, if it has
+   * any.
+   */
   readonly floor?: number | undefined;
-  /** Comes with a floor; see `Floor`. */
+  /** The fingerprint that belongs to `floor`; see `LowWatermark`. */
   readonly landmark?: string | undefined;
 }
 
-/** A batch of this stream asks for the names of all streams that the partition knows. */
+/** A batch with this stream name queries the names of all streams that the partition has seen. */
 export const ALL_STREAMS = "";
 
 /** All subscriptions, as the registry had them at an epoch. */
@@ -39,34 +60,46 @@ export interface ProducerList {
 export interface ProducerRow {
   readonly epoch: number;
   readonly streams: readonly TakenMark[];
-  /** The highest `floor` of each stream. It drops no call; the next reader goes on from it. */
+  /**
+   * The highest low watermark of each stream. It filters out no calls: the next reader resumes from
+   * it.
+   */
   readonly floors: readonly Floor[];
 }
 
-/** An offset in a stream. */
+/** An offset in one generation of a source's stream. */
 export interface StreamMark {
   readonly stream: string;
   readonly generation: number;
   readonly offset: number;
 }
 
+/** An offset below which the partition has all its calls of a stream. Readers resume from it. */
 export interface Floor extends StreamMark {
-  /** By what the source recognizes the last record before the floor, also under another offset. */
+  /**
+   * A fingerprint by which the source recognises the last record before the low watermark, even if
+   * that record has another offset by then.
+   */
   readonly landmark?: string | undefined;
 }
 
-/** The highest offset that the partition has taken of a stream. */
+/** The highest offset of a stream that the partition has accepted. */
 export interface TakenMark extends StreamMark {
-  /** Empty except after a restore that merged partitions; the first range with a key counts. */
+  /**
+   * Empty except after a restore that merged partitions. The first range that contains a key
+   * applies.
+   */
   readonly behind: readonly RangeBehind[];
 }
 
 /** Partition keys that came from a partition which had not reached the highest offset. */
 export interface RangeBehind {
-  /** Both inclusive. */
+  /** The range of partition keys. Both ends are inclusive. */
   readonly start: bigint;
   readonly end: bigint;
-  /** Calls for these keys are new from this offset on; 0 if that partition had taken none. */
+  /**
+   * Calls for these keys are new from this offset on. It is 0 if that partition had accepted none.
+   */
   readonly nextOffset: number;
 }
 
@@ -79,22 +112,26 @@ export interface ProducerTable {
 /** Name of the row that holds the epoch of the latest `ProducerList`. */
 export const LISTED = "";
 
-/** Where the stream of a batch stands in a partition. */
+/** A partition's progress in the stream of a batch. */
 interface Standing {
   /** Undefined before the first call. */
   readonly mark: TakenMark | undefined;
   readonly floor: Floor | undefined;
-  /** The row of this epoch. */
+  /** The subscription's row for the batch's epoch. */
   readonly row: ProducerRow;
-  /** The calls of the batch that the partition has yet to take. */
+  /** The calls of the batch that the partition has not accepted yet. */
   readonly unseen: readonly NumberedCall[];
 }
 
-/** Undefined if the subscription was deleted or sought after the batch was made. */
+/**
+ * Compares a batch with the partition's progress. Returns undefined if the batch is fenced: its
+ * subscription was deleted or had a seek after the batch was made.
+ */
 export function standingOf({ rows }: ProducerTable, batch: IngestBatch): Standing | undefined {
   const row = rows.get(batch.subscriptionId);
   const isKnown = row?.epoch === batch.epoch;
-  // A list gives each of its subscriptions a row, so one without a row must be newer than the list.
+  // A `ProducerList` gives each subscription a row, so a subscription without a row is valid only
+  // if it is newer than the list.
   if (!isKnown && batch.epoch <= ((row ?? rows.get(LISTED))?.epoch ?? 0)) return undefined;
   const present = isKnown ? row : { epoch: batch.epoch, streams: [], floors: [] };
   const mark = present.streams.find(({ stream }) => stream === batch.stream);
@@ -118,7 +155,9 @@ function isUnseen(mark: TakenMark, { offset, request }: NumberedCall): boolean {
   return range !== undefined && offset >= range.nextOffset;
 }
 
-/** The mark once the partition has taken a call, and so has all earlier calls of the stream. */
+/**
+ * Returns the high watermark after accepting the call at `offset`, which implies all earlier calls.
+ */
 export function markAfter(
   { stream, generation }: IngestBatch,
   before: TakenMark | undefined,
@@ -134,7 +173,9 @@ export function markAfter(
   return { ...before, behind };
 }
 
-/** The floor that a batch sets; undefined if it adds nothing to the present one. */
+/**
+ * Returns the low watermark that a batch sets, or undefined if it adds nothing to the current one.
+ */
 export function floorAfter(batch: IngestBatch, before: Floor | undefined): Floor | undefined {
   const { stream, generation, floor: offset, landmark } = batch;
   if (offset === undefined) return undefined;
@@ -143,7 +184,7 @@ export function floorAfter(batch: IngestBatch, before: Floor | undefined): Floor
   return { stream, generation, offset, ...(landmark !== undefined && { landmark }) };
 }
 
-/** The marks with another one for its stream; unchanged without one. */
+/** Replaces the mark of one stream in a list. Returns the list unchanged if `mark` is undefined. */
 export function withMark<Mark extends StreamMark>(
   marks: readonly Mark[],
   mark: Mark | undefined,
@@ -151,7 +192,7 @@ export function withMark<Mark extends StreamMark>(
   return mark ? [...marks.filter(({ stream }) => stream !== mark.stream), mark] : marks;
 }
 
-/** The offset before which a partition has all its calls of a stream, if it knows one. */
+/** Returns the offset below which a partition has all its calls of a stream, if it has one. */
 export function resumeOffsetOf(
   mark: TakenMark | undefined,
   floor: number | undefined,

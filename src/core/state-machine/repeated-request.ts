@@ -12,15 +12,15 @@ import { reply } from "./messages.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { Turn } from "./turn.ts";
 
-/** How long an answer is kept: several times as long as its request is retried. */
+/** The time for which a reply is kept: several times as long as its request is retried. */
 export const REPEATED_WITHIN_MS = 120_000;
 
 /** A command that would take effect twice if it were applied twice. */
 type OnceCommand = Extract<Command, { readonly deduplicationId?: string | undefined }>;
 
 /**
- * Answers a request that an earlier record has carried out: its sender could not tell whether
- * a former leader had committed it.
+ * Repeats the reply to a request that an earlier record has carried out, and returns true if so.
+ * Senders retry when they cannot tell whether a former leader committed their request.
  */
 export function isAnsweredBefore(turn: Turn, command: Command): boolean {
   if (!isOnceCommand(command)) return false;
@@ -31,7 +31,7 @@ export function isAnsweredBefore(turn: Turn, command: Command): boolean {
 }
 
 /**
- * Keeps the answer to a request.
+ * Stores the reply to a request that has a deduplication id.
  *
  * @param firstEffect index of the first effect of this record
  */
@@ -58,7 +58,7 @@ function isOnceCommand(
 /** Failures with a longer message are not kept. */
 const FAILURE_LENGTH_MAX = 100;
 
-/** Keeps the request of an invocation that has ended and is removed, in case it comes again. */
+/** Remembers the request of an invocation that has ended and is removed, in case it is retried. */
 export function noteEnd(
   turn: Turn,
   invocationId: InvocationId,
@@ -72,7 +72,10 @@ export function noteEnd(
   turn.state.endedRequests.add({ invocationId, submission, failure }, turn.nowMs);
 }
 
-/** Keeps a request that joined another one's invocation: it must not start one after the end. */
+/**
+ * Remembers a request that joined an existing invocation, so that its retry does not start a new
+ * invocation after that one ends.
+ */
 export function noteJoin(
   turn: Turn,
   invocationId: InvocationId,
@@ -87,12 +90,13 @@ function keptOf({ state }: Turn, failure: Failure): Failure | undefined {
   const { code, message, metadata, stacktrace } = failure;
   const isShort = message.length <= FAILURE_LENGTH_MAX;
   if (isShort && metadata === undefined && stacktrace === undefined) return failure;
-  // A call that a limit has refused in its group never ran, so its repeat must not hear otherwise.
+  // A call that a limit refused in its group never ran. Keep a short refusal, so that a retry is
+  // not told that the call has run.
   const isRefusal = code === 429 && metadata?.[0]?.[0] === RETRY_AFTER && hasWaitRule(state);
   return isRefusal ? failureOf(code, "Too many calls wait for a limit: try again") : undefined;
 }
 
-/** Answers a request that comes again after its invocation has ended; false for all others. */
+/** Replies to a request that is retried after its invocation has ended, and returns true if so. */
 export function isEnded(turn: Turn, command: CommandOf<"invoke">): boolean {
   const { request, requestId, mode, submission } = command;
   const { id: invocationId, target, executionTimeMs } = request;

@@ -23,7 +23,7 @@ function replaceExpected(turn: Turn, mutation: StateMutation): boolean {
   const instance = mutatedInstance(mutation);
   const { expectedVersion } = mutation;
   if (expectedVersion !== undefined) {
-    // A mismatch is skipped without an error, as the original does.
+    // As in Restate, a mismatch skips the change without an error.
     if (stateVersion(turn.state.objects.stateValues(instance)) !== expectedVersion) return false;
   }
   const tended = beforeChange(turn, mutation.service, instance);

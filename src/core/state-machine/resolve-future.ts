@@ -4,10 +4,10 @@ import type { NotificationKey, NotificationOutcome } from "./partition-state.ts"
 
 type Notifications = ReadonlyMap<NotificationKey, NotificationOutcome>;
 
-/** Futures that wait for more than this are not evaluated as a whole for each result. */
+/** Futures with more nodes and leaves than this are cached, and evaluated incrementally. */
 const SMALL_MAX = 32;
 
-/** Known outcomes of a large future, and the notifications that they include. */
+/** The cached tree of a large future, and the notifications that it has taken into account. */
 interface Known {
   readonly tree: FutureTree;
   readonly notifications: Notifications;
@@ -17,10 +17,10 @@ interface Known {
 const known = new WeakMap<Future, Known>();
 
 /**
- * Tells whether a suspended invocation has something to do.
+ * Returns whether a suspended invocation should resume.
  *
  * @param notifications outcome of each notification in the journal
- * @param latest the one that came last, if the future was looked at before it came
+ * @param latest the newest notification, if the future was evaluated before it arrived
  */
 export function isResolved(
   future: Future,
@@ -31,7 +31,7 @@ export function isResolved(
   if (latest === undefined || present?.notifications !== notifications) {
     return look(future, notifications);
   }
-  // A record that was taken back is applied again: what it brought is known already.
+  // A record that was undone is being applied again, and the tree already has its notification.
   if (notifications.size === present.count) return present.tree.isResolved;
   if (notifications.size !== present.count + 1) return look(future, notifications);
   present.count++;
@@ -39,7 +39,7 @@ export function isResolved(
   return present.tree.isResolved;
 }
 
-/** Tells whether one more success would give a suspended invocation something to do. */
+/** Returns whether one more successful notification would resume a suspended invocation. */
 export function wouldResolve(future: Future, notifications: Notifications, key: NotificationKey) {
   const tree = new FutureTree(future, notifications);
   tree.note(key, "success");

@@ -1,4 +1,4 @@
-/** What schedules do when a time is due, and when one of their calls ends. */
+/** The behaviour of schedules when a time is due, and when one of their calls ends. */
 import {
   CANCEL_SIGNAL,
   callOf,
@@ -24,14 +24,14 @@ import { send } from "./messages.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { Turn } from "./turn.ts";
 
-/** Due times of one schedule that wait for the end of a call. */
+/** The most due times of one schedule that can wait for the end of a call. */
 const WAITING_MAX = 1_000;
-/** Number of last results to keep, and of earlier ones without success. */
+/** The number of recent results to keep. `PROBLEMS_MAX` older unsuccessful results are kept too. */
 const RESULTS_MAX = 10;
 const PROBLEMS_MAX = 10;
 const REASON_LENGTH_MAX = 500;
 
-/** Stores a schedule and sets its timer; undefined removes both. */
+/** Stores a schedule and sets its timer. If `changed` is undefined, it removes both. */
 export function putSchedule(
   turn: Turn,
   id: InvocationId,
@@ -57,7 +57,10 @@ export function putSchedule(
   turn.effects.push({ kind: "schedule-stopped", name, trouble });
 }
 
-/** The metadata of the handler may change before a later record starts the call that was read. */
+/**
+ * Returns the callee without the data that was computed for one call. The handler's metadata may
+ * change before a later record starts that call.
+ */
 function lasting({ callee }: ScheduleStatus): ResolvedCallee | undefined {
   if (callee?.readForMs === undefined) return callee;
   const { flow: _flow, readForMs: _readForMs, problem: _problem, ...rest } = callee;
@@ -73,7 +76,7 @@ export function timerOf(scheduleId: InvocationId, timeMs: number) {
 }
 
 /**
- * Acts on a due time: calls, waits, or leaves it out, as the schedule says about overlaps.
+ * Handles a due time: starts the call, queues it or skips it, according to the overlap policy.
  *
  * @returns the schedule afterwards, which the caller stores
  */
@@ -172,7 +175,9 @@ function start(
   return { ...counted, running: [...running, run] };
 }
 
-/** Remembers that a due time is called for; triggers have ids of their own. */
+/**
+ * Records that a call was made for a due time. Triggers do not count, since their ids are separate.
+ */
 function noteDue(
   turn: Turn,
   { calledUpToMs }: ScheduleStatus,
@@ -183,7 +188,7 @@ function noteDue(
   return calledUpToMs === undefined ? undefined : Math.max(calledUpToMs, dueMs);
 }
 
-/** Takes the result of a call. Not for a schedule that was removed or made anew meanwhile. */
+/** Handles the result of a schedule's call. Ignores it if the schedule was removed or recreated. */
 export function finishRun(
   turn: Turn,
   message: OutboxMessage & { readonly kind: "complete" },
@@ -201,7 +206,10 @@ export function finishRun(
   putSchedule(turn, id, status, startWaiting(turn, id, after));
 }
 
-/** Starts waiting due times. The schedule wakes at once for one that the leader has to read. */
+/**
+ * Starts waiting due times. It stops at a time whose call the leader has yet to prepare; the
+ * schedule then wakes immediately.
+ */
 export function startWaiting(turn: Turn, id: InvocationId, status: ScheduleStatus): ScheduleStatus {
   let after = status;
   while (mayStartWaiting(after)) {
@@ -238,7 +246,7 @@ function skip(turn: Turn, status: ScheduleStatus, firing: Firing, reason: string
   return note(turn, status, firing, { outcome: "skipped", reason });
 }
 
-/** Adds to the results that are kept. */
+/** Adds an outcome to the schedule's recent results. */
 export function note(
   turn: Turn,
   status: ScheduleStatus,
@@ -262,20 +270,23 @@ export function note(
   return { ...status, results: withoutOld([result, ...status.results]) };
 }
 
-/** Due times that were left out in a row for one reason are one result. */
+/** Consecutive due times that were skipped for the same reason are merged into one result. */
 function isSameSkip(last: ScheduleResult, { outcome, reason, cause }: ScheduleResult): boolean {
   const isSkipped = outcome === "skipped" && last.outcome === "skipped";
   return isSkipped && last.reason === reason && last.cause === cause;
 }
 
-/** Operators may ask days later why there was no call, after many have succeeded. */
+/**
+ * Drops old results, but keeps some unsuccessful ones: operators may investigate a missing call
+ * days later, after many successes.
+ */
 function withoutOld(results: readonly ScheduleResult[]): readonly ScheduleResult[] {
   if (results.length <= RESULTS_MAX) return results;
   const problems = results.slice(RESULTS_MAX).filter(({ outcome }) => outcome !== "succeeded");
   return [...results.slice(0, RESULTS_MAX), ...problems.slice(0, PROBLEMS_MAX)];
 }
 
-/** Makes sure that a schedule is over once it has made all its calls. */
+/** Clears the next due time of a schedule that has reached `callsMax`. */
 export function withoutCallsBeyond(status: ScheduleStatus): ScheduleStatus {
   const { callsMax } = status.definition;
   if (callsMax === undefined) return status;
@@ -284,22 +295,25 @@ export function withoutCallsBeyond(status: ScheduleStatus): ScheduleStatus {
   return isOver ? { ...status, next: undefined } : status;
 }
 
-/** What the leader has found out for a schedule whose time has come. */
+/** The plan that the leader has computed for a schedule whose timer is due. */
 export interface ScheduleTurn {
   readonly scheduleId: InvocationId;
-  /** Run of the schedule, and the time that its timer had; what was decided for others is void. */
+  /**
+   * The schedule's incarnation and wake time when the plan was made. The plan is ignored if either
+   * has changed.
+   */
   readonly incarnation: number;
   readonly wakeMs: number;
   readonly callee: ResolvedCallee | undefined;
   readonly firings: readonly Firing[];
-  /** Due times that are left out since they are too old. */
+  /** Due times that are skipped because they are too old. */
   readonly missed: MissedTimes | undefined;
   readonly next: ScheduleStatus["next"];
   readonly backfill: ScheduleStatus["backfill"];
-  /** Calls that the schedule cancels itself are no failures; see `ScheduleOperation`. */
+  /** Calls that the schedule itself cancels do not count as failures; see `ScheduleOperation`. */
   readonly isStrict?: boolean | undefined;
   /** The revision of the definition that `callee` was read from. */
   readonly revision?: number | undefined;
-  /** The turn starts the first waiting due time, and does nothing else. */
+  /** The plan starts the first waiting due time, and does nothing else. */
   readonly startsWaiting?: boolean | undefined;
 }

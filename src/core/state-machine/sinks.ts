@@ -1,42 +1,45 @@
 /**
- * The callers that wait for a result, in bounded portions: any number may wait for one invocation
- * or promise, and one record does bounded work.
+ * Stores and answers the callers that wait for a result (sinks), in pages. Any number of callers
+ * may wait for one invocation or promise, but one record must do bounded work.
  */
 import type { InvocationId, InvocationResult, ResponseSink } from "#core/model/index";
 import { type Answered, answer, sendLater } from "./messages.ts";
 import type { Turn } from "./turn.ts";
 
-/** A sink that stands for those on a page. */
+/** A sink that refers to a page of further sinks. */
 export type SinkPage = Extract<ResponseSink, { readonly kind: "page" }>;
 
-/** A waiter. */
+/** A sink that is an actual caller, not a page. */
 export type DirectSink = Exclude<ResponseSink, SinkPage>;
 
-/** Sinks in one row, and answers in one record. */
+/** The most sinks in one row, and the most that one record answers. */
 export const SINKS_MAX = 64;
-/** Bytes of results that one record copies, unless it answers only one. */
+/** The most bytes of results that one record copies, unless it answers only one sink. */
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Adds a sink; those that are full go to a page, which the first one then stands for. */
+/**
+ * Adds a sink to a list. A full list moves to a page, and the new list starts with a reference to
+ * it.
+ */
 export function addSink(
   turn: Turn,
   sinks: readonly ResponseSink[],
   added: DirectSink,
 ): readonly ResponseSink[] {
   if (sinks.length >= SINKS_MAX) return [storePage(turn, sinks), added];
-  // No caller waits any more for a request of an earlier leader.
+  // Drop the requests of earlier leaders, since their callers no longer wait.
   const waiting = sinks.filter((sink) => sink.kind !== "request" || sink.epoch === turn.epoch);
   return [...waiting, added];
 }
 
-/** Keeps sinks in a row of their own; the result stands for them. */
+/** Stores sinks in a separate row, and returns the sink that refers to it. */
 export function storePage(turn: Turn, sinks: readonly ResponseSink[]): SinkPage {
   const page = turn.state.nextSequence();
   turn.state.sinkPages.add(page, sinks);
   return { kind: "page", page };
 }
 
-/** Answers all waiting callers: some now, the others in records that follow. */
+/** Sends the result to all waiting callers: to some now, and to the rest in later records. */
 export function answerAll(turn: Turn, sinks: readonly ResponseSink[], from: Answered): void {
   const answersMax = answersOfOneRecord(from.result);
   for (let i = 0; i < sinks.length; i++) {
@@ -48,21 +51,23 @@ export function answerAll(turn: Turn, sinks: readonly ResponseSink[], from: Answ
   }
 }
 
-/** Answers the sinks of a page, which then is no more. */
+/** Answers the sinks of a page, and removes the page. */
 export function answerPage(turn: Turn, page: number, from: Answered): void {
   const sinks = turn.state.sinkPages.get(page);
   turn.state.sinkPages.delete(page);
   answerAll(turn, sinks, from);
 }
 
-/** Removes a page and, in records that follow, those that it stands for. */
+/**
+ * Removes a page without answering its sinks. Pages that it refers to are removed in later records.
+ */
 export function forgetPage(turn: Turn, targetId: InvocationId, page: number): void {
   const sinks = turn.state.sinkPages.get(page);
   turn.state.sinkPages.delete(page);
   for (const sink of sinks) if (sink.kind === "page") forgetLater(turn, targetId, sink.page);
 }
 
-/** Removes a page in a record that follows. */
+/** Removes a page in a later record. */
 export function forgetLater(turn: Turn, targetId: InvocationId, page: number): void {
   sendLater(turn, { kind: "answer-page", targetId, page, target: undefined, result: undefined });
 }

@@ -2,7 +2,7 @@ import type { Effect } from "./effect.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionState } from "./partition-state.ts";
 
-/** The application of one log record: what it may read and write, and its effects. */
+/** The context of applying one log record: the state that it reads and writes, and its effects. */
 export interface Turn {
   readonly state: PartitionState;
   /** Milliseconds since the Unix epoch, from the record. */

@@ -13,9 +13,12 @@ import type { Turn } from "../turn.ts";
 /** A segment is removed as a whole, so entries may stay this much longer. */
 const SEGMENT_MS = 24 * 60 * 60_000;
 const SEGMENT_BYTES = 1024 * 1024;
-/** No change takes that long: its node is gone. */
+/** A change that stays open for longer is given up: its node must have died. */
 const OPEN_MS_MAX = 60 * 60_000;
-/** Runs of a node of which something could still come: requests are tried for half a minute. */
+/**
+ * The number of a node's earlier runs whose batches could still arrive. Requests are retried for 30
+ * s.
+ */
 const RUNS_KEPT = 16;
 /** Stands for the hash before the first entry. */
 const NO_HASH = "0".repeat(64);
@@ -29,7 +32,7 @@ export function applyAppendAudit(turn: Turn, command: AppendAudit): void {
     const isSameRun = source.run === known?.run;
     const open = new Map(isSameRun ? known.begun.map((change) => [change.id, change]) : []);
     if (known !== undefined && !isSameRun) {
-      // Their node has ended before it could say how they did.
+      // The node restarted before it could report how these changes ended.
       for (const change of known.begun) giveUp(turn, change);
     }
     for (const change of begun) open.set(change.id, { ...change, sinceMs: turn.nowMs });
@@ -45,7 +48,7 @@ export function applyAppendAudit(turn: Turn, command: AppendAudit): void {
   reply(turn, requestId, { kind: "done" });
 }
 
-/** The log says of a change that nobody knows how it ended. */
+/** Logs a change with the result `unknown`. */
 function giveUp(turn: Turn, { text }: OpenChange): void {
   append(turn, `${text},"result":"unknown"`);
 }
@@ -105,7 +108,8 @@ function removeOld(turn: Turn, { keepFromMs, bytesMax }: AppendAudit): void {
     if (segment.endMs >= keepFromMs && bytes <= bytesMax) return;
     const isNewest = segment === segments.at(-1);
     if (isNewest && segment.bytes === 0) return;
-    // The log goes on where it was, though nothing is left of it.
+    // Keep an empty segment, so that numbers and the hash chain continue after all entries are
+    // gone.
     if (isNewest) audit.putSegment(followUp(turn, segment));
     audit.dropSegment(segment);
     bytes -= segment.bytes;

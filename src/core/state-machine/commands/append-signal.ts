@@ -5,8 +5,8 @@ import { appendNotification } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
 
 /**
- * Appends a signal that came from outside, such as the result of an awakeable. The sender succeeds
- * even if no handler waits for it, unless it has asked for `ifOpen`.
+ * Appends a signal from outside, such as the result of an awakeable. The request succeeds even if
+ * no handler waits for the signal, unless it sets `ifOpen`.
  */
 export function applyAppendSignal(turn: Turn, command: CommandOf<"append-signal">): void {
   const { invocationId, signal, result, requestId } = command;

@@ -31,8 +31,8 @@ interface Progress {
 }
 
 /**
- * Applies what the invoker reports of an attempt. Events of a superseded attempt are dropped: its
- * token is not the one under which the invocation was last handed over.
+ * Applies the events that the invoker reports for an attempt. Events of a superseded attempt are
+ * dropped: its token differs from the one with which the invocation was last handed over.
  */
 export function applyAttemptEvent(turn: Turn, command: CommandOf<"attempt-event">): void {
   const { invocationId: id, token, events } = command;
@@ -131,7 +131,10 @@ function applyEvent(
   }
 }
 
-/** A newer call of its singleton waits for a replaced call, so that must not stay for ever. */
+/**
+ * Kills a replaced call that keeps failing or would pause, since a newer call of its singleton
+ * waits for it. Returns true if it did.
+ */
 function killsReplaced(turn: Turn, progress: Progress, event: AttemptEvent): boolean {
   if (event.kind !== "fail-attempt" && event.kind !== "pause") return false;
   if (!isBeyondCancel(turn, current(progress), event)) return false;
@@ -152,7 +155,7 @@ function pause(
     enterPaused(turn, { status, draft, cause: event.cause });
     return;
   }
-  // It has been resumed or cancelled since.
+  // The invocation was resumed or cancelled after the operator requested the pause.
   releaseLimits(turn, id, status.metadata, "halted");
   resume(turn, id, status);
 }
@@ -166,19 +169,19 @@ function endsAttempt(event: AttemptEvent): event is LastEvent {
 }
 
 /**
- * Pauses as an operator has asked, however the attempt ended. If its handler has finished, others
- * hear of the result when it is resumed.
+ * Pauses the invocation as an operator has requested, however the attempt ended. If the handler has
+ * finished, callers get the result only when the invocation is resumed.
  */
 function pauseInstead(turn: Turn, progress: Progress, event: LastEvent): void {
   const { id, draft } = progress;
   if (event.kind === "fail-attempt") draft.appendErrorEvent(event.cause, event.isOwnEvent === true);
   const status = current(progress);
   enterPaused(turn, { status, draft, cause: reasonOf(event), hasEnded: event.kind === "end" });
-  // The invoker would try a failed one again.
+  // Without an abort, the invoker would retry a failed attempt.
   turn.effects.push({ kind: "abort", invocationId: id });
 }
 
-/** What would have stopped it without the operator. */
+/** Returns the failure that would have stopped the invocation even without the operator's pause. */
 function reasonOf(event: LastEvent): AttemptFailure | undefined {
   if (event.kind === "pause") return event.cause;
   if (event.kind !== "fail") return undefined;
@@ -204,7 +207,7 @@ function suspend(
   const { future: awaiting, recordEvent, earlierRaces } = event;
   const { metadata, sinks } = progress.status;
   if (isResolved(awaiting, turn.state.journals.index(id).notifications)) {
-    // What it waits for is already here: it never was suspended.
+    // The awaited result has already arrived, so resume without suspending.
     releaseLimits(turn, id, metadata, "suspended");
     resume(turn, id, current(progress));
     return;

@@ -15,18 +15,18 @@ import { appendNotification } from "../notifications.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
 
-/** Asks an invocation to stop, for an operator. */
+/** Cancels an invocation at an operator's request. */
 export function applyCancelInvocation(turn: Turn, command: CommandOf<"cancel-invocation">): void {
   reply(turn, command.requestId, cancel(turn, command.invocationId));
 }
 
 /**
- * Asks an invocation to stop. It ends by itself, at its next await point, after it has run its
- * compensations; `kill` is for what does not wait.
+ * Requests that an invocation stop. The handler ends by itself at its next await point, after
+ * running its compensations. Use `kill` to end it without waiting.
  *
  *   scheduled, inboxed          -> free     it never started: waiting callers get CANCELED
  *   invoked, suspended, paused  -> (same)   append the cancel signal, waking it
- *   completed, free             -> (same)   only answer
+ *   completed, free             -> (same)   only reply
  */
 export function cancel(turn: Turn, id: InvocationId): PartitionReply {
   const status = turn.state.invocations.get(id);

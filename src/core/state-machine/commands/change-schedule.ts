@@ -17,7 +17,7 @@ import type { Turn } from "../turn.ts";
 
 const DIFFERS: PartitionReply = { kind: "schedule-refused", reason: "differs" };
 
-/** Creates or changes a schedule. Runs that have not ended stay with it, and its results. */
+/** Creates or changes a schedule. A changed schedule keeps its unfinished runs and its results. */
 export function applyPutSchedule(turn: Turn, command: CommandOf<"put-schedule">): void {
   const { scheduleId: id, definition, next, expected, requestId, isStrict, callee } = command;
   const before = turn.state.schedules.get(id);
@@ -43,7 +43,10 @@ export function applyPutSchedule(turn: Turn, command: CommandOf<"put-schedule">)
   reply(turn, requestId, { kind: "done" });
 }
 
-/** Another calendar has other times in the past, of which none was ever due. */
+/**
+ * Makes a running backfill keep the old timing, since a new timing yields past times that were
+ * never due.
+ */
 function keepPast(
   { backfill, definition: { timing } }: ScheduleStatus,
   changed: ScheduleDefinition,
@@ -52,7 +55,10 @@ function keepPast(
   return { ...backfill, timing: backfill.timing ?? timing };
 }
 
-/** A due time that has come is acted on, though a jitter delays it when the schedule changes. */
+/**
+ * Makes sure that a change of the schedule does not lose a due time that has arrived but not fired
+ * yet, for example because of jitter.
+ */
 function actOnDue(
   turn: Turn,
   id: InvocationId,
@@ -61,7 +67,7 @@ function actOnDue(
 ): ScheduleStatus {
   if (before === undefined) return after;
   const { pause, next: due } = before;
-  // What was due before the pause is told as left out when it ends.
+  // The schedule is paused. Keep its due time, which is reported as skipped when it resumes.
   if (pause !== undefined) return { ...after, next: due };
   if (due === undefined || due.dueMs > turn.nowMs || due.dueMs === after.next?.dueMs) return after;
   const firing = { dueMs: due.dueMs, cause: "time" } as const;
@@ -69,12 +75,14 @@ function actOnDue(
     if (!isSameTiming(before.definition.timing, after.definition.timing)) {
       return fire(turn, id, after, firing, true);
     }
-    // Its timer fires at once. Others may have come since, which only the calendar tells.
+    // Fire the timer immediately. More due times may have arrived since, and only the leader's plan
+    // finds those.
     return { ...after, next: { ...due, wakeMs: Math.min(due.wakeMs, turn.nowMs) } };
   }
-  // After a silence there are more of them, which are told as left out when it is resumed.
+  // After an outage, more times are overdue. They are reported as skipped when the schedule
+  // resumes.
   if (turn.nowMs - due.wakeMs > LATE_MS_MAX) return { ...after, next: due };
-  // Another one may have come since: the end of the pause looks for all that follow this one.
+  // Another due time may have arrived since. Resuming looks for all that follow this one.
   const dueMs = due.dueMs + 1;
   return { ...after, next: { dueMs, wakeMs: dueMs }, waiting: [...after.waiting, firing] };
 }
@@ -100,7 +108,7 @@ function fresh(turn: Turn, definition: ScheduleDefinition): ScheduleStatus {
   };
 }
 
-/** Carries out what an operator asks of a schedule. */
+/** Applies an operator's action to a schedule. */
 export function applyChangeSchedule(turn: Turn, command: CommandOf<"change-schedule">): void {
   const { scheduleId: id, requestId } = command;
   const status = turn.state.schedules.get(id);
@@ -134,7 +142,7 @@ function change(
     case "resume": {
       const { next, callee } = asked;
       const noted = { ...notePause(turn, status, asked), pause: undefined, failuresInRow: 0 };
-      // What is not paused goes on as it is.
+      // A schedule that is not paused keeps its next due time.
       const kept = status.pause === undefined ? status.next : next;
       const resumed = isStrict
         ? withoutCallsBeyond({ ...noted, callee, next: kept })
@@ -153,7 +161,9 @@ function change(
   }
 }
 
-/** Operators will ask why nothing was called meanwhile. */
+/**
+ * Records the due times that a pause skipped, so that operators can see why there were no calls.
+ */
 function notePause(
   turn: Turn,
   status: ScheduleStatus,
@@ -166,7 +176,7 @@ function notePause(
   return note(turn, status, { dueMs, cause: "time" }, { outcome: "skipped", reason, untilMs });
 }
 
-/** Calls now, if the rule about overlaps allows it. */
+/** Makes a call now, if the overlap policy allows it. */
 function trigger(
   turn: Turn,
   id: InvocationId,

@@ -5,7 +5,10 @@ import { completePromise } from "../entries/promise.ts";
 import { reply } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 
-/** Completes a promise of a workflow from outside: once, and also before its run has begun. */
+/**
+ * Completes a workflow's promise from outside. That works only once, and even before the run
+ * starts.
+ */
 export function applyCompletePromise(turn: Turn, command: CommandOf<"complete-promise">): void {
   const { invocationId: id, instance, promise: key, result, requestId } = command;
   const refusal = command.ifOpen ? refusalUnlessOpen(turn.state, command) : undefined;

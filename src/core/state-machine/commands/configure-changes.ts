@@ -8,10 +8,12 @@ import { reply } from "../messages.ts";
 import { trimChanges } from "../note-change.ts";
 import type { Turn } from "../turn.ts";
 
-/** Destinations whose position is remembered, in case the feed goes back to one of them. */
+/** The most destinations whose position is remembered, in case the feed returns to one of them. */
 const SINKS_MAX = 8;
 
-/** Answers `state-changed` if another record was first. */
+/**
+ * Configures the feed or moves a sink. Replies `state-changed` if a conflicting record came first.
+ */
 export function applyChangeLogCommand(turn: Turn, command: ChangeLogCommand): void {
   const isDone =
     command.kind === "configure-changes" ? configure(turn, command) : moveSink(turn, command);
@@ -26,7 +28,8 @@ function configure(turn: Turn, { revision, settings }: ConfigureChanges): boolea
     changes.putHead(trimChanges(turn, { ...head, revision, settings }));
     return true;
   }
-  // Numbers go on, so that a row of the earlier feed is never taken for one of this feed.
+  // Continue the numbering, so that a row of the earlier feed is never mistaken for one of this
+  // feed.
   const number = head === undefined ? 0 : endOfChanges(head).number;
   if (number > 0) changes.removeUpTo(number);
   const start = { number, mark: (settings?.feedId ?? 0) >>> 0 };

@@ -27,7 +27,9 @@ import type { Turn } from "../turn.ts";
 import { cancel } from "./cancel-invocation.ts";
 import { continueKill, kill } from "./kill-invocation.ts";
 
-/** Applies messages of another partition's outbox, each once, by sequence. */
+/**
+ * Applies messages from another partition's outbox, and skips duplicates by their sequence numbers.
+ */
 export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   const { producer, items } = command;
   let last = turn.state.deliveries.lastSequence(producer);
@@ -107,7 +109,10 @@ function applyComplete(turn: Turn, message: OutboxMessage & { readonly kind: "co
   else appendNotification(turn, targetId, { kind, type, completionId, result, incarnation });
 }
 
-/** An event reports what has happened, so it outlives its sender. */
+/**
+ * Kills a callee, unless it delivers an event. An event reports what has happened, so it outlives
+ * its sender.
+ */
 function killCallee(turn: Turn, id: InvocationId): void {
   const service = turn.state.invocations.get(id)?.metadata.target.service;
   if (service === undefined || !isEventService(service)) kill(turn, id, { requestId: undefined });

@@ -11,7 +11,10 @@ import {
 } from "../schedules.ts";
 import type { Turn } from "../turn.ts";
 
-/** Acts on schedules whose time has come. One that was changed meanwhile has another time. */
+/**
+ * Applies the leader's plans for due schedules. Ignores a plan whose schedule has changed its wake
+ * time since.
+ */
 export function applyFireSchedules(turn: Turn, { turns }: CommandOf<"fire-schedules">): void {
   for (const due of turns) applyTurn(turn, due);
 }
@@ -21,14 +24,17 @@ function applyTurn(turn: Turn, due: ScheduleTurn): void {
   const status = turn.state.schedules.get(id);
   if (status?.incarnation !== incarnation || wakeTimeOf(status) !== wakeMs) return;
   if (isCurrent(due, status)) putSchedule(turn, id, status, afterTurn(turn, due, status));
-  // Its timer has fired, and only another time would set a new one.
+  // The timer has fired, and `putSchedule` sets a new one only if the wake time changes.
   const after = turn.state.schedules.get(id);
   if (after !== undefined && wakeTimeOf(after) === wakeMs) {
     turn.effects.push({ kind: "set-timer", timer: timerOf(id, wakeMs) });
   }
 }
 
-/** A record may have changed the schedule since the leader has read it, and left its time. */
+/**
+ * Returns whether a plan is still valid. A record may have changed the schedule since the leader
+ * read it, without changing its wake time.
+ */
 function isCurrent({ revision, startsWaiting = false }: ScheduleTurn, status: ScheduleStatus) {
   const isSameCall = revision === undefined || revision === status.revision;
   return isSameCall && startsWaiting === mayStartWaiting(status);

@@ -9,8 +9,9 @@ import { fireStreamTimer } from "../streams/lifetime.ts";
 import type { Turn } from "../turn.ts";
 
 /**
- * Fires due timers. A timer of an invocation that has gone, or that was fired before, does nothing:
- * completions are dropped by id and by run, starts by status.
+ * Fires due timers. A timer does nothing if its invocation is gone or it has fired before:
+ * completions are deduplicated by completion id and incarnation, and starts by the invocation's
+ * status.
  */
 export function applyFireTimers(turn: Turn, command: CommandOf<"fire-timers">): void {
   turn.state.streams.expect(
@@ -54,7 +55,7 @@ function fire(turn: Turn, timer: Timer): void {
       fireStreamTimer(turn, timer);
       return;
     case "schedule":
-      // The leader finds out first what is due, and proposes that.
+      // The leader computes what is due, and proposes that as `fire-schedules`.
       return;
     default:
       assertNever(timer);

@@ -77,7 +77,9 @@ function storePromise(turn: Turn, row: ImportedRow & { kind: "promise" }): void 
 
 const NO_LISTENERS = { listeners: [], listenerPage: undefined };
 
-/** A status in memory has the same members as one that is read from its row. */
+/**
+ * Sets the missing fields to undefined, so that the status has the same members as a decoded row.
+ */
 const NOT_IMPORTED = {
   ...{ traceParent: undefined, submission: undefined, lineage: undefined, senderScope: undefined },
   ...{ checkedCommands: undefined, flow: undefined, hasClaims: undefined, seat: undefined },
@@ -105,7 +107,7 @@ function create(turn: Turn, row: ImportedInvocation): void {
   switch (stage.kind) {
     case "delayed":
       invocations.put(id, { kind: "scheduled", ...live });
-      // The leader reads all timers again when the cluster is released.
+      // No effect is needed: the leader reads all timers again when the cluster resumes.
       timers.add({ kind: "start", timeMs: executionTimeMs, invocationId: id });
       return;
     case "queued":
@@ -154,7 +156,8 @@ function wake(turn: Turn, row: WakingRow): void {
       resume(turn, id, status);
     return;
   }
-  // After a repeat, a command gets two answers, and the journal drops the second.
+  // If the row is imported twice, the command gets two completions, and the journal drops the
+  // second.
   const { incarnation, target } = status.metadata;
   const waiter = { invocationId: id, completionId: row.completionId, incarnation };
   if (row.kind === "sleep") {

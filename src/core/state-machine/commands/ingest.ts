@@ -15,7 +15,9 @@ import type { Turn } from "../turn.ts";
 
 const NO_CALLER = { sink: undefined, submission: undefined };
 
-/** Takes the calls of a subscription's batch, except those whose offsets it has seen. */
+/**
+ * Accepts the calls of a subscription's batch, except those whose offsets the partition has seen.
+ */
 export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
   const { subscriptionId, epoch, stream, requestId } = command;
   const { producers } = turn.state;

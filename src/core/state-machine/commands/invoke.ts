@@ -5,7 +5,10 @@ import { reply } from "../messages.ts";
 import { isEnded } from "../repeated-request.ts";
 import type { Turn } from "../turn.ts";
 
-/** Takes an invocation from a client; a `send` is answered here, a `call` when it ends. */
+/**
+ * Accepts an invocation from a client. A `send` gets its reply now, a `call` when the invocation
+ * ends.
+ */
 export function applyInvoke(turn: Turn, command: CommandOf<"invoke">): void {
   if (isEnded(turn, command)) return;
   const { request, requestId, mode, submission } = command;

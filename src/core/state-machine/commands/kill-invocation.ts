@@ -16,17 +16,17 @@ import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
 import { halt } from "./pause-invocation.ts";
 
-/** Journal entries that one record looks at. */
+/** The most journal entries that one record scans for callees. */
 const ENTRIES_PER_RECORD_MAX = 256;
 const KILLED_RESULT: InvocationResult = { kind: "failure", failure: KILLED };
 
-/** Ends an invocation without asking its handler, for an operator. */
+/** Kills an invocation at an operator's request, without involving its handler. */
 export function applyKillInvocation(turn: Turn, command: CommandOf<"kill-invocation">): void {
   const answered = kill(turn, command.invocationId, { requestId: command.requestId });
   if (answered !== "goes-on") reply(turn, command.requestId, answered);
 }
 
-/** Goes on killing an invocation whose journal is long. */
+/** Continues to kill an invocation whose journal is too long for one record. */
 export function continueKill(
   turn: Turn,
   { targetId, incarnation, from, requestId }: OutboxMessage & { readonly kind: "continue-kill" },
@@ -39,10 +39,10 @@ export function continueKill(
 
 const DONE: PartitionReply = { kind: "done" };
 
-/** How far a kill has come, and who waits for it. */
+/** The progress of a kill, and the request that waits for it. */
 interface KillProgress {
   readonly requestId: RequestId | undefined;
-  /** Journal entries below have been looked at. */
+  /** The journal entries before this index have been scanned. */
   readonly from?: number;
 }
 
@@ -51,9 +51,10 @@ interface KillProgress {
  *
  *   scheduled, inboxed          -> free        waiting callers get KILLED, nothing is retained
  *   invoked, suspended, paused  -> completed   with KILLED; its callees are killed too
- *   completed, free             -> (same)      only answer
+ *   completed, free             -> (same)      only reply
  *
- * One with a long journal is paused first, and ends in a record that follows: `goes-on`.
+ * An invocation with a long journal is paused first, and ends in a later record. The function then
+ * returns `goes-on`.
  */
 export function kill(
   turn: Turn,
@@ -107,7 +108,7 @@ function killStarted(
   }
   turn.effects.push({ kind: "abort", invocationId: id });
   if (end < entries.length) {
-    // It does not go on until its callees are told.
+    // Pause the invocation, so that it does not run while its remaining callees are killed.
     halt(turn, id, status);
     const { incarnation } = status.metadata;
     sendLater(turn, { kind: "continue-kill", targetId: id, incarnation, from: end, requestId });

@@ -3,14 +3,17 @@ import { reply } from "../messages.ts";
 import { LISTED } from "../producers.ts";
 import type { Turn } from "../turn.ts";
 
-/** Forgets the offsets of deleted and sought subscriptions, and refuses their late batches. */
+/**
+ * Drops the offsets of subscriptions that were deleted or had a seek, which fences their late
+ * batches.
+ */
 export function applyListProducers(turn: Turn, command: CommandOf<"list-producers">): void {
   const { producers: table } = turn.state;
   if (command.epoch > (table.rows.get(LISTED)?.epoch ?? 0)) {
     const epochs = new Map(command.producers.map((each) => [each.subscriptionId, each.epoch]));
     epochs.set(LISTED, command.epoch);
     for (const [id, { epoch }] of [...table.rows]) {
-      // Records of a newer subscription may have come before the list that names it.
+      // Records of a newer subscription may have arrived before the list that names it.
       if (!epochs.has(id) && epoch <= command.epoch) table.set(id, undefined);
     }
     for (const [id, epoch] of epochs) {

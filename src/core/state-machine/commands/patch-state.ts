@@ -13,7 +13,7 @@ export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): 
   const { mutation, requestId, promisesOf } = command;
   const isAwaited = mutation.waiter !== undefined;
   const instance = mutatedInstance(mutation);
-  // The promises of a run go when it is purged.
+  // If the run exists, its promises are removed only when it is purged.
   if (promisesOf !== undefined && turn.state.invocations.get(promisesOf) === undefined) {
     clearPromises(turn, promisesOf, instance);
   }
@@ -28,8 +28,8 @@ export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): 
 }
 
 /**
- * An invocation that has the key, waits for a paused queue and has not begun has not seen the
- * state.
+ * Returns whether a change of state has to wait for the key. It need not wait for a lock holder
+ * that is in a paused queue and has never run, since that has not seen the state.
  */
 function isBusy(turn: Turn, instance: string): boolean {
   const owner = turn.state.objects.lock(instance);

@@ -9,16 +9,18 @@ import { reply } from "../messages.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
 
-/** Stops an invocation until an operator resumes it. Its lock stays, its slots go. */
+/** Stops an invocation until an operator resumes it. It keeps its lock, but frees its slots. */
 export function applyPauseInvocation(turn: Turn, command: CommandOf<"pause-invocation">): void {
   reply(turn, command.requestId, pause(turn, command));
 }
 
 /**
- *   invoked, at a step                     -> (same)  paused when its attempt ends
- *   invoked, suspended                     -> paused  the live attempt is aborted
- *   paused                                 -> (same)  already there
- *   scheduled, inboxed, completed, free    -> (same)  refused
+ * Pauses an invocation, depending on its status:
+ *
+ *   invoked, at a step                   -> (same)  paused when its attempt ends
+ *   invoked, suspended                   -> paused  the running attempt is aborted
+ *   paused                               -> (same)  already paused
+ *   scheduled, inboxed, completed, free  -> (same)  refused
  */
 function pause(
   turn: Turn,
@@ -55,7 +57,7 @@ function pauseAfterStep(turn: Turn, id: InvocationId, status: InvokedStatus): vo
   turn.effects.push({ kind: "end-after-step", invocationId: id, token: status.token });
 }
 
-/** Makes a started invocation paused; records why. */
+/** Pauses a started invocation, and records the cause as a journal event. */
 export function enterPaused(
   turn: Turn,
   {
@@ -75,7 +77,7 @@ export function enterPaused(
   announcePause(turn, { id: draft.id, status }, cause?.failure);
 }
 
-/** Makes a started invocation paused, without a word in its journal. */
+/** Pauses a started invocation without recording a journal event. */
 export function halt(turn: Turn, id: InvocationId, status: StartedStatus, hasEnded = false): void {
   const { metadata, sinks, journal, pin, inboxedAtMs, runningAtMs } = status;
   turn.state.invocations.put(id, {

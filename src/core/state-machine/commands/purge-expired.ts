@@ -3,8 +3,8 @@ import { purge, purgeJournal } from "../completion.ts";
 import type { Turn } from "../turn.ts";
 
 /**
- * Removes what has outlived its retention. Each is checked again: an id may have been purged, and
- * may even run again, since the leader looked.
+ * Removes results and journals whose retention has ended. It checks each again: since the leader
+ * read the expiry, the id may have been purged, and may even be running again.
  */
 export function applyPurgeExpired(turn: Turn, command: CommandOf<"purge-expired">): void {
   for (const expiry of command.expiries) {

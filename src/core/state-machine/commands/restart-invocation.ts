@@ -81,7 +81,7 @@ function restartCompleted(
     turn.state.journals.append(id, index, { type, body, appendedAtMs: turn.nowMs });
   }
   const journal = positionAfter(prefix);
-  // The leader compares: here, values may be encrypted.
+  // The leader compares the state later, since values may be encrypted here.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
   const restarted = { ...restartedMetadata(turn, command, metadata), checkedCommands };
@@ -117,19 +117,24 @@ function restartedMetadata(
     submission: undefined,
     hasClaims: undefined,
     streams: undefined,
-    // Its prefix may have seen another state, or have kept the object by a write.
+    // A restart does not expire the object: its kept steps may have seen another state, or renewed
+    // the object with a write.
     isExpiry: undefined,
   };
 }
 
-/** Seed of a handler whose commands are kept: it makes them again, with the same random numbers. */
+/**
+ * Returns the old invocation's random seed, so that the handler replays the kept commands with the
+ * same random numbers.
+ */
 function seedOf(id: InvocationId, { randomSeed, createdAtMs }: InvocationMetadata): Uint64Halves {
   return randomSeed ?? randomSeedOf(invocationIdToBytes(id), createdAtMs);
 }
 
 /**
- * Entries 0 to `from`, and behind them the completions, journaled later, of commands among them.
- * Undefined if `from` is outside the journal or a command of the prefix has no completion.
+ * Returns the entries 0 to `from`, followed by any later completions of the commands among them.
+ * Returns undefined if `from` is outside the journal, or if one of those commands has no
+ * completion.
  */
 function cutJournal(
   entries: readonly JournalEntry[],

@@ -21,9 +21,11 @@ export function applyResumeInvocation(turn: Turn, command: CommandOf<"resume-inv
 }
 
 /**
+ * Resumes an invocation, depending on its status:
+ *
  *   paused, suspended   -> invoked  with a fresh retry budget
- *   invoked, pausing    -> (same)   goes on when the step has ended that it pauses after
- *   invoked             -> (same)   a retry that waits is made at once
+ *   invoked, pausing    -> (same)   the pause is withdrawn; it continues after the running step
+ *   invoked             -> (same)   a pending retry starts immediately
  *   scheduled, inboxed  -> (same)   refused: it has not started
  *   completed, free     -> (same)   refused
  */
@@ -73,8 +75,9 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
 }
 
 /**
- * Records the result of a `run` step that has none, and goes on with a new attempt. A live attempt
- * is aborted, since it would not expect the result; so it may move to another deployment, too.
+ * Records the result of a `run` step that has none, and starts a new attempt. A running attempt is
+ * aborted, since it would not expect the result. So the invocation may also move to another
+ * deployment.
  */
 function resumeWithResult(
   turn: Turn,
@@ -97,7 +100,7 @@ function resumeWithResult(
   return { kind: "done" };
 }
 
-/** Pin after the change, or why it is refused. The protocol version never changes. */
+/** Returns the pin after a change, or a refusal. The protocol version never changes. */
 export function changedPin(
   pin: Pin | undefined,
   change: PinChange,

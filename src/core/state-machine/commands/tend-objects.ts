@@ -3,7 +3,9 @@ import { applyExpire } from "../objects/expiry.ts";
 import { applyPass, followRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";
 
-/** Applies what a leader has found to do for objects that expire or have an index. */
+/**
+ * Applies a maintenance step that the leader has planned for objects that expire or have an index.
+ */
 export function applyTendObjects(turn: Turn, { step }: CommandOf<"tend-objects">): void {
   if (step.kind === "pass") applyPass(turn, step);
   else if (step.kind === "expire") applyExpire(turn, step);

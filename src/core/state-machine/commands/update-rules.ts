@@ -7,12 +7,13 @@ import { followRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";
 
 /**
- * Takes a new rule book and starts the invocations that it lets run. Running invocations are not
- * stopped.
+ * Replaces the partition's rules, and starts the invocations that the new rules allow. Running
+ * invocations are not stopped.
  */
 export function applyUpdateRules(turn: Turn, command: CommandOf<"update-rules">): void {
   const before = turn.state.rules();
-  // A leader may hear of the format later than the one before it, and no partition goes back.
+  // A new leader may learn of the format later than its predecessor did. Keep the rule `waits`,
+  // since a partition never returns to an earlier format.
   const kept = waitRuleOf(command.rules) === undefined ? waitRuleOf(before) : undefined;
   const rules = kept === undefined ? command.rules : [kept, ...command.rules];
   turn.state.setRules(rules);

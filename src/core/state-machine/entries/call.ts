@@ -28,7 +28,7 @@ export function applyCall(
   });
 }
 
-/** Sends to another handler, now or later; nothing comes back but the id. */
+/** Sends a one-way call, immediately or delayed. The caller gets only the callee's id. */
 export function applyOneWayCall(
   turn: Turn,
   issuer: Issuer,
@@ -75,7 +75,7 @@ function requestOf(
   };
 }
 
-/** A callee without a priority of its own gets that of its caller. */
+/** A callee that sets no priority inherits its caller's. */
 function withPriority(
   flow: CallFlow | undefined,
   priority: number | undefined,

@@ -4,7 +4,7 @@ import type { JournalDraft } from "../journal-draft.ts";
 /** The invocation whose handler issued the command; its entry is already in the journal. */
 export interface Issuer {
   readonly id: InvocationId;
-  /** A command may replace it; the record stores it afterwards. */
+  /** A command may replace this status. The record stores it afterwards. */
   status: InvokedStatus;
   readonly draft: JournalDraft;
 }

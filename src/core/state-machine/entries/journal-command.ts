@@ -16,7 +16,7 @@ import {
   applySetState,
 } from "./state.ts";
 
-/** What each command does besides being recorded. */
+/** The function that applies each kind of command, in addition to recording it. */
 const APPLIERS: {
   readonly [Kind in JournalCommand["kind"]]:
     | ((turn: Turn, issuer: Issuer, command: JournalCommandOf<Kind>) => void)
@@ -42,7 +42,7 @@ const APPLIERS: {
   "built-in": applyBuiltIn,
 };
 
-/** Carries out what a journal command asks for, besides being recorded. */
+/** Carries out a journal command that has already been recorded. */
 export function applyJournalCommand<Kind extends JournalCommand["kind"]>(
   turn: Turn,
   issuer: Issuer,

@@ -5,7 +5,7 @@ import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
 
-/** Sends a signal; nothing comes back, and the receiver need not exist. */
+/** Sends a signal. There is no response, and the receiver need not exist. */
 export function applySendSignal(
   turn: Turn,
   issuer: Issuer,

@@ -11,7 +11,7 @@ import { answerAll, SINKS_MAX, storePage } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
 
-/** Completes with the promise, now or when it is completed. */
+/** Completes the command with the promise's result, now or when the promise gets one. */
 export function applyGetPromise(
   turn: Turn,
   { id, status, draft }: Issuer,
@@ -38,14 +38,14 @@ export function listenTo(
   return undefined;
 }
 
-/** Adds a waiter; a full list of them goes to a page. */
+/** Adds a listener. A full list of listeners moves to a sink page. */
 function addListener(
   turn: Turn,
   promise: PromiseStatus | undefined,
   added: PromiseListener,
 ): Pick<PromiseStatus, "listeners" | "listenerPage"> {
   const { listeners, listenerPage } = promise ?? { listeners: [], listenerPage: undefined };
-  // The page takes a place among the sinks of the next one.
+  // The reference to the previous page counts as one sink of the next page.
   const count = listeners.length + (listenerPage === undefined ? 0 : 1);
   if (count < SINKS_MAX) return { listeners: [...listeners, added], listenerPage };
   const full = sinksOf({ listeners, listenerPage });
@@ -64,7 +64,7 @@ function sinksOf({
   return sinks;
 }
 
-/** Completes at once; void if the promise is not completed. */
+/** Completes the command immediately, with void if the promise has no result yet. */
 export function applyPeekPromise(
   turn: Turn,
   { status, draft }: Issuer,
@@ -93,9 +93,9 @@ export function applyCompletePromise(
   });
 }
 
-/** How a promise is to end. */
+/** A promise, and the result with which to complete it. */
 export interface PromiseEnding {
-  /** An invocation of this partition, on whose behalf it is. */
+  /** An invocation of this partition, on whose behalf the promise is completed. */
   readonly id: InvocationId;
   readonly instance: string;
   readonly key: string;
@@ -116,7 +116,7 @@ export function completePromise(
   if (promise?.result !== undefined) return false;
   turn.state.objects.setPromise(instance, key, { result, listeners: [], listenerPage: undefined });
   onCompleted?.();
-  // Listeners live in this partition: they belong to the same workflow key. They are told after
+  // Listeners are in this partition, since they have the same workflow key. They are notified after
   // this command, so that a workflow may complete a promise that it awaits itself.
   if (promise !== undefined) {
     answerAll(turn, sinksOf(promise), { invocationId: id, target: undefined, result });

@@ -2,7 +2,7 @@ import { NOTIFICATION_TYPES } from "#core/model/index";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
 
-/** Sets a timer, or completes at once if its time has come. */
+/** Sets a timer, or completes the sleep immediately if its time has passed. */
 export function applySleep(
   turn: Turn,
   { id, status, draft }: Issuer,

@@ -4,7 +4,9 @@ import { afterChange, beforeChange } from "../objects/state-changes.ts";
 import type { Turn } from "../turn.ts";
 import type { Issuer, JournalCommandOf } from "./issuer.ts";
 
-/** Completes at once from the current state, this invocation's own writes included. */
+/**
+ * Completes the read immediately from the current state, including this invocation's own writes.
+ */
 export function applyGetLazyState(
   turn: Turn,
   { status, draft }: Issuer,
@@ -18,7 +20,7 @@ export function applyGetLazyState(
   );
 }
 
-/** Completes at once with all keys, in byte order. */
+/** Completes the read immediately with all state keys, in byte order. */
 export function applyGetLazyStateKeys(
   turn: Turn,
   { status, draft }: Issuer,
@@ -49,12 +51,12 @@ export function applyClearState(
   change(turn, issuer, key);
 }
 
-/** Removes all values of the key. */
+/** Removes the whole state of the object. */
 export function applyClearAllState(turn: Turn, issuer: Issuer): void {
   change(turn, issuer);
 }
 
-/** Without a value the name is cleared, and without a name all of them are. */
+/** Sets one state value. Without `value` it clears that name, and without `name` it clears all. */
 function change(turn: Turn, { id, status }: Issuer, name?: string, value?: Uint8Array): void {
   const { target } = status.metadata;
   const instance = instanceOf(target);
@@ -71,7 +73,10 @@ function change(turn: Turn, { id, status }: Issuer, name?: string, value?: Uint8
   else noteChange(turn, target.service, { kind: "set", ...origin, name, value });
 }
 
-/** Order of the UTF-8 forms, which is the order of code points and not of UTF-16 units. */
+/**
+ * Compares strings in the order of their UTF-8 bytes, which is that of code points, not UTF-16
+ * units.
+ */
 export function compareCodePoints(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {

@@ -38,7 +38,9 @@ export const INITIAL_JOURNAL: JournalPosition = {
 /** An inboxed invocation that has run before. */
 export type ResumedStatus = InboxedStatus & { readonly resumed: StartedFacts };
 
-/** An invocation on its way to the invoker. */
+/**
+ * An invocation that is being admitted: it needs its lock and limits before the invoker gets it.
+ */
 export interface Candidate {
   readonly id: InvocationId;
   readonly metadata: InvocationMetadata;
@@ -49,8 +51,8 @@ export interface Candidate {
 }
 
 /**
- * Lets a new invocation in: takes the lock of its key or joins the inbox, then takes its
- * concurrency slots or waits for them, then hands it to the invoker.
+ * Admits a new invocation: it takes the lock of its key or joins the inbox, then takes its
+ * concurrency slots or waits for them, and is then handed to the invoker.
  */
 export function admit(turn: Turn, candidate: Candidate): void {
   const { id, metadata } = candidate;
@@ -88,8 +90,9 @@ export function startOrWait(turn: Turn, candidate: Candidate): void {
 }
 
 /**
- * The path at which a call waits for an operator: that of its paused queue, or of its held service.
- * A held call without a limit takes nothing from others, so only the leader holds that one back.
+ * Returns the path at which a call must wait for an operator, if its queue is paused or its service
+ * is held. A held call without a limit takes no capacity from other calls, so only the leader holds
+ * it back.
  */
 function findHalt({ state }: Turn, { id, metadata }: Candidate): string | undefined {
   const { service } = metadata.target;
@@ -128,7 +131,7 @@ function startWithTickets(turn: Turn, candidate: Candidate): void {
 /** Starts an invocation that has all its tickets, unless its queue has been paused meanwhile. */
 export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus): void {
   const { metadata, sinks, resumed } = status;
-  // One whose limits had room at once has not waited.
+  // An invocation whose limits granted it immediately does not count as having waited.
   const hasWaited = status.inboxedAtMs < turn.nowMs;
   const candidate = {
     id,
@@ -147,7 +150,11 @@ export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus
   waitInPause(turn, pause, candidate);
 }
 
-/** @param place a scope, or the path of a pause */
+/**
+ * Makes an invocation wait in order of arrival.
+ *
+ * @param path a scope, or the path of a pause
+ */
 function wait(turn: Turn, place: string, candidate: Candidate): void {
   const { id, metadata } = candidate;
   const sequence = turn.state.nextSequence();
@@ -175,7 +182,10 @@ function putWaiting(turn: Turn, candidate: Candidate, sequence: number): void {
   });
 }
 
-/** Takes an invocation from its place in order of arrival. `releaseLimits` withdraws tickets. */
+/**
+ * Removes an invocation from the queue in order of arrival. Tickets are withdrawn separately, by
+ * `releaseLimits`.
+ */
 export function leaveLimitQueue(
   turn: Turn,
   id: InvocationId,
@@ -190,12 +200,12 @@ export function leaveLimitQueue(
   return "pause";
 }
 
-/** True if there is capacity that is not meant for a waiting invocation. */
+/** Returns true if there is free capacity that no waiting invocation could use. */
 function maySkipQueue(turn: Turn, scope: string, metadata: InvocationMetadata): boolean {
   return hasCapacity(turn, metadata) && nextWaiter(turn, scope) === undefined;
 }
 
-/** Hands over to the invoker; lock and slots are held. */
+/** Hands an invocation over to the invoker. It already holds its lock and slots. */
 function start(turn: Turn, candidate: Candidate, grant?: LimitGrant): void {
   const { id, metadata, sinks, resumed } = candidate;
   const token = turn.logIndex;
@@ -233,8 +243,9 @@ function joinInbox(turn: Turn, instance: string, candidate: Candidate): void {
 }
 
 /**
- * True if an inboxed invocation has run before and waits only for a limit. One that waits for its
- * key never ran, nor did one that was restarted with a journal and waits for its first start.
+ * Returns true if an inboxed invocation has run before and waits only for a limit. An invocation
+ * has not run if it waits for its key, or was restarted with a journal and waits for its first
+ * start.
  */
 export function hasRun(status: InboxedStatus): status is ResumedStatus {
   const { queue, resumed } = status;
@@ -242,9 +253,10 @@ export function hasRun(status: InboxedStatus): status is ResumedStatus {
 }
 
 /**
- * Gives back what an invocation holds of limits, and lets others go.
+ * Frees the slots and tickets that an invocation holds, so that waiting calls can start.
  *
- * @param why `halted` ends its attempt from outside, and the kinds of results end the invocation
+ * @param why `halted` if the attempt was stopped from outside; `success` and `failure` if the
+ *   invocation has ended
  */
 export function releaseLimits(
   turn: Turn,
@@ -259,7 +271,7 @@ export function releaseLimits(
   else returnOnEnd(turn, { id, metadata }, why === "success");
 }
 
-/** Releases the slots of its scope that an invocation has taken without a ticket. */
+/** Frees the slots of its scope that an invocation has taken without a ticket. */
 export function releaseDirectSlots(
   turn: Turn,
   id: InvocationId,
@@ -273,15 +285,15 @@ export function releaseDirectSlots(
   }
   releaseSlots(turn, metadata);
   if (turn.state.limits.blocks.rows.size > 0) reopen(turn, limitPaths(metadata).at(-1) as string);
-  // Slots of one invocation let at most one other start: the levels are nested, and the one that
-  // starts takes a slot of the topmost one that was full.
+  // One invocation's slots let at most one waiter start: the levels are nested, and that waiter
+  // takes a slot of the topmost level that was full.
   offerSlots(turn, scope, 1);
 }
 
-/** Waiters that one record moves; the others follow in records of their own. */
+/** The most waiters that one record moves. The rest follow in later records. */
 const MOVES_PER_RECORD_MAX = 128;
 
-/** Starts waiters of all scopes while there is capacity, as a change of the rules asks for. */
+/** Starts waiters of all scopes while there is capacity, for example after a change of rules. */
 export function startWaiters(turn: Turn): void {
   offerSlots(turn, undefined, Number.POSITIVE_INFINITY);
 }
@@ -299,7 +311,7 @@ function offerSlots(turn: Turn, scope: string | undefined, startsMax: number): v
   }
 }
 
-/** False if the invocation now has to wait for something else. */
+/** Starts a waiter. Returns false if the invocation has to wait for something else instead. */
 function startWaiter(turn: Turn, { invocationId: id }: LimitWaiter): boolean {
   const status = turn.state.invocations.get(id);
   assert(status?.kind === "inboxed", "what waits for a limit is inboxed");
@@ -316,12 +328,13 @@ function startWaiter(turn: Turn, { invocationId: id }: LimitWaiter): boolean {
   return true;
 }
 
-/** Mutations at the head of an inbox that one record applies. */
+/** The most mutations at the head of an inbox that one record applies. */
 const MUTATIONS_PER_RECORD_MAX = 64;
 
 /**
- * Releases the lock of an object key and starts the next in its inbox. Mutations at the head are
- * applied on the way, many of them in records that follow: they need the lock only for a moment.
+ * Releases the lock of an object key, and starts the next invocation in its inbox. Mutations at the
+ * head of the inbox are applied first, since they need the lock only briefly. If there are many,
+ * later records continue.
  */
 export function releaseLock(turn: Turn, instance: string): void {
   for (let mutations = 0; ; mutations++) {
@@ -331,7 +344,7 @@ export function releaseLock(turn: Turn, instance: string): void {
       return;
     }
     if (mutations === MUTATIONS_PER_RECORD_MAX) {
-      // Until then the ended invocation keeps the lock, so that no other overtakes.
+      // The ended invocation keeps the lock until the later record, so that no new call overtakes.
       const targetId = turn.state.objects.lock(instance) as InvocationId;
       sendLater(turn, { kind: "release-lock", targetId, instance });
       return;

@@ -1,4 +1,7 @@
-/** What an invocation does when the home of a limit answers its ticket. */
+/**
+ * Handles the responses of a limit's coordinator to an invocation's tickets: grant, queue or
+ * refuse.
+ */
 import { assert } from "#base/assert";
 import {
   type Failure,
@@ -32,7 +35,7 @@ import {
 } from "./tickets.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
-/** A ticket with the invocation that has it. */
+/** A ticket, with the invocation that holds it. */
 interface Found {
   readonly id: InvocationId;
   readonly status: InvocationStatus;
@@ -40,7 +43,7 @@ interface Found {
   readonly held: HeldTicket;
 }
 
-/** Sends of one invocation that wait for a decision; the repeats of one request are few. */
+/** The most sends of one invocation that can wait for a decision. One request has few repeats. */
 const SENDERS_MAX = 64;
 
 export function applyTicketMessage(turn: Turn, message: TicketMessage): void {
@@ -74,13 +77,17 @@ export function collectorOf(id: InvocationId, status: InvocationStatus): Collect
   return { id, metadata: status.metadata, isFirst: status.kind === "inboxed" && !hasRun(status) };
 }
 
-/** Of the calls that come back to a full scope, only the first keeps its shared slot. */
+/**
+ * Handles the receipt for a ticket that the coordinator has queued. The call ends its lease if a
+ * budget defers it, or if it queues behind another call at its scope: of the calls that return to a
+ * full scope, only the first keeps its slot of the shared limit.
+ */
 function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-ticket">): void {
   const { id, status, claims, held } = found;
   const collector = collectorOf(id, status);
   answerSenders(turn, collector);
   if (held.permit !== undefined) noteQueued(turn, id, held);
-  // The home may get the rule `waits` before this partition does.
+  // The coordinator may get the rule `waits` before this partition does.
   if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
   if (receipt.lacks !== undefined) {
     const tickets = claims.tickets.map((each) =>
@@ -94,7 +101,8 @@ function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-t
 }
 
 /**
- * Mostly the home has heard of its start or end by now. After a restore from snapshots it may not.
+ * Responds to a repeated grant by reporting the ticket's start or end again. Usually the
+ * coordinator has that report already, but after a restore from snapshots it may not.
  */
 function answerRepeat(
   turn: Turn,
@@ -123,7 +131,7 @@ function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
   continueWaiting(turn, id, status);
 }
 
-/** Asks for the next ticket of an invocation that waits, or lets its attempt begin. */
+/** Requests the next ticket of a waiting invocation, or lets its attempt begin if it has all. */
 export function continueWaiting(turn: Turn, id: InvocationId, status: InvocationStatus): void {
   if (!askNext(turn, collectorOf(id, status))) return;
   if (status.kind === "inboxed") {
@@ -165,14 +173,15 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
     reply(turn, sender, { kind: "result", ...answered, expiresAtMs: undefined });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
-  // A send that was accepted must not vanish, though format 5 keeps nothing of a workflow.
+  // An accepted send must not vanish, so keep a refusal that no caller receives. Format 5 does not
+  // do that for workflows.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
   const isKept = !isHeard && (hasWaitRule(turn.state) || !isWorkflowRun(target));
   if (isKept || keepsEveryResult(turn, status.metadata)) {
     completeRefused(turn, id, status, result);
     return;
   }
-  // Nothing remembers its request, so a repeat of that is a new try.
+  // Do not remember the request, so that its repeat counts as a new try.
   const metadata = { ...status.metadata, submission: undefined };
   completeUnstarted(turn, id, { ...status, metadata }, result, true);
 }
@@ -184,7 +193,10 @@ function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
   return { ...failureOf(429, message), metadata: [[RETRY_AFTER, seconds]] };
 }
 
-/** Lets a send wait until a limit has taken or refused its invocation; false if that is decided. */
+/**
+ * Delays the reply to a send until a limit has accepted or refused its invocation. Returns false if
+ * the caller should reply now.
+ */
 export function awaitDecision(turn: Turn, id: InvocationId, sender: Sender): boolean {
   const status = turn.state.invocations.get(id);
   if (status?.kind !== "inboxed" || status.metadata.hasClaims !== true) return false;

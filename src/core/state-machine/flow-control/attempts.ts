@@ -1,4 +1,4 @@
-/** What the events of an attempt mean for the limits of its invocation. */
+/** Applies the events of an attempt to the limits of its invocation. */
 import type { FailureNote, InvocationId, InvokedStatus } from "#core/model/index";
 import type { Issuer, JournalCommandOf } from "../entries/issuer.ts";
 import type { Turn } from "../turn.ts";
@@ -15,7 +15,9 @@ interface Running {
   status: InvokedStatus;
 }
 
-/** An invocation that began without limits meets one now. */
+/**
+ * Creates the claims of a running invocation that started without limits and now comes under one.
+ */
 export function ensureClaims(turn: Turn, running: Running): void {
   const { id, status } = running;
   const holdsSlots = status.metadata.target.scope !== undefined;
@@ -29,7 +31,10 @@ export function applyFailure(turn: Turn, running: Running, note: FailureNote): v
   returnOnFailure(turn, running.id, note);
 }
 
-/** The invoker wants to retry, after a failure or a change of leaders, and waits for an answer. */
+/**
+ * Requests tickets for a retry. The invoker waits for the grant before it retries after a failure
+ * or a change of leader.
+ */
 export function applyAskLimits(turn: Turn, running: Running, askNumber: number): void {
   const hadClaims = running.status.metadata.hasClaims === true;
   ensureClaims(turn, running);
@@ -37,13 +42,14 @@ export function applyAskLimits(turn: Turn, running: Running, askNumber: number):
   const { metadata, token } = running.status;
   changeClaims(turn, id, { askNumber });
   const { awaited, tickets, holdsSlots, owesStart } = claimsOf(turn.state, id);
-  // An earlier leader has asked.
+  // An earlier leader has already requested the tickets.
   if (awaited !== undefined) return;
-  // No record has a failure of the last attempt, so it has ended with its leader.
+  // No record reports a failure of the last attempt, so a change of leader interrupted it.
   if (hadClaims && !owesStart && hasWaitRule(turn.state)) {
     changeClaims(turn, id, { isInterrupted: true });
   }
-  // It keeps its slots only if it needs no units: it could wait for those until tomorrow.
+  // The call keeps its slots only if it needs no units, since a budget could make it wait until
+  // tomorrow.
   const needsUnits = tickets.some(({ ticket }) =>
     ruledLevels(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
   );
@@ -53,7 +59,7 @@ export function applyAskLimits(turn: Turn, running: Running, askNumber: number):
   turn.effects.push({ kind: "limits-granted", invocationId: id, token, grant });
 }
 
-/** Notes what a result says about its use, for the end of the invocation. */
+/** Stores the units that a result reports as used. They are settled when the invocation ends. */
 export function applyOutput(
   turn: Turn,
   issuer: Issuer,

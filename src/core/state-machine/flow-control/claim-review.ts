@@ -1,4 +1,7 @@
-/** What reaches a waiting invocation from outside: its timer, a cancellation, and other rules. */
+/**
+ * Handles the outside events that affect an invocation waiting for a limit: its timer, a
+ * cancellation, and a change of rules.
+ */
 import { CANCELED, type InvocationId, type InvocationStatus } from "#core/model/index";
 import type { CommandOf, PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
@@ -13,7 +16,10 @@ import { returnOnHold, returnUnused } from "./returns.ts";
 import { isCancelled, keptLevels } from "./ticket-plan.ts";
 import { type Claims, type HeldTicket, isRetaken, type Permit, rootOf } from "./tickets.ts";
 
-/** A timer that has moved or has fired before does nothing. */
+/**
+ * Ends an expired lease, and fails requests for permits that have waited too long. Does nothing if
+ * the deadline has moved or the timer has fired before.
+ */
 export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): void {
   const claims = turn.state.limits.claims.get(id);
   if (claims === undefined || deadlineOf(claims) !== timeMs) return;
@@ -28,8 +34,9 @@ export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): v
 }
 
 /**
- * The waiting tickets of a retry that has some of its permits of the same limit. They must not keep
- * their position, or they would take the slots that it gives back for another such call.
+ * Returns the waiting tickets of a retry that already holds some of its permits of the same limit.
+ * These tickets must lose their queue position, or they would take the slots that the retry is
+ * freeing for another such call.
  */
 function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
   const retaken = tickets.filter(isRetaken);
@@ -41,11 +48,11 @@ function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
 }
 
 /**
- * Lets a cancellation reach the waits of an invocation that has run: its requests for permits fail,
- * and its next attempt does not wait for a budget.
+ * Interrupts the waits of a cancelled invocation that has run: its requests for permits fail, and
+ * its next attempt does not wait for a budget.
  *
  * @param signal appends the cancel signal, which the handler has to see before those failures
- * @param selects the requests that are older than the signal
+ * @param selects picks the requests that are older than the signal
  */
 export function cancelWaits(
   turn: Turn,
@@ -69,7 +76,7 @@ function askAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
   continueWaiting(turn, id, turn.state.invocations.get(id) as InvocationStatus);
 }
 
-/** Whether `reviewClaims` may change a row. The leader proposes only those. */
+/** Returns whether `reviewClaims` may change these claims. The leader proposes only such rows. */
 export function needsReview(rules: readonly PartitionRule[], claims: Claims): boolean {
   const awaited = awaitedTicket(claims);
   const mayBeCancelled =
@@ -83,12 +90,18 @@ export function needsReview(rules: readonly PartitionRule[], claims: Claims): bo
   );
 }
 
-/** Format 5 stores no time, and its cancellations have left the requests in place. */
+/**
+ * Recognises a pending request from format 5, which stored no time and left requests in place at a
+ * cancellation.
+ */
 function isOldRequest({ completionId, askedMs }: Permit): boolean {
   return completionId !== undefined && askedMs === undefined;
 }
 
-/** A resumed call needs no units, but stands among starts that a new rate or budget may stop. */
+/**
+ * Returns whether a resumed call, which needs no units, is queued among first starts that a new
+ * rate or budget may block.
+ */
 function waitsBehindUnits(rules: readonly PartitionRule[], held: HeldTicket | undefined): boolean {
   if (held?.queuesWithStarts !== true) return false;
   return ruledLevels(rules, held.ticket.path).some(({ isMetered }) => isMetered);
@@ -99,7 +112,10 @@ function isNoLongerKept(rules: readonly PartitionRule[], { purpose, state, ticke
   return (ticket.slotLevels & keptLevels(rules, ticket.path)) === 0;
 }
 
-/** Applies the present rules to claims from before an upgrade, a change of rules or a release. */
+/**
+ * Applies the current rules to claims from before an upgrade, a change of rules, or the resumption
+ * of a held service.
+ */
 export function applyReviewClaims(turn: Turn, command: CommandOf<"review-claims">): void {
   const { invocations, limits } = turn.state;
   const { reviewed, held, neverStarted } = command;
@@ -113,7 +129,7 @@ export function applyReviewClaims(turn: Turn, command: CommandOf<"review-claims"
 function holdBack(turn: Turn, id: InvocationId, neverStarted: boolean): void {
   const status = turn.state.invocations.get(id);
   if (status?.kind === "invoked") {
-    // A call that began before the rule of its scope holds that slot without a ticket.
+    // A call that began before its scope had a rule holds the scope's slot without a ticket.
     const running = { id, status };
     ensureClaims(turn, running);
     turn.state.invocations.put(id, running.status);
@@ -132,7 +148,7 @@ function reviewClaims(turn: Turn, id: InvocationId): void {
   const { tickets, awaited } = claimsOf(state, id);
   const freed = tickets.filter((held) => isNoLongerKept(rules, held));
   if (status.kind === "invoked" || awaited !== undefined) {
-    // The present or the next attempt needs those slots, and gives them back like any others.
+    // The current or next attempt needs those slots, and frees them like ordinary slots.
     const asRun = (held: HeldTicket) => ({ ...held, purpose: "run" }) as const;
     const changed = tickets.map((held) => (freed.includes(held) ? asRun(held) : held));
     if (freed.length > 0) changeClaims(turn, id, { tickets: changed });

@@ -1,4 +1,7 @@
-/** The row in which an invocation keeps its tickets and permits, and sending a ticket. */
+/**
+ * Reads and updates claims, the row in which an invocation keeps its tickets and permits, and sends
+ * tickets to their coordinators.
+ */
 import { assertPresent } from "#base/assert";
 import type { InvocationId, InvocationMetadata, LimitGrant } from "#core/model/index";
 import { reply, send } from "../messages.ts";
@@ -29,7 +32,7 @@ const NO_CLAIMS: Claims = {
   used: [],
 };
 
-/** False for most invocations, which then cost no row and no message. */
+/** Returns whether an invocation needs tickets. Most do not, and so cost no row and no message. */
 export function needsTickets(state: PartitionState, metadata: InvocationMetadata): boolean {
   const rules = state.rules();
   if (metadata.hasClaims === true || limitOf(rules, metadata) !== undefined) return true;
@@ -38,7 +41,7 @@ export function needsTickets(state: PartitionState, metadata: InvocationMetadata
   return ruledLevels(rules, path).some(({ rule }) => rule !== undefined);
 }
 
-/** Gives an invocation its row of claims unless it has one. The caller stores the metadata. */
+/** Creates an invocation's claims unless it has them. The caller stores the returned metadata. */
 export function withClaims(
   turn: Turn,
   { id, metadata }: Claimant,
@@ -65,7 +68,10 @@ export function deleteClaims(turn: Turn, id: InvocationId): void {
   turn.state.limits.claims.set(id, undefined);
 }
 
-/** The time of the row's one timer: the end of its lease, or of the wait for a permit. */
+/**
+ * Returns the time of the claims' single timer: the earliest end of a lease or of a wait for a
+ * permit.
+ */
 export function deadlineOf({ leaseUntilMs, permits }: Claims): number | undefined {
   let firstMs = leaseUntilMs;
   for (const { dueMs } of permits) {
@@ -93,15 +99,15 @@ export function awaitedTicket({ tickets, awaited }: Claims): HeldTicket | undefi
   return tickets.find(({ ticket }) => ticket.number === awaited);
 }
 
-/** Sends a ticket to the home of its limit, and returns the number that it has drawn. */
+/** Numbers a ticket, sends it to the coordinator of its limit, and returns the number. */
 export function ask(
   turn: Turn,
   wanted: WantedTicket,
   { isForced = false, wantsReceipt = false } = {},
 ): number {
   const { state, nowMs } = turn;
-  // A partition that was set back counts from an earlier number, and homes may still have tickets
-  // of its lost history. So the number has the time in it.
+  // After a rollback, a partition reuses sequence numbers, while coordinators may still have
+  // tickets from its lost history. Including the time keeps the numbers unique.
   const ticket = { ...wanted.ticket, number: Math.floor(nowMs) * 1_024 + state.nextSequence() };
   const { invocationId: id, path, charge, isPlaceholder } = ticket;
   const isUnmetered = () => !ruledLevels(state.rules(), path).some(({ isMetered }) => isMetered);
@@ -121,7 +127,11 @@ export function ask(
   return ticket.number;
 }
 
-/** @param askNumber undefined unless this answers a request of the invoker */
+/**
+ * Builds the grant for the invoker from the invocation's tickets.
+ *
+ * @param askNumber the number of the invoker's retry request, if this grant responds to one
+ */
 export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefined): LimitGrant {
   const { tickets } = claimsOf(turn.state, id);
   const levels = tickets.flatMap(({ ticket }) => ruledLevels(turn.state.rules(), ticket.path));
@@ -130,7 +140,7 @@ export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefi
   return { index: turn.logIndex, atMs: turn.nowMs, askNumber, owesReport, backOffOn };
 }
 
-/** Tells the sends that wait for a decision that the invocation is accepted. */
+/** Replies to the sends that wait for a limit's decision that the invocation is accepted. */
 export function answerSenders(turn: Turn, { id, metadata }: Claimant): void {
   const { senders } = claimsOf(turn.state, id);
   if (senders === undefined) return;

@@ -1,4 +1,4 @@
-/** An invocation collects the tickets for its next attempt, one after the other. */
+/** Collects the tickets for an invocation's next attempt, one after the other. */
 import type { InvocationId, LimitGrant } from "#core/model/index";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
@@ -28,9 +28,9 @@ import {
 import { hasWaitRule } from "./wait-rule.ts";
 
 /**
- * Begins to ask for what the next attempt needs. Returns true if that is nothing.
+ * Starts to request the tickets that the next attempt needs. Returns true if it needs none.
  *
- * @param isArriving the call has waited for nothing yet, so its sender has not had its answer
+ * @param isArriving the call has not waited for anything yet, so its sender has had no reply
  */
 export function claim(turn: Turn, collector: Collector, isArriving = false): boolean {
   const { state } = turn;
@@ -53,7 +53,7 @@ function mayRefuse({ limits, isMetered }: Level): boolean {
 }
 
 /**
- * Asks for the next ticket that the attempt needs. Returns true if it has them all. It plans anew
+ * Requests the next ticket that the attempt needs. Returns true if it has them all. It plans again
  * each time, since a lease may have ended or a rule may have changed.
  */
 export function askNext(turn: Turn, collector: Collector): boolean {
@@ -62,7 +62,10 @@ export function askNext(turn: Turn, collector: Collector): boolean {
   return askFirst(turn, collector, hasWaitRule(state) ? planAnew(turn, collector) : wanted);
 }
 
-/** A changed short form may have moved the call to another limit, so its old ticket goes back. */
+/**
+ * Plans the missing tickets. It first returns tickets for paths that no longer apply, since a
+ * change of `stet.concurrency` or `stet.rate` may have moved the call to another limit.
+ */
 function planAnew(turn: Turn, collector: Collector): readonly WantedTicket[] {
   const { state } = turn;
   const { id, metadata } = collector;
@@ -88,7 +91,10 @@ function askFirst(turn: Turn, collector: Collector, wanted: readonly WantedTicke
   return awaited === undefined;
 }
 
-/** Returns the number of the first ticket. One that will pass at once waits for the others. */
+/**
+ * Requests tickets, and returns the number of the first. It stops before a later ticket that would
+ * be forced through, since that must wait until the earlier ones are granted.
+ */
 function askAll(turn: Turn, id: InvocationId, wanted: readonly WantedTicket[]): number | undefined {
   let first: number | undefined;
   for (const next of wanted) {
@@ -102,10 +108,14 @@ function askAll(turn: Turn, id: InvocationId, wanted: readonly WantedTicket[]): 
   return first;
 }
 
-/** An attempt must not wait for what it has just taken itself, and keeps until it runs. */
+/**
+ * Returns whether a ticket must be granted without queueing. An attempt must not wait for capacity
+ * that it has just taken itself, and keeps until it runs.
+ */
 export function passesAtOnce(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
   const { path, charge, isYielded } = next.ticket;
-  // After a lost lease, the charge of a permit may come first. It gives no right to a slot.
+  // After a lost lease, a permit's charge may be granted first. That does not entitle the call to a
+  // slot.
   if (isYielded === true && next.purpose === "run") return false;
   if (next.purpose === "permit" && hasWaitRule(state)) return fillsLevel(state, claims, next);
   const taken = claims.tickets.filter(
@@ -116,7 +126,10 @@ export function passesAtOnce(state: PartitionState, claims: Claims, next: Wanted
   return charge.length > 0 && taken.some((held) => isCharged(held) && !isUndelivered(claims, held));
 }
 
-/** Whether a lowered limit is too small for one more of the permits that the journal has. */
+/**
+ * Returns whether the invocation's own permits already fill a level. That happens if the limit was
+ * lowered below the number of permits in its journal.
+ */
 function fillsLevel(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
   const others = claims.tickets.filter(
     (held) => held !== next && (isRetaken(held) || held.state !== "asked"),
@@ -131,7 +144,7 @@ function fillsLevel(state: PartitionState, claims: Claims, next: WantedTicket): 
   });
 }
 
-/** Asks for a permit that a handler waits for; the attempt goes on meanwhile. */
+/** Requests a permit that a handler waits for. The attempt continues meanwhile. */
 export function askForPermit(
   turn: Turn,
   invocationId: InvocationId,
@@ -147,7 +160,10 @@ export function askForPermit(
   ask(turn, { ticket, purpose: "permit", permit: name }, { wantsReceipt: maxWaitMs !== undefined });
 }
 
-/** A pause or a lost lease may have taken the ticket of a permit that the handler waits for. */
+/**
+ * Requests the permits again that the handler still waits for, but whose tickets were returned
+ * because of a pause or a lost lease. Returns true if there were any.
+ */
 function askForOpenRequests(turn: Turn, id: InvocationId, isYielded?: boolean): boolean {
   const { permits, tickets } = claimsOf(turn.state, id);
   if (permits.length === 0) return false;
@@ -159,7 +175,7 @@ function askForOpenRequests(turn: Turn, id: InvocationId, isYielded?: boolean): 
   return open.length > 0;
 }
 
-/** Notes that the attempt may begin, and returns what the invoker has to know. */
+/** Records that the attempt may begin, and returns the grant for the invoker. */
 export function letGo(turn: Turn, claimant: Claimant): LimitGrant {
   const { id } = claimant;
   answerSenders(turn, claimant);
@@ -169,7 +185,7 @@ export function letGo(turn: Turn, claimant: Claimant): LimitGrant {
     owesStart: false,
     goIndex: turn.logIndex,
     leaseUntilMs: undefined,
-    // The lease of a permit goes on doubling until the handler has got it.
+    // The lease of a permit keeps doubling until the handler has received the permit.
     lostLeases: asksAgain ? lostLeases : undefined,
     isInterrupted: undefined,
   });

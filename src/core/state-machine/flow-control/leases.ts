@@ -1,10 +1,11 @@
 /**
- * A call that needs several tickets has to hold one while it waits for another. It holds that one
- * only as a lease, so no cycle of waiting calls lasts. Each lost lease doubles the next, which in
- * the end outlasts the wait for one slot, so no call starves either.
+ * Leases prevent deadlocks between calls that need several tickets. Such a call has to hold one
+ * ticket while it waits for another, but holds it only for a limited time, so no cycle of waiting
+ * calls lasts. Each lost lease doubles the next, which eventually outlasts the wait for one slot,
+ * so no call starves either.
  *
- * A call that gives back the slot of its scope leaves a placeholder there. Without that, the
- * scope's whole backlog would pass through its free slots into the queue of the shared limit.
+ * A call that returns the slot of its scope leaves a placeholder there. Without that, the scope's
+ * whole backlog would pass through its free slots into the queue of the shared limit.
  */
 import { ANY_CONCURRENCY, type InvocationId, type Units } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
@@ -23,8 +24,9 @@ const DEFERRED_LEASE_MS_MAX = 600_000;
 const STEP_MS = 50;
 
 /**
- * The tickets that a waiting call holds only as a lease. One that has run keeps its slots under
- * `hold until-end` and the permits in its journal, unless its retry waits for a rate or budget.
+ * Returns the tickets that a waiting call holds only as a lease. A call that has run keeps its
+ * slots under `hold until-end`. It also keeps the permits in its journal, unless its retry waits
+ * for a rate or budget.
  */
 export function leasedTickets(
   rules: readonly PartitionRule[],
@@ -44,7 +46,10 @@ export function leasedTickets(
   });
 }
 
-/** A ticket on levels without a rule keeps no other call waiting, so it needs no timer. */
+/**
+ * Returns whether a waiting call needs a lease and has none. A ticket on levels without a rule
+ * blocks no other call, so it needs none.
+ */
 export function lacksLease(rules: readonly PartitionRule[], claims: Claims, isFirst: boolean) {
   if (claims.awaited === undefined || claims.leaseUntilMs !== undefined) return false;
   return leasedTickets(rules, claims, isFirst).some(({ ticket }) =>
@@ -61,7 +66,10 @@ export function startLease(turn: Turn, { id, isFirst }: Collector): void {
   changeClaims(turn, id, { leaseUntilMs: Math.ceil(endMs / STEP_MS) * STEP_MS });
 }
 
-/** From 0 to a quarter. Two calls that each hold what the other needs must not yield together. */
+/**
+ * Returns a fraction from 0 to 0.25. The jitter keeps two calls that each hold what the other needs
+ * from yielding at the same time.
+ */
 function jitterOf(id: InvocationId): number {
   let hash = 0;
   for (let at = 0; at < id.length; at++) hash = (hash * 31 + id.charCodeAt(at)) % 65_521;
@@ -69,9 +77,11 @@ function jitterOf(id: InvocationId): number {
 }
 
 /**
- * Gives back what a call holds as a lease. The ticket that it waits for keeps its position.
+ * Returns the leased tickets of a call. The ticket that the call waits for keeps its queue
+ * position.
  *
- * @param why `yielded` if it does not expect its turn soon, or the cost that a budget has deferred
+ * @param why `yielded` if the call does not expect a grant soon, or else `expired`, or the cost
+ *   that a budget has deferred
  */
 export function endLease(
   turn: Turn,
@@ -86,7 +96,7 @@ export function endLease(
   const awaited = awaitedTicket(claims);
   const given = [...leased, ...placeholdersOf(claims)];
   const ofScope = given.filter((held) => held.ticket.path === scoped && !held.permit);
-  // The placeholder arrives first, or the next call of the backlog would take the slot.
+  // Send the placeholder before returning the slot, or the next call of the backlog would take it.
   if (limit !== undefined && awaited?.ticket.path === limit && awaited.permit === undefined) {
     leavePlaceholder(turn, ofScope, limit, typeof why === "string" ? undefined : why);
   }
@@ -96,12 +106,13 @@ export function endLease(
 }
 
 /**
- * A deferred call that loses its grant waits for another period. So its next lease lasts about as
- * long as it has waited, up to some minutes, unless the grant has slots or rates that others need.
+ * Lengthens the lease of a deferred call, which would wait for another budget period if it lost its
+ * grant. The next lease lasts about as long as the call has waited, up to ten minutes. Does nothing
+ * if the grant includes slots or rates, which other calls need.
  */
 export function lengthenLease(turn: Turn, id: InvocationId, held: HeldTicket): void {
   const { askedMs, ticket } = held;
-  // A ticket of format 5 does not say how long it has waited.
+  // A ticket from format 5 has no request time.
   if (askedMs === undefined) return;
   const levels = ruledLevels(turn.state.rules(), ticket.path);
   if (levels.some((level) => hasSlots(level) || level.limits.rates.length > 0)) return;

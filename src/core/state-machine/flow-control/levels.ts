@@ -6,21 +6,24 @@ import { levelsOf } from "./tickets.ts";
 /** One level of a path, with the rule that applies to it. */
 export interface Level {
   readonly path: string;
-  /** From 0. */
+  /** The number of levels above this one. */
   readonly depth: number;
   readonly rule: LimitRule | undefined;
   readonly limits: FlowLimits;
-  /** Its rule has a rate or a budget, or backs off: starts have to be counted. */
+  /** The rule has a rate or a budget, or backs off, so starts have to be counted. */
   readonly isMetered: boolean;
 }
 
 const NO_LIMITS: FlowLimits = { rates: [], budgets: [], backOffOn: [] };
 const PATHS_MAX = 20_000;
 
-/** Each ticket asks several times, and a rule book changes rarely. */
+/**
+ * Caches the levels of each path. Each ticket needs them several times, and the rules rarely
+ * change.
+ */
 const known = new WeakMap<readonly PartitionRule[], Map<string, readonly Level[]>>();
 
-/** The levels of a path, from the top. */
+/** Returns the levels of a path with their rules, topmost first. */
 export function ruledLevels(rules: readonly PartitionRule[], path: string): readonly Level[] {
   const byPath = known.get(rules) ?? new Map<string, readonly Level[]>();
   const found = byPath.get(path);

@@ -9,23 +9,26 @@ interface Level {
   readonly above: Level | undefined;
   /** Levels below that have waiters. */
   readonly below: Set<Level>;
-  /** Waiters whose limit key ends here. */
+  /** Waiters whose limit key ends at this level. */
   readonly waiters: IndexedHeap<LimitWaiter>;
-  /** Levels below that have a waiter to offer and were not found full. */
+  /** The child levels that have an eligible waiter and are not parked. */
   readonly open: IndexedHeap<Level>;
-  /** First waiter of all that this level has to offer. */
+  /** The first eligible waiter at or below this level. */
   first: LimitWaiter | undefined;
-  /** It was found full, and nothing has changed that since. */
+  /** The level was found full, and neither its slots nor the rules have changed since. */
   isParked: boolean;
 }
 
 /**
- * Finds the next invocation to start among those that wait for concurrency limits, without looking
- * at those that cannot: a level that was found full is parked until its slots or the rules change.
- * Parking costs no more than what unparks, so that finding takes O(log n) amortised.
+ * Finds the next invocation to start among those that wait in order of arrival for concurrency
+ * limits, without scanning those that cannot start.
  *
- * Derived from the rows of waiters: what it answers depends on them and on the capacities alone,
- * never on what was asked before.
+ * The levels of all paths form a tree, in which each level offers its first waiter to its parent. A
+ * level that is found full is parked, and offers nothing until its slots or the rules change. Each
+ * parking is paid for by the change that unparks it, so a search takes O(log n) amortised.
+ *
+ * The queue is derived from the rows of waiters. Its results depend only on those rows and on the
+ * capacities, never on earlier queries.
  */
 export class LimitQueue {
   readonly #top: Level = levelOf("", undefined);
@@ -39,7 +42,7 @@ export class LimitQueue {
     refresh(level);
   }
 
-  /** Removes a waiter, the same object that was added. */
+  /** Removes a waiter, which must be the same object that was added. */
   delete(scope: string, waiter: LimitWaiter): void {
     const path = pathsBelow(scope, waiter.limitKey).at(-1) ?? scope;
     let level = this.#levels.get(path);
@@ -54,26 +57,29 @@ export class LimitQueue {
     }
   }
 
-  /** True if an invocation waits under a path: `reopen` then has to be told of its slots. */
+  /**
+   * Returns true if an invocation waits under a path. Changes of its slots then need a call of
+   * `reopen`.
+   */
   hasLevel(path: string): boolean {
     return this.#levels.has(path);
   }
 
-  /** The slots in use of a path have changed. */
+  /** Unparks a level after its slots in use have changed. */
   reopen(path: string): void {
     const level = this.#levels.get(path);
     if (level !== undefined) this.#unpark(level);
   }
 
-  /** The rules have changed. */
+  /** Unparks all levels after the rules have changed. */
   reopenAll(): void {
     for (const level of this.#parked) this.#unpark(level);
   }
 
   /**
-   * First waiter, of a scope or of all, that has capacity on all its levels.
+   * Returns the first waiter that has capacity on all its levels, in one scope or in all.
    *
-   * @param hasCapacity tells whether a path has a free slot
+   * @param hasCapacity returns whether a path has a free slot
    */
   first(
     hasCapacity: (path: string) => boolean,
@@ -85,11 +91,14 @@ export class LimitQueue {
     return this.#settle(level, hasCapacity);
   }
 
-  /** Parks what is full until what the level offers first can start. The level itself can. */
+  /**
+   * Parks full levels below `level` until its first waiter can start, and returns that waiter.
+   * `level` itself must have capacity.
+   */
   #settle(level: Level, hasCapacity: (path: string) => boolean): LimitWaiter | undefined {
     for (;;) {
       const open = level.open.first;
-      // No lower level offers this waiter, so it waits here.
+      // No lower level offers this waiter, so it waits at this level.
       if (open === undefined || open.first !== level.first) return level.first;
       if (!hasCapacity(open.path)) {
         this.#park(open);
@@ -142,7 +151,7 @@ function levelOf(path: string, above: Level | undefined): Level {
   };
 }
 
-/** Brings what a level offers up to date, and so what the levels above it do. */
+/** Recomputes the first waiter of a level, and of the levels above it. */
 function refresh(from: Level): void {
   for (let level: Level | undefined = from; level !== undefined; level = level.above) {
     const own = level.waiters.first;
@@ -164,8 +173,8 @@ function pathsBelow(scope: string, limitKey: string | undefined): readonly strin
 }
 
 /**
- * Those that hold a key start before others, then everyone in the order in which they could first
- * have started, however often they came back.
+ * Orders waiters. Holders of a key go first. The rest follow in the order in which they could first
+ * have started, even if they have suspended and queued again since.
  */
 function isBefore(left: LimitWaiter, right: LimitWaiter): boolean {
   if (left.holdsLock !== right.holdsLock) return left.holdsLock;

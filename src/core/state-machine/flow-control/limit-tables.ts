@@ -1,18 +1,23 @@
-/** The tables of limits. The name of each row of a home begins with the name of its limit. */
+/**
+ * The tables of limits. The name of each row at a coordinator begins with the name of its limit.
+ */
 import type { InvocationId } from "#core/model/index";
 import type { Meter } from "./home/meter.ts";
 import type { Claims, Ticket } from "./tickets.ts";
 
-/** A ticket at its home, from its arrival to its end. */
+/** A ticket as its coordinator stores it, from its arrival to its end. */
 export interface HomeTicket {
   readonly ticket: Ticket;
-  /** Undefined once it is granted. */
+  /** The ticket's position in its queue. Undefined once it is granted. */
   readonly place: QueuePlace | undefined;
-  /** When it arrived, or when it was granted. */
+  /** The time of the ticket's arrival, or of its grant once it has one. */
   readonly sinceMs: number;
-  /** The levels whose meters count its charge as granted and not started. */
+  /** Bit set of the levels whose meters count the ticket's charge as granted but not started. */
   readonly pendingLevels: number;
-  /** The levels that let it go while they were backing off, and wait for its outcome. */
+  /**
+   * Bit set of the levels that granted the ticket as a probe while backing off, and await its
+   * outcome.
+   */
   readonly probeLevels: number;
 }
 
@@ -21,7 +26,10 @@ export interface QueuePlace {
   readonly number: number;
 }
 
-/** A ticket in its lane. Its neighbours have the next numbers, unless tickets have left between. */
+/**
+ * A ticket in its queue, a linked list. `before` and `after` are the adjacent numbers, unless
+ * tickets in between have left.
+ */
 export interface QueuedTicket {
   readonly ticket: Ticket;
   readonly sinceMs: number;
@@ -29,95 +37,103 @@ export interface QueuedTicket {
   readonly after: number;
 }
 
-/** A node of the tree in which waiting tickets take turns; see `home/turns.ts`. */
+/**
+ * A node of the weighted fair queueing tree of waiting tickets; see `coordinator/fair-queueing.ts`.
+ */
 export interface TurnNode {
-  /** Tickets that wait at or below it. */
+  /** The number of tickets that wait at or below this node. */
   readonly waiting: number;
-  /** The virtual time of its next turn among its siblings. */
+  /** The virtual time at which the node is served next among its siblings. */
   readonly turn: number;
-  /** The virtual time of the last turn of its children. */
+  /** The virtual time at which a child of the node was last served. */
   readonly present: number;
-  /** Decides between equal turns. */
+  /** Breaks ties between siblings with the same virtual time. */
   readonly sequence: number;
-  /** Only a leaf has one. */
+  /** The queue of tickets. Only a leaf has one. */
   readonly lane: Lane | undefined;
 }
 
-/** Tickets in the order of their arrival. */
+/** A queue of tickets in order of arrival. */
 export interface Lane {
   readonly first: number;
   readonly last: number;
-  /** When the first arrived. */
+  /** The arrival time of the first ticket. */
   readonly sinceMs: number;
-  /** When the first has waited too long. */
+  /** The time at which the first ticket will have waited too long. */
   readonly dueMs: number | undefined;
 }
 
-/** A level that lacks something. Tickets that need it are passed over until the block ends. */
+/**
+ * Marks a level that lacks slots or units. Tickets that need them are skipped until the block ends.
+ */
 export interface Block {
   readonly path: string;
-  /** `work` passes over nothing: one record could not grant all that may go. */
+  /**
+   * A `work` block skips no tickets: it means that one record could not grant all eligible tickets.
+   */
   readonly cause: "concurrency" | "rate" | "budget" | "back-off" | "work";
   /** The unit that the rate or budget lacks. */
   readonly unit: string | undefined;
-  /** Undefined if only a report of a ticket can end it. */
+  /** The time at which the block ends. Undefined if only a ticket's report can end it. */
   readonly untilMs: number | undefined;
   /**
-   * `budget` passes over the classes that may not overspend. Any other tag passes over only the
-   * lanes that have it; see `home/obstacles.ts`.
+   * The tag `budget` skips the classes of tickets that may not overspend. Any other tag skips only
+   * the queues with that tag; see `coordinator/obstacles.ts`.
    */
   readonly tag?: string | undefined;
-  /** The cost of the deferred ticket that has not fitted. */
+  /** The cost of the deferred ticket that did not fit. */
   readonly needs?: number | undefined;
 }
 
-/** Questions about the nodes and blocks. The answers depend on their rows alone. */
+/** Queries on the fair queueing nodes and the blocks. The results depend only on their rows. */
 export interface TurnOrder {
-  /** The lane of a limit whose turn it is, among those that no block passes over. */
+  /** Returns the queue of a limit to serve next, among those that no block skips. */
   nextLane(root: string): string | undefined;
-  /** For reading ahead: the next lanes of each class, also while the first level is blocked. */
+  /**
+   * Returns the next queues of each class, for prefetching, even while the first level is blocked.
+   */
   comingLanes(root: string, countMax: number): readonly string[];
-  /** Tickets that wait at or below a level. */
+  /** Returns the number of tickets that wait at or below a level. */
   waitingAt(path: string): number;
-  /** The lane with the oldest ticket that may be refused, at or below a level. */
+  /** Returns the queue with the oldest ticket that may be refused, at or below a level. */
   oldestLane(path: string): string | undefined;
-  /** The lane with the oldest ticket that the budget of a level has deferred. */
+  /** Returns the queue with the oldest ticket that the budget of a level has deferred. */
   oldestDeferred(path: string): string | undefined;
-  /** The names of a level's blocks that pass over lanes with a tag, in no particular order. */
+  /** Returns the names of a level's blocks that skip tagged queues, in no particular order. */
   tagBlocksAt(path: string): readonly string[];
-  /** Whether a lane has the tag of such a block. */
+  /** Returns whether any queue has the tag of this block. */
   hasTaggedLane(blockName: string): boolean;
-  /** The name of the block or lane that is due first. */
+  /** The block or queue whose deadline is earliest. */
   readonly firstDue: { readonly name: string; readonly dueMs: number } | undefined;
 }
 
 export interface LimitRows<V> {
   get(name: string): V | undefined;
-  /** Undefined removes the row. */
+  /** Stores a row, or removes it if the value is undefined. */
   set(name: string, value: V | undefined): void;
 }
 
 export interface CachedLimitRows<V> extends LimitRows<V> {
-  /** Announces that the record will read these, so that the store loads them with one read. */
+  /** Announces that the record will read these rows, so that the store loads them with one read. */
   expect(names: readonly string[]): void;
 }
 
 export interface ResidentLimitRows<V> extends LimitRows<V> {
-  /** In an order that differs between replicas. */
+  /** All rows, in an order that differs between replicas. */
   readonly rows: ReadonlyMap<string, V>;
 }
 
 export interface LimitTables {
-  /** By invocation id, in the invocation's partition. */
+  /** Keyed by invocation id, and stored in the invocation's partition. */
   readonly claims: CachedLimitRows<Claims>;
-  /** By `ticketName`. */
+  /** Keyed by `ticketName`. */
   readonly tickets: CachedLimitRows<HomeTicket>;
-  /** By `placeName`. */
+  /** Keyed by `placeName`. */
   readonly queued: CachedLimitRows<QueuedTicket>;
-  /** By path. */
+  /** Keyed by the level's path. */
   readonly meters: CachedLimitRows<Meter>;
   readonly nodes: ResidentLimitRows<TurnNode>;
-  /** By `blockName`. */
+  /** Keyed by `blockName`. */
   readonly blocks: ResidentLimitRows<Block>;
   readonly order: TurnOrder;
 }
@@ -134,19 +150,25 @@ export function placeName(lane: string, number: number): string {
   return `${lane}/${number}`;
 }
 
-/** A level can lack several things at the same time, and a ticket may need only one of them. */
+/**
+ * Returns what a block's level is short of. A level has a separate block for each shortage, since a
+ * ticket may be affected by only one.
+ */
 export function lackOf({ cause, tag }: Block): string {
   if (tag !== undefined) return tag;
   if (cause === "concurrency") return "slots";
   return cause === "work" ? "work" : "units";
 }
 
-/** Whether a block passes over lanes with its tag, and not over a level. */
+/** Returns whether a block skips only the queues with its tag, instead of a whole level. */
 export function isTagBlock({ tag }: Block): boolean {
   return tag !== undefined && tag !== "budget";
 }
 
-/** `lack` is `slots`, `units`, `budget`, `work` or a tag. Placeholders count under the name. */
+/**
+ * Returns the row name of a block. `lack` is `slots`, `units`, `budget`, `work` or a tag. The
+ * counter of placeholders uses the same name.
+ */
 export function blockName(path: string, lack: string): string {
   return `${path}/:${lack}`;
 }

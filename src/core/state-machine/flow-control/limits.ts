@@ -7,7 +7,7 @@ import { pausedPaths } from "./paused-queues.ts";
 import { rootOf } from "./tickets.ts";
 import { handlerLimitOf, isHeldPath } from "./wait-rule.ts";
 
-/** What decides the slots that an invocation holds while it runs. */
+/** The fields that determine which slots an invocation holds while it runs. */
 export interface Limited {
   readonly target: Pick<InvocationTarget, "scope">;
   readonly limitKey: string | undefined;
@@ -35,19 +35,23 @@ function hasFreeSlot(turn: Turn, path: string): boolean {
   const rules = turn.state.rules();
   if (pausedPaths(rules).has(path) || isHeldPath(rules, path)) return false;
   const rule = matchingRule(rules, path);
-  // Those that waited before a rule had turns leave their place for a ticket.
+  // Once the rule has fair queueing, let earlier waiters leave this queue, to request a ticket
+  // instead.
   if (rule?.flow !== undefined) return true;
   return rule === undefined || turn.state.flow.slotsInUse(path) < rule.concurrency;
 }
 
-/** Takes one slot on every level. Counted without rules too, so that a later rule is exact. */
+/**
+ * Takes one slot on every level. Slots are counted even without rules, so that a later rule is
+ * exact.
+ */
 export function acquireSlots(turn: Turn, limited: Limited): void {
   for (const path of limitPaths(limited)) {
     turn.state.flow.setSlotsInUse(path, turn.state.flow.slotsInUse(path) + 1);
   }
 }
 
-/** Gives the slots back. The caller then offers them with `nextWaiter`. */
+/** Frees the slots. The caller then finds a waiter for them with `nextWaiter`. */
 export function releaseSlots(turn: Turn, limited: Limited): void {
   for (const path of limitPaths(limited)) {
     const inUse = turn.state.flow.slotsInUse(path);
@@ -56,12 +60,12 @@ export function releaseSlots(turn: Turn, limited: Limited): void {
   }
 }
 
-/** First waiter, of a scope or of all scopes, that has capacity on all its levels now. */
+/** Returns the first waiter that has capacity on all its levels, in one scope or in all. */
 export function nextWaiter(turn: Turn, scope?: string): LimitWaiter | undefined {
   return turn.state.flow.firstWaiter((path) => hasFreeSlot(turn, path), scope);
 }
 
-/** Whether rules have fair turns, which all or none of them have. */
+/** Returns whether the rules use fair queueing with tickets. Either all rules do, or none. */
 export function takesTurns(rules: readonly PartitionRule[]): boolean {
   return rules.length > 0 && indexOf(rules).takesTurns;
 }
@@ -80,7 +84,8 @@ export function matchingRule(rules: readonly PartitionRule[], path: string): Lim
   const components = path.split("/");
   const byPattern = indexOf(rules).byLevel[components.length];
   if (byPattern === undefined) return undefined;
-  // Bit by bit, from all literals down to all wildcards: the larger number is more specific.
+  // Each bit marks a literal component. Count down from all literals to all wildcards, since a
+  // larger number is more specific.
   for (let literals = 2 ** components.length - 1; literals >= 0; literals--) {
     const rule = byPattern.get(patternOf(components, literals));
     if (rule !== undefined) return rule;
@@ -98,14 +103,17 @@ function patternOf(components: readonly string[], literals: number): string {
 }
 
 interface RuleIndex {
-  /** Rules by pattern, by the number of their components. */
+  /** Rules by pattern, in a list indexed by the number of components. */
   readonly byLevel: readonly (ReadonlyMap<string, LimitRule> | undefined)[];
   /** The first components of all patterns. */
   readonly roots: ReadonlySet<string>;
   readonly takesTurns: boolean;
 }
 
-/** A rule book is read for every request of a scope, and changes rarely. */
+/**
+ * Caches the index of each rule list, which every request with a scope reads and which rarely
+ * changes.
+ */
 const indexes = new WeakMap<readonly PartitionRule[], RuleIndex>();
 
 function indexOf(rules: readonly PartitionRule[]): RuleIndex {

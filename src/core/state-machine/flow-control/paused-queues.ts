@@ -1,5 +1,5 @@
 /**
- * Queues that an operator has paused: their invocations wait at a path of the queue.
+ * Queues that an operator has paused. Their invocations wait under a special path for each queue.
  */
 import {
   type InvocationId,
@@ -10,28 +10,28 @@ import {
 import type { PartitionRule, PauseRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";
 
-/** Begins the path of a queue; scopes have no such character. */
+/** The prefix of a paused queue's path. No scope can contain this character. */
 export const QUEUE_MARK = "#";
 
-/** The rule that pauses a queue; undefined if nothing has such an id. */
+/** Returns the rule that pauses a queue, or undefined if the id is malformed. */
 export function pauseOf(queueId: string): PauseRule | undefined {
   const number = queueNumberIn(queueId);
   return number === undefined ? undefined : { kind: "pause", path: `${QUEUE_MARK}${number}` };
 }
 
-/** Where an invocation waits until its queue is resumed. */
+/** Returns the path under which an invocation waits while its queue is paused. */
 export function pausePathOf(id: InvocationId, metadata: InvocationMetadata): string {
   return `${QUEUE_MARK}${queueNumberOf({ id, ...metadata })}`;
 }
 
-/** The same, if its queue is paused now. */
+/** Returns the pause path of an invocation if its queue is paused now, and undefined otherwise. */
 export function findPause(
   state: PartitionState,
   id: InvocationId,
   metadata: InvocationMetadata,
 ): string | undefined {
   const rules = state.rules();
-  // Every start asks, and most clusters have none.
+  // Fast path: every start checks this, and most clusters have no rules.
   if (rules.length === 0) return undefined;
   const paused = pausedPaths(rules);
   if (paused.size === 0) return undefined;
@@ -39,7 +39,7 @@ export function findPause(
   return paused.has(path) ? path : undefined;
 }
 
-/** A rule book is read for every start, and changes rarely. */
+/** Caches the paused paths of each rule list, which every start reads and which rarely changes. */
 const known = new WeakMap<readonly PartitionRule[], ReadonlySet<string>>();
 
 /** Paths of all queues that are paused. */

@@ -1,4 +1,4 @@
-/** The built-in service for permits: requests, their answers, and their withdrawal. */
+/** The built-in service for permits: requests, their responses, and their withdrawal. */
 import { assert } from "#base/assert";
 import {
   CANCELED,
@@ -29,7 +29,10 @@ import { hasWaitRule, isHeld } from "./wait-rule.ts";
 /** Permits that one invocation may hold or wait for at a time. */
 export const PERMITS_MAX = 1_000;
 
-/** A request waits this long for the first answer of its home, however short its `max_wait` is. */
+/**
+ * A request waits at least this long for its coordinator's first response, even if its `max_wait`
+ * is shorter.
+ */
 const ANSWER_MS = 2_000;
 
 /** `null` as JSON. */
@@ -63,7 +66,8 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
   } else if (permits.length >= PERMITS_MAX) {
     fail(429, `An invocation can have ${PERMITS_MAX} permits at a time: release some first`);
   } else if (completionId !== undefined) {
-    // A handler that only sends could never use or release the permit.
+    // Only a two-way call acquires a permit. After a one-way call, the handler could not use or
+    // release it.
     ensureClaims(turn, issuer);
     const { limit: path, cost, maxWaitMs } = request;
     const priority = request.priority ?? issuer.status.metadata.flow?.priority ?? PRIORITIES.usual;
@@ -89,9 +93,9 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
 }
 
 /**
- * A handler may ask for a permit just before it sees its cancellation, and never read the answer.
- * Its SDK then cancels that call, which gives the permit back. The SDK cancels all earlier calls as
- * well, but the handler may be using their permits.
+ * Returns a permit that a cancelled handler requested too late. A handler may request a permit just
+ * before it sees its cancellation, and never read the response. Its SDK then cancels that call. The
+ * SDK cancels all earlier calls too, but their permits stay, since the handler may be using them.
  */
 export function cancelLateRequest(turn: Turn, issuer: Issuer, calleeId: InvocationId): void {
   const { id, status, draft } = issuer;
@@ -108,9 +112,9 @@ export function cancelLateRequest(turn: Turn, issuer: Issuer, calleeId: Invocati
 }
 
 /**
- * Decides what becomes of a permit that its limit has just granted. A handler that needs slots
- * before it can use the permit gets it only with its start, since nothing takes it out of the
- * journal again. Until then the permit is part of the call's lease.
+ * Handles a permit that its limit has just granted. If the handler needs slots before it can use
+ * the permit, it gets the permit only when it starts, since a permit in the journal cannot be taken
+ * back. Until then the permit is part of the call's lease.
  */
 export function takePermit(
   turn: Turn,
@@ -136,18 +140,19 @@ export function takePermit(
     if (wakes || isHeld(state.rules(), metadata.target.service)) resume(turn, id, status);
     else deliverPermit(turn, id, status, permit);
   } else if (status.kind === "invoked" && !owesStart) {
-    // A held call has no attempt. The one after its release takes its permits again, like a retry.
+    // A held call has no attempt. When its service resumes, it takes its permits again, like a
+    // retry.
     if (isHeld(state.rules(), metadata.target.service)) returnUnused(turn, id, [held]);
     deliverPermit(turn, id, status, permit);
   } else {
-    // The call backs off or stands in a paused queue, and asks again when it starts.
+    // The call is backing off or in a paused queue. It requests the permit again when it starts.
     returnUnused(turn, id, [held]);
   }
 }
 
 function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, permit: Permit) {
   markDelivered(turn, id, [permit]);
-  // The invoker hears of the grant first, since it holds back a permit that comes late.
+  // Send the grant before the completion, since the invoker holds back a permit that arrives late.
   if (status.kind === "invoked") {
     const grant = grantOf(turn, id, undefined);
     turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
@@ -182,7 +187,9 @@ function markDelivered(turn: Turn, id: InvocationId, delivered: readonly Permit[
   changeClaims(turn, id, { permits, lostLeases: undefined });
 }
 
-/** The name has only letters, digits, and a dot, so it needs no escapes in JSON. */
+/**
+ * Returns the permit's name as JSON. It needs no escapes, since the name has no special characters.
+ */
 function resultOf({ name }: Permit): InvocationResult {
   const value = Uint8Array.from(`"${name}"`, (character) => character.charCodeAt(0));
   return { kind: "success", value };
@@ -200,7 +207,7 @@ export function answerRequest(
   appendNotification(turn, id, { kind: "completion", type, completionId, result, incarnation: 0 });
 }
 
-/** Takes back requests that have no answer yet, and returns them for the caller to answer. */
+/** Withdraws the selected pending requests, and returns them so that the caller can fail them. */
 export function withdrawRequests(
   turn: Turn,
   id: InvocationId,
@@ -216,7 +223,9 @@ export function withdrawRequests(
   return withdrawn;
 }
 
-/** The home has queued a request, so its own `max_wait` applies from here on. */
+/**
+ * Applies a request's actual `max_wait`, now that the coordinator has confirmed that it is queued.
+ */
 export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldTicket): void {
   const permits = claimsOf(turn.state, id).permits.map((each) => {
     const { maxWaitMs, dueMs } = each;
@@ -226,7 +235,7 @@ export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldT
   changeClaims(turn, id, { permits });
 }
 
-/** Fails the requests whose `max_wait` is over at a time. */
+/** Fails the requests whose `max_wait` has expired by `timeMs`. */
 export function expireRequests(turn: Turn, id: InvocationId, timeMs: number): void {
   const isDue = ({ dueMs }: Permit) => dueMs !== undefined && dueMs <= timeMs;
   for (const permit of withdrawRequests(turn, id, isDue)) {

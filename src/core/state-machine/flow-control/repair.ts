@@ -1,6 +1,7 @@
 /**
- * A partition that was set back may lack tickets that another one has. Both sides say again what
- * they have, which changes nothing where they agree.
+ * Repairs tickets after a rollback, which can leave a partition without tickets that another
+ * partition has. Invocations repeat their requests and coordinators repeat their grants, which
+ * changes nothing where the two agree.
  */
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
@@ -18,7 +19,8 @@ export function applyRepeatTickets(turn: Turn, command: CommandOf<"wake-limits">
   for (const id of claimants) askAgain(turn, id);
   for (const name of granted) {
     const row = tickets.get(name);
-    // A waiting ticket that its invocation does not know comes back when it is granted.
+    // Repeat only grants. If an invocation has lost a waiting ticket, it returns it once it is
+    // granted.
     if (row !== undefined && row.place === undefined) sendGrant(turn, row.ticket, row.sinceMs);
   }
 }
@@ -33,7 +35,7 @@ function askAgain(turn: Turn, id: InvocationId): void {
     send(turn, {
       kind: "ask-ticket",
       targetId: homeOf(ticket.path),
-      // A home that has lost a grant counts its slots again, even beyond its limit.
+      // A coordinator that has lost a grant counts its slots again, even beyond the limit.
       ticket: isAsked ? ticket : { ...ticket, charge: [] },
       isForced: !isAsked || (isAwaited && passesAtOnce(turn.state, claims, held)),
       wantsReceipt: isAsked && claims.senders !== undefined,

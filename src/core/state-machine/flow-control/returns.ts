@@ -1,4 +1,7 @@
-/** The side of an invocation: reporting starts, and giving tickets back. */
+/**
+ * Reports from an invocation to the coordinators of its tickets: starts, outcomes, and returned
+ * tickets.
+ */
 import type { FailureNote, InvocationId, Rejection, Units } from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
@@ -13,18 +16,18 @@ import {
 } from "./tickets.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
-/** What is reported of tickets. */
+/** Describes which tickets to report, which of them end, and with what outcome. */
 interface Return {
   readonly selects: (held: HeldTicket) => boolean;
   readonly ends: (held: HeldTicket) => boolean;
   /** Whether granted tickets have started. A ticket with `mayBeUsed` always counts as started. */
   readonly hasStarted: boolean;
   readonly outcome?: TicketOutcome;
-  /** The reservations that are closed, and what they have used. */
+  /** The reservations to close, and the units that they have used. */
   readonly settles?: { readonly selects: (each: Reservation) => boolean; readonly used: Used };
 }
 
-/** `nothing` returns all that was reserved. */
+/** The units that were used. `nothing` refunds all that was reserved. */
 type Used = Units | "nothing";
 
 const PASSED: TicketOutcome = { kind: "passed" };
@@ -44,7 +47,7 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     const hasStarted = returned.hasStarted || held?.mayBeUsed === true;
     const own = closed.filter((each) => each.number === number);
     closed = closed.filter((each) => each.number !== number);
-    // The home itself returns the charge of a ticket that never started.
+    // The coordinator itself refunds the charge of a ticket that never started.
     const isReturned = held?.state === "granted" && !hasStarted;
     const settlements = isReturned ? [] : own.flatMap((each) => settlementOf(each, settles?.used));
     if (held === undefined && settlements.length === 0) return;
@@ -65,7 +68,7 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     if (!selects(held)) tickets.push(held);
     else if (!ends(held)) tickets.push({ ...held, state: "started" });
   }
-  // Their tickets have ended earlier, with a suspension.
+  // Settle the remaining reservations, whose tickets ended earlier with a suspension.
   for (let [each] = closed; each !== undefined; [each] = closed) report(each);
   changeClaims(turn, id, { tickets, reservations });
 }
@@ -76,14 +79,17 @@ function settlementOf({ grantedMs, reserved }: Reservation, used: Used = []): Se
   return used.length === 0 ? [] : [{ grantedMs, reserved, used }];
 }
 
-/** The deployment has begun what the records up to this one have granted. */
+/** Reports the start of the tickets that were granted in the records up to the index `upTo`. */
 export function reportStarts(turn: Turn, id: InvocationId, upTo: number): void {
   const selects = ({ state, grantedIndex, ticket }: HeldTicket): boolean =>
     state === "granted" && grantedIndex <= upTo && ticket.charge.length > 0;
   giveBack(turn, id, { selects, ends: () => false, hasStarted: true });
 }
 
-/** A step was rejected and has no retry left. Its limits back off, and the attempt goes on. */
+/**
+ * Reports that a step has failed terminally with a back-off error. The invocation's limits back
+ * off, and the attempt continues.
+ */
 export function reportRejection(turn: Turn, id: InvocationId, { word, delayMs }: Rejection): void {
   const selects = (held: HeldTicket): boolean => isGranted(held) && held.purpose !== "kept";
   const outcome = { kind: "rejected", word, delayMs } as const;
@@ -103,8 +109,8 @@ export function returnOnSuspension(turn: Turn, id: InvocationId): void {
 }
 
 /**
- * An attempt has ended without a result, so the next one is a start again. What it has reserved
- * counts as spent, unless it never reached its handler or was rejected.
+ * Reports a failed attempt, after which the next attempt counts as a new start. The reserved units
+ * count as spent, unless the attempt never reached its handler or failed with a back-off error.
  */
 export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote): void {
   const { owesStart, awaited } = claimsOf(turn.state, id);
@@ -120,7 +126,10 @@ export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote)
   changeClaims(turn, id, { owesStart: true });
 }
 
-/** After 5 s of silence the invoker reports a start, though the request may still be refused. */
+/**
+ * Refunds starts that never happened. After 5 s without a response, the invoker reports a start,
+ * although the deployment may still refuse the request.
+ */
 function refundAssumedStarts(turn: Turn, id: InvocationId): void {
   const { tickets } = claimsOf(turn.state, id);
   const started = tickets.filter((held) => isOfAttempt(held) && held.state === "started");
@@ -148,8 +157,8 @@ export function returnOnPause(turn: Turn, id: InvocationId): void {
 }
 
 /**
- * An invocation of a service that a paused cluster holds back gives back what a paused one does.
- * Its requests for permits stay, since a suspended handler would never make them again.
+ * Returns the tickets of an invocation whose service a paused cluster holds back, as for a pause.
+ * Its requests for permits stay, since a suspended handler would never repeat them.
  */
 export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean): void {
   const { tickets, awaited, owesStart, isInterrupted } = claimsOf(turn.state, id);
@@ -166,17 +175,19 @@ export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean
 function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
   const { owesStart, awaited, used, reservations } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;
-  // If a new leader has counted the attempt as lost, the use in its output settles the next one.
+  // If a new leader has counted the attempt as lost, keep the usage from its output to settle the
+  // next attempt.
   const isSettled = hasStarted && reservations.some(({ permit }) => permit === undefined);
   const unsettled = isSettled || !hasWaitRule(turn.state) ? [] : used;
-  // Its handler may have finished, and then it ends without another attempt.
+  // Settle now: the handler may have finished, and the invocation then ends without another
+  // attempt.
   const settles = { selects: ({ permit }: Reservation) => permit === undefined, used };
   giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
   const cleared = { wanted: [], reservations: [], awaited: undefined, used: unsettled };
   changeClaims(turn, id, { ...cleared, leaseUntilMs: undefined, owesStart: true });
 }
 
-/** Gives back everything, and removes the row. */
+/** Returns all tickets of an invocation that has ended, and removes its claims. */
 export function returnOnEnd(turn: Turn, claimant: Claimant, isSuccess: boolean): void {
   const { id } = claimant;
   answerSenders(turn, claimant);

@@ -1,4 +1,7 @@
-/** Which tickets an invocation lacks for its next attempt, in the order in which it asks. */
+/**
+ * Plans which tickets an invocation still needs for its next attempt, and in which order to request
+ * them.
+ */
 import {
   CALLS,
   CANCEL_SIGNAL,
@@ -31,7 +34,7 @@ import { hasWaitRule, limitOf } from "./wait-rule.ts";
 export interface Collector {
   readonly id: InvocationId;
   readonly metadata: InvocationMetadata;
-  /** It has never run, so a limit may refuse it. */
+  /** The invocation has never run, so a limit may refuse it. */
   readonly isFirst: boolean;
 }
 
@@ -40,14 +43,14 @@ interface Plan extends Collector {
   readonly claims: Claims;
 }
 
-/** What one start reserves. */
+/** Returns the units that one start reserves: one call, plus its cost. */
 export function chargeOf(cost: Units): Units {
   return addUnits([[CALLS, 1]], cost);
 }
 
 /**
- * The paths of a call's scope and limit, in that order. A limit with the name of the scope replaces
- * the limit key.
+ * Returns the paths of a call's scope and limit, in that order. If the limit's first component is
+ * the scope, the limit replaces the scope's path with its limit key.
  */
 export function ownPaths(
   rules: readonly PartitionRule[],
@@ -62,9 +65,12 @@ export function ownPaths(
 }
 
 /**
- * A call asks its scope, then its limit, and then the limits of its permits. Only format 5 gets the
- * whole list. With leases, the call plans again after each ticket, and asks only for the permits of
- * one limit together: two calls that took turns at those could each keep half of its slots.
+ * Returns the tickets to request next. A call requests its scope, then its limit, and then the
+ * limits of its permits.
+ *
+ * In format 5, this returns the whole list. With leases, the call plans again after each ticket.
+ * Only the permits of one limit are requested together, since two calls that alternated could each
+ * end up holding half of its slots.
  */
 export function planTickets(
   state: PartitionState,
@@ -114,7 +120,10 @@ export function isCancelled(state: PartitionState, id: InvocationId): boolean {
   return state.journals.index(id).notifications.has(signalKey(CANCEL_SIGNAL));
 }
 
-/** Sorts by the names of the limits. Format 5 has no leases, and avoids cycles by this order. */
+/**
+ * Sorts tickets by the names of their limits. Format 5 has no leases, and avoids deadlocks by this
+ * order.
+ */
 function byRoot(
   wanted: readonly WantedTicket[],
   first: string | undefined,
@@ -135,13 +144,16 @@ function ticketOf(
   return { invocationId: plan.id, number: 0, priority, kind: kindOf(plan), ...needs };
 }
 
-/** Records and outgoing events have no caller that could try again. */
+/**
+ * Returns the kind of a ticket. Records of sources and outgoing events are `patient`, since they
+ * have no caller that could retry.
+ */
 function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
   if (!isFirst) return "again";
   return isRecord(metadata) || isEventService(metadata.target.service) ? "patient" : "new";
 }
 
-/** The levels of a path whose rules hold a slot until the end of the invocation. */
+/** Returns the bit set of the levels whose rules hold a slot until the invocation ends. */
 export function keptLevels(rules: readonly PartitionRule[], path: string): number {
   let slotLevels = 0;
   for (const { limits, depth } of ruledLevels(rules, path)) {
@@ -169,7 +181,10 @@ function wantRun(plan: Plan, path: string, kept: readonly WantedTicket[]): reado
   return [{ ticket, purpose: "run", permit: undefined }];
 }
 
-/** An invocation never waits for a slot on a level where it has one, or a permit of its own may. */
+/**
+ * Returns the bit set of the levels on which the invocation still needs a slot. It never waits on a
+ * level where it already has a slot, or where one of its permits may have one.
+ */
 function freeLevels(
   path: string,
   tickets: readonly WantedTicket[],
@@ -190,7 +205,10 @@ function freeLevels(
   return free;
 }
 
-/** A permit takes slots of its own, except where the invocation keeps one until its end. */
+/**
+ * Returns the levels on which a permit takes a slot: all except those where the invocation keeps a
+ * slot until its end.
+ */
 export function levelsOfPermit(path: string, { tickets }: Claims): number {
   return freeLevels(
     path,
@@ -204,8 +222,8 @@ function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: stri
 }
 
 /**
- * The handler replays its permits without asking, so a retry or a restart pays for them again
- * first. They cannot be refused any more.
+ * Plans the tickets for the permits in the journal. The handler replays those without a new
+ * request, so a retry or a restart must pay for them again first. They cannot be refused any more.
  */
 function* wantPermits(plan: Plan): Iterable<WantedTicket> {
   const { claims } = plan;

@@ -1,4 +1,7 @@
-/** What invocations and the homes of their limits tell each other, and what both store. */
+/**
+ * The messages between invocations and the coordinators of their limits, and the claims that
+ * invocations store.
+ */
 import {
   type InvocationId,
   type InvocationStatus,
@@ -8,42 +11,60 @@ import {
 } from "#core/model/index";
 import type { RequestId } from "../command.ts";
 
-/** A request for room under a limit. It belongs to one invocation, whose end gives it back. */
+/**
+ * A request for capacity under a limit. It belongs to one invocation, and is returned at the latest
+ * when that ends.
+ */
 export interface Ticket {
   readonly invocationId: InvocationId;
-  /** No other ticket of this invocation id ever has it. */
+  /** Unique among all tickets that this invocation id ever has. */
   readonly number: number;
   readonly path: string;
   readonly priority: number;
-  /** The levels of the path on which it takes a slot: bit 0 for the first component, and so on. */
+  /**
+   * Bit set of the levels on which the ticket takes a slot: bit 0 for the first component, and so
+   * on.
+   */
   readonly slotLevels: number;
-  /** What it reserves of rates and budgets, calls included; empty if it is no start. */
+  /**
+   * The units reserved from rates and budgets, including calls. Empty if the ticket is not for a
+   * start.
+   */
   readonly charge: Units;
   /**
-   * A `new` one can be refused until its grant, and a `patient` one only on arrival, if its sender
-   * waits for a receipt. `again` is for an invocation that has run before.
+   * A `new` ticket can be refused until it is granted. A `patient` ticket can be refused only on
+   * arrival, and only if its sender waits for a receipt. `again` is for an invocation that has run
+   * before.
    */
   readonly kind: "new" | "patient" | "again";
-  /** In a ticket of a scope: the limit that the call asks next. See `leases.ts`. */
+  /** In a scope's ticket, the limit that the call requests next. See `leases.ts`. */
   readonly nextLimit?: string | undefined;
-  /** What the call will ask of `nextLimit`, if this ticket has no charge that shows it. */
+  /** The charge that the call will request from `nextLimit`, if this ticket's `charge` is empty. */
   readonly nextCost?: Units | undefined;
-  /** Its slots count only against new tickets with the same `nextLimit` and priority. */
+  /** The ticket's slots count only against new tickets with the same `nextLimit` and priority. */
   readonly isPlaceholder?: boolean | undefined;
-  /** The call of this placeholder is deferred, so it counts only against tickets as costly. */
+  /**
+   * Set if the placeholder's call is deferred. It then counts only against tickets that cost at
+   * least this.
+   */
   readonly minCost?: Units[number] | undefined;
-  /** Its call has waited here before and has given the grant back, so it goes before new calls. */
+  /**
+   * The call has been granted here before and has returned the grant, so it goes before new calls.
+   */
   readonly isYielded?: boolean | undefined;
-  /** Its call was cancelled or interrupted, so budgets charge it without stopping it. */
+  /** The call was cancelled or interrupted, so budgets charge it without blocking it. */
   readonly mayOverspend?: boolean | undefined;
-  /** It is for a new permit of a cancelled call, so a spent budget refuses it under any rule. */
+  /**
+   * The ticket is for a new permit of a cancelled call, so a spent budget refuses it under any
+   * rule.
+   */
   readonly refusesWhenSpent?: boolean | undefined;
 }
 
 /** All three levels of a path. */
 export const ALL_LEVELS = 0b111;
 
-/** How the work under a ticket went, which decides about backing off. */
+/** The outcome of the work under a ticket, which determines whether the limit backs off. */
 export type TicketOutcome =
   | { readonly kind: "passed" }
   | { readonly kind: "failed" }
@@ -56,26 +77,32 @@ export interface Settlement {
   readonly used: Units;
 }
 
-/** Why a home has refused a ticket. */
+/** The reasons why a coordinator refuses a ticket. */
 export type RefusalCause = "max-waiting" | "dropped" | "max-wait" | "budget" | "cost";
 
-/** The messages of flow control. Each may come twice, which repairs after a restore rely on. */
+/**
+ * The messages of flow control. Each is safe to deliver twice, which the repair after a restore
+ * relies on.
+ */
 export type TicketMessage =
   | {
       readonly kind: "ask-ticket";
-      /** The home. */
+      /** An id in the coordinator's partition. */
       readonly targetId: InvocationId;
       readonly ticket: Ticket;
-      /** It passes at once with an earlier ticket of its invocation, if need be into debt. */
+      /**
+       * Grant the ticket immediately, even beyond the limit, as when it goes with an earlier ticket
+       * of its invocation.
+       */
       readonly isForced: boolean;
-      /** A caller waits to hear whether it is refused. */
+      /** Confirm if the ticket is queued, since a caller waits to learn whether it is refused. */
       readonly wantsReceipt: boolean;
-      /** The home may have it already. */
+      /** The coordinator may have the ticket already. */
       readonly isRepeated: boolean;
     }
   | {
       readonly kind: "report-ticket";
-      /** The home. */
+      /** An id in the coordinator's partition. */
       readonly targetId: InvocationId;
       readonly invocationId: InvocationId;
       readonly number: number;
@@ -91,16 +118,19 @@ export type TicketMessage =
       readonly targetId: InvocationId;
       readonly number: number;
       readonly path: string;
-      /** By the clock of the home. */
+      /** The time of the grant, by the coordinator's clock. */
       readonly grantedMs: number;
     }
   | {
       readonly kind: "queue-ticket";
       readonly targetId: InvocationId;
       readonly number: number;
-      /** It has yielded, and another such ticket is ahead. */
+      /** The ticket is yielded, and another yielded ticket is ahead of it. */
       readonly isBehind?: boolean | undefined;
-      /** It is deferred: a budget lacks so much, or at most 1 % of the budget more. */
+      /**
+       * Set if the ticket is deferred: the cost that a budget cannot cover, accurate to 1 % of the
+       * budget.
+       */
       readonly lacks?: Units[number] | undefined;
     }
   | {
@@ -117,37 +147,49 @@ export type TicketMessageOf<Kind extends TicketMessage["kind"]> = Extract<
   { readonly kind: Kind }
 >;
 
-/** A ticket with what it is for. */
+/** A ticket with its purpose. */
 export interface WantedTicket {
   readonly ticket: Ticket;
   /**
-   * `run` lets the invocation run, `kept` holds slots until its end, `permit` is that of a permit,
-   * `charge` pays for the permits of a path again before a retry, and `placeholder` stands in the
-   * scope while the invocation waits for its limit.
+   * The purposes are:
+   * - `run` lets the invocation run.
+   * - `kept` holds slots until the invocation ends.
+   * - `permit` backs a permit.
+   * - `charge` pays for the permits of a path again before a retry.
+   * - `placeholder` stays in the scope while the invocation waits for its limit.
    */
   readonly purpose: "run" | "kept" | "permit" | "charge" | "placeholder";
-  /** The name of its permit. */
+  /** The name of the permit that the ticket backs, if any. */
   readonly permit: string | undefined;
 }
 
-/** A ticket that its home has, or will get. */
+/** A ticket that the invocation has sent to its coordinator. */
 export interface HeldTicket extends WantedTicket {
   readonly state: "asked" | "granted" | "started";
-  /** The record of this partition that took the grant; 0 before. */
+  /** Log index of the record in this partition that received the grant; 0 until then. */
   readonly grantedIndex: number;
-  /** Tickets of format 5 have no time. */
+  /** The time of the request. Tickets from format 5 have none. */
   readonly askedMs?: number | undefined;
-  /** A budget has let smaller tickets pass it. */
+  /** A budget has deferred the ticket, and lets smaller tickets overtake it. */
   readonly isDeferred?: boolean | undefined;
-  /** An attempt may have used its permit before it suspended, so its charge is not returned. */
+  /**
+   * An attempt may have used the ticket's permit before it suspended, so its charge is not
+   * refunded.
+   */
   readonly mayBeUsed?: boolean | undefined;
-  /** It needs no units, but shares a lane with starts, since no level counted units at the time. */
+  /**
+   * The ticket needs no units, but shares a queue with starts, since no level was metered when it
+   * was sent.
+   */
   readonly queuesWithStarts?: boolean | undefined;
 }
 
-/** What a grant has reserved for the invocation or one of its permits, until it is settled. */
+/**
+ * The units that a grant has reserved for the invocation or one of its permits, until they are
+ * settled.
+ */
 export interface Reservation {
-  /** Of the ticket, which may have ended. */
+  /** The number of the ticket, which may have ended already. */
   readonly number: number;
   readonly path: string;
   readonly permit: string | undefined;
@@ -155,70 +197,95 @@ export interface Reservation {
   readonly reserved: Units;
 }
 
-/** A permit that a handler has asked for and not released. */
+/** A permit that a handler has requested and not released. */
 export interface Permit {
   readonly name: string;
   readonly path: string;
   readonly cost: Units;
   readonly priority: number;
-  /** The call that waits for it; undefined once the journal has it. */
+  /**
+   * The completion id of the pending `acquire` call. Undefined once the permit is in the journal.
+   */
   readonly completionId: number | undefined;
-  /** Requests of format 5 have no time. */
+  /** The time of the request. Requests from format 5 have none. */
   readonly askedMs?: number | undefined;
-  /** When the request fails because of its `max_wait`. */
+  /** The time at which the request fails because of its `max_wait`. */
   readonly dueMs?: number | undefined;
-  /** The id of its call of `acquire`, if the journal had the cancel signal by then. */
+  /**
+   * The callee id of the `acquire` call. Set only if the invocation was already cancelled at that
+   * call.
+   */
   readonly calleeId?: InvocationId | undefined;
-  /** Set while `dueMs` is later than this, to let the home answer whether it has a permit free. */
+  /**
+   * The requested `max_wait`, while `dueMs` is extended beyond it to wait for the coordinator's
+   * first response.
+   */
   readonly maxWaitMs?: number | undefined;
 }
 
-/** A send that waits for its answer. */
+/** A client's send that waits for a limit to accept or refuse its invocation. */
 export interface Sender extends RequestId {
   readonly status: "accepted" | "previously-accepted";
 }
 
-/** All that an invocation has to do with limits. */
+/**
+ * The flow-control state of one invocation: its tickets, permits and reservations. It is stored in
+ * the invocation's partition, while the counters and queues are at each limit's coordinator.
+ */
 export interface Claims {
   readonly tickets: readonly HeldTicket[];
-  /** What it still has to ask for before it may run. Only format 5 stores that. */
+  /** The tickets still to be requested before the invocation may run. Only format 5 stores them. */
   readonly wanted: readonly WantedTicket[];
   readonly reservations: readonly Reservation[];
   readonly permits: readonly Permit[];
-  /** The ticket that its next attempt waits for; undefined if that waits for none. */
+  /** The number of the ticket that the next attempt waits for, if any. */
   readonly awaited: number | undefined;
-  /** Its next attempt is a first one or a retry, which counts as a start. */
+  /** The next attempt is the first or a retry, and so counts as a start. */
   readonly owesStart: boolean;
-  /** It began without a ticket, and holds the slots of its scope directly. */
+  /** The invocation began without a ticket, and holds the slots of its scope directly. */
   readonly holdsSlots: boolean;
-  /** The record that last let it run. */
+  /** Log index of the record that last allowed the invocation to run. */
   readonly goIndex: number;
   /** The number of the invoker's last request for a retry. */
   readonly askNumber: number | undefined;
-  /** Sends that wait until a cap has taken or refused it; undefined if that is decided. */
+  /**
+   * Sends that wait until a limit has accepted or refused the invocation. Undefined once that is
+   * decided.
+   */
   readonly senders: readonly Sender[] | undefined;
-  /** What its output says that it has used. */
+  /** The units that the invocation's output reports as used. */
   readonly used: Units;
-  /** When it gives back what it has collected for its next attempt. See `leases.ts`. */
+  /**
+   * The time at which the invocation returns the tickets collected for its next attempt. See
+   * `leases.ts`.
+   */
   readonly leaseUntilMs?: number | undefined;
-  /** How many leases have expired in this wait. Undefined until it has given anything back. */
+  /**
+   * The number of leases that have expired in this wait. Undefined until a leased ticket was
+   * returned.
+   */
   readonly lostLeases?: number | undefined;
-  /** A change of leaders or a restore has cut off its attempt, so the next one may overspend. */
+  /**
+   * A change of leader or a restore has interrupted the attempt, so the next attempt may overspend.
+   */
   readonly isInterrupted?: boolean | undefined;
 }
 
-/** Whether a ticket is that of a permit which is granted, and is not in the journal yet. */
+/** Returns whether a ticket backs a permit that is granted, but not in the journal yet. */
 export function isUndelivered({ permits }: Claims, { state, permit }: HeldTicket): boolean {
   if (state === "asked" || permit === undefined) return false;
   return permits.some(({ name, completionId }) => name === permit && completionId !== undefined);
 }
 
-/** Whether a ticket takes the slots again for a permit that the journal has. */
+/** Returns whether a ticket reacquires the slots for a permit that is already in the journal. */
 export function isRetaken({ state, purpose, ticket }: HeldTicket): boolean {
   return state !== "started" && purpose === "permit" && ticket.charge.length === 0;
 }
 
-/** The place of an invocation whose tickets wait for it; those of other queues begin at 1. */
+/**
+ * The queue sequence number of an invocation that waits with tickets. Real sequence numbers begin
+ * at 1.
+ */
 export const WITH_TICKETS = 0;
 
 export function waitsWithTickets(status: InvocationStatus): boolean {
@@ -232,7 +299,7 @@ export function rootOf(path: string): string {
   return end < 0 ? path : path.slice(0, end);
 }
 
-/** `a`, `a/b` and `a/b/c` for the path `a/b/c`. */
+/** Returns the prefixes of a path: `a`, `a/b` and `a/b/c` for `a/b/c`. */
 export function levelsOf(path: string): readonly string[] {
   const levels: string[] = [];
   for (let end = path.indexOf("/"); end >= 0; end = path.indexOf("/", end + 1)) {
@@ -242,7 +309,7 @@ export function levelsOf(path: string): readonly string[] {
   return levels;
 }
 
-/** Whether a set of levels has the one of this depth, from 0. */
+/** Returns whether a bit set of levels contains the level at this depth, counted from 0. */
 export function hasLevel(levels: number, depth: number): boolean {
   return ((levels >> depth) & 1) === 1;
 }
@@ -250,7 +317,10 @@ export function hasLevel(levels: number, depth: number): boolean {
 const partitionKey = new Uint8Array(8);
 const NO_UUID = new Uint8Array(16);
 
-/** An id in the partition that decides for a limit: that of the scope with its name. */
+/**
+ * Returns an id that routes to a limit's coordinator: the partition of the scope with the limit's
+ * name.
+ */
 export function homeOf(path: string): InvocationId {
   writeKeyPartition(rootOf(path), partitionKey);
   return invocationIdFromParts(partitionKey, NO_UUID);

@@ -5,14 +5,14 @@ export function countOf(units: Units, unit: string): number {
   return 0;
 }
 
-/** Adds units, or takes them away; those that come to nothing are left out. */
+/** Adds or subtracts units. Units that reach zero are left out. */
 export function addUnits(units: Units, added: Units, sign: 1 | -1 = 1): Units {
   const sums = new Map(units);
   for (const [unit, count] of added) sums.set(unit, bounded((sums.get(unit) ?? 0) + sign * count));
   return [...sums].filter(([, count]) => count > 0);
 }
 
-/** A count as it can be stored, whatever handlers report. */
+/** Clamps a count to the range that can be stored, whatever handlers report. */
 export function bounded(count: number): number {
   return Math.max(0, Math.min(count, Number.MAX_SAFE_INTEGER));
 }

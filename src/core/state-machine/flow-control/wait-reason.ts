@@ -1,6 +1,6 @@
 /**
- * Why a call waits, since when, and what it holds meanwhile. Views, SQL, traces and the search for
- * stalled limits all read it here. It is derived from the rows, and nothing stores a copy.
+ * Explains why a call waits, since when, and what it holds meanwhile. Views, SQL, traces and the
+ * search for stalled limits all use this. It is derived from the rows, and nothing stores a copy.
  */
 import {
   type CallGroup,
@@ -31,26 +31,35 @@ export type WaitReason =
   | { readonly kind: "key"; readonly holder: InvocationId | undefined; readonly sequence: number }
   | { readonly kind: "group"; readonly homeId: InvocationId; readonly mode: CallGroup["mode"] }
   | { readonly kind: "paused-queue" }
-  /** The cluster is paused, and has released other services but not its own. */
+  /** The cluster is paused, and has resumed other services but not the call's. */
   | { readonly kind: "held" }
-  /** A start, a resume or a retry. Only the home of the ticket knows what its limit lacks. */
+  /**
+   * The call needs a ticket to start, resume or retry. Only the coordinator has the limit's state.
+   */
   | { readonly kind: "ticket"; readonly ticket: Ticket }
-  /** It waits without a ticket. `concurrency` is undefined if a slot has just become free. */
+  /**
+   * The call waits for its scope without a ticket. `concurrency` is undefined if a slot has just
+   * become free.
+   */
   | { readonly kind: "scope"; readonly path: string; readonly concurrency: number | undefined }
   | { readonly kind: "paused" }
   | { readonly kind: "suspended"; readonly awaiting: Future }
-  /** The invoker has it. Only that knows whether it runs, waits, or backs off. */
+  /**
+   * The invoker has the call, and only the invoker can tell whether it runs, waits, or backs off.
+   */
   | { readonly kind: "invoked" };
 
 /** Slots that a call has under one limit. */
 export interface Holding {
   readonly kind: "slot" | "until-end" | "permit";
   readonly path: string;
-  /** The levels of the path on which it has a slot. */
+  /** The levels of the path on which the call has a slot. */
   readonly levels: readonly string[];
-  /** Of its ticket; undefined if the call began without one, before its scope had a rule. */
+  /**
+   * The number of the ticket. Undefined if the call began without one, before its scope had a rule.
+   */
   readonly number: number | undefined;
-  /** Set if it is only a lease: the slots go back then, unless the call has started. */
+  /** Set if the slots are only leased: they are freed at this time, unless the call has started. */
   readonly leaseUntilMs: number | undefined;
 }
 
@@ -59,13 +68,14 @@ export interface Wait {
   readonly sinceMs: number;
   readonly holdsKey: boolean;
   readonly holds: readonly Holding[];
-  /** The permits that its handler has asked for, and that are not granted. */
+  /** The permits that the handler has requested, and that are not granted yet. */
   readonly permits: readonly { readonly completionId: number; readonly ticket: Ticket }[];
 }
 
 /**
- * The queue of a call, for readers that have only its status. `arrival` is the queue in order of
- * arrival: for a paused queue, a held service, or a scope while rules have no turns.
+ * Returns the kind of queue in which a call waits, from its status alone. `arrival` is the queue in
+ * order of arrival, used for paused queues, held services, and scopes whose rules have no fair
+ * queueing.
  */
 export function queueOf(status: InvocationStatus) {
   if (status.kind !== "inboxed") return undefined;
@@ -74,7 +84,7 @@ export function queueOf(status: InvocationStatus) {
   return kind === "inbox" ? "key" : kind;
 }
 
-/** Undefined if the call has ended, or does not exist. */
+/** Describes the wait of a call. Returns undefined if the call has ended or does not exist. */
 export function waitOf(state: PartitionState, id: InvocationId): Wait | undefined {
   const status = state.invocations.get(id);
   if (status === undefined || status.kind === "completed") return undefined;
@@ -150,7 +160,10 @@ const KINDS: Partial<Record<HeldTicket["purpose"], Holding["kind"]>> = {
   permit: "permit",
 };
 
-/** A placeholder holds no slot, and the charge for a retry's permits takes only units. */
+/**
+ * Lists the slots of granted tickets. Placeholders and `charge` tickets hold none, and are left
+ * out.
+ */
 function grantsOf(
   state: PartitionState,
   status: InvocationStatus,

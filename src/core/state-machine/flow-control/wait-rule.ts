@@ -1,13 +1,16 @@
-/** The entry of the rule book that turns on the feature `waits`, and what it tells partitions. */
+/** The rule that turns on the feature `waits` in a partition, and carries its settings. */
 import { componentOfName } from "#core/model/flow-metadata";
 import type { InvocationMetadata, InvocationTarget } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";
 
-/** Without this rule, records do what they did in format 5, so that old logs give the same rows. */
+/**
+ * Turns on the feature `waits`. Without this rule, records behave as in format 5, so that old logs
+ * give the same rows.
+ */
 export interface WaitRule {
   readonly kind: "waits";
-  /** The limits that read nothing from a call. They also apply to calls from before. */
+  /** The limits whose path uses no value of the call. They also apply to calls accepted earlier. */
   readonly handlerLimits: readonly HandlerLimit[];
   /** The services that run while a paused cluster holds back the others. Empty at other times. */
   readonly released: readonly string[];
@@ -26,10 +29,10 @@ interface WaitIndex {
   readonly releasedPaths: ReadonlySet<string>;
 }
 
-/** Begins the path at which the calls of a held service wait. No scope or queue begins so. */
+/** The prefix of the path under which a held service's calls wait. No scope or queue has it. */
 const HELD_MARK = "#:";
 
-/** Every start reads the rule, and a rule book changes rarely. */
+/** Caches the index of each rule list, which every start reads and which rarely changes. */
 const indexes = new WeakMap<readonly PartitionRule[], WaitIndex>();
 
 function indexOf(rules: readonly PartitionRule[]): WaitIndex {
@@ -53,7 +56,10 @@ export function hasWaitRule(state: PartitionState): boolean {
   return waitRuleOf(state.rules()) !== undefined;
 }
 
-/** The limit that the handler's metadata names today, unless it reads a value from the call. */
+/**
+ * Returns the limit that the handler's metadata currently names, unless its path uses a value of
+ * the call.
+ */
 export function handlerLimitOf(
   rules: readonly PartitionRule[],
   { service, handler }: InvocationTarget,

@@ -1,4 +1,7 @@
-/** Joins the lists of several calls for one run, and gives each call its part of the result. */
+/**
+ * Batches: joins the input lists of several calls for one run, and gives each call its part of the
+ * result.
+ */
 import {
   BATCH_BYTES_MAX,
   type CallFlow,
@@ -33,12 +36,12 @@ import { emptyGroup, share } from "./runs.ts";
 export const NO_LIST = failureOf(400, NO_LIST_PROBLEM);
 const NO_REQUESTER = { sink: undefined, submission: undefined };
 
-/** How full a batch of these calls would be; 1 is full. */
+/** Returns how full a batch of these calls would be, where 1 means full. */
 export function fillOf(members: readonly Member[], itemsMax: number): number {
   let items = 0;
   let bytes = 0;
   for (const { call } of members) {
-    // Its limit will refuse such a call, so it must not share a batch.
+    // A limit will refuse a call with an unreadable cost, so that call must not share a batch.
     if (call?.flow?.cost.some(([, count]) => count === UNREADABLE_COST)) return Infinity;
     items += call?.flow?.group?.items ?? 0;
     bytes += call?.payload.length ?? 0;
@@ -46,7 +49,7 @@ export function fillOf(members: readonly Member[], itemsMax: number): number {
   return Math.max(items / itemsMax, bytes / BATCH_BYTES_MAX);
 }
 
-/** Divides calls, in their order, into batches that cost no more than any rate or budget has. */
+/** Splits calls, in order, into batches whose cost exceeds no rate or budget. */
 export function cutToFit({ state }: Turn, members: readonly Member[]): readonly Member[][] {
   const rules = state.rules();
   // The calls of a batch have the same scope, limit key and limit.
@@ -70,7 +73,7 @@ export function cutToFit({ state }: Turn, members: readonly Member[]): readonly 
   return batches;
 }
 
-/** Starts an invocation of its own for the waiting calls, which all become its followers. */
+/** Starts a new invocation for a batch. All waiting calls become its followers. */
 export function runBatch(
   turn: Turn,
   id: InvocationId,
@@ -91,17 +94,18 @@ export function runBatch(
   const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
   const group = { ...NO_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
   const first = calls[0] as InvocationRequest;
-  // No limit refuses a batch that has a record.
+  // A limit must not refuse a batch that contains a source record.
   const { invokedBy, flow: own } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
   const flow = { ...flowOfAll(flows), group, refusable: own?.refusable && ("never" as const) };
   const request = { ...first, id, payload, flow, invokedBy };
   turn.state.invocations.markFresh(id);
-  // A batch of one key queues for it at once, so that no later call of this record overtakes it.
+  // A batch of one key queues for the key immediately, so that no later call in this log record
+  // overtakes it.
   if (waiting.some(({ isOfKey }) => isOfKey)) acceptRequest(turn, request, NO_REQUESTER);
   else send(turn, { kind: "invoke", request, sink: undefined });
 }
 
-/** A batch costs what its calls cost together, and is as urgent as the most urgent one. */
+/** A batch costs the sum of its calls' costs, and has the priority of its most urgent call. */
 function flowOfAll(flows: readonly CallFlow[]): CallFlow {
   const cost = new Map<string, number>();
   for (const [unit, count] of flows.flatMap((flow) => flow.cost)) {
@@ -115,9 +119,9 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
   };
 }
 
-/** The part of each call in the result of a batch; undefined if that has another shape. */
+/** Splits a batch's result into one part for each call. Returns undefined if its shape is wrong. */
 function divide(value: Uint8Array, parts: readonly number[]): readonly Uint8Array[] | undefined {
-  // The leader has divided an encrypted list, and put the whole before its parts.
+  // The leader has already split an encrypted list, and put the whole list before its parts.
   const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
   return values?.length === parts.length ? values : undefined;
 }
@@ -130,7 +134,10 @@ function wrongShape(id: InvocationId, parts: readonly number[]): InvocationResul
   return { kind: "failure", failure: failureOf(500, message) };
 }
 
-/** A batch whose result cannot be divided fails like its calls, so that operators find it. */
+/**
+ * Turns the success of a batch into a failure if its result cannot be split. The batch then fails
+ * like its calls, so that operators can find it.
+ */
 export function checkShape({ state }: Turn, ending: Ending): Ending {
   const { id, status, result } = ending;
   const parts = status.metadata.flow?.group?.parts ?? [];
@@ -138,7 +145,7 @@ export function checkShape({ state }: Turn, ending: Ending): Ending {
   return divide(result.value, parts) ? ending : { ...ending, result: wrongShape(id, parts) };
 }
 
-/** Answers each call of a batch with its part of the list that the handler has returned. */
+/** Sends each call of a batch its part of the list that the handler has returned. */
 export function shareParts(turn: Turn, id: InvocationId, group: Group, value: Uint8Array): void {
   const { followers, parts } = group;
   const values = divide(value, parts);
@@ -148,7 +155,7 @@ export function shareParts(turn: Turn, id: InvocationId, group: Group, value: Ui
   }
   const runId = hasWaitRule(turn.state) ? id : undefined;
   for (const [index, { id: targetId, ticket: incarnation }] of followers.entries()) {
-    // A copy, since a part that is kept would keep the whole in memory.
+    // Copy the part, since retaining a view would keep the whole result in memory.
     const result = { kind: "success", value: new Uint8Array(values[index] as Uint8Array) } as const;
     const to = { targetId, incarnation, completionId: SHARED, notificationType: GROUP_RESULT };
     sendLater(turn, { kind: "complete", ...to, result, runId });

@@ -1,4 +1,7 @@
-/** What the home of a group keeps, and the messages between it and the calls. */
+/**
+ * The rows that a group's coordinator stores, and the messages between the coordinator and the
+ * calls.
+ */
 import {
   type CallGroup,
   GROUP_RESULT,
@@ -9,51 +12,55 @@ import {
 } from "#core/model/index";
 import type { InvocationSink } from "../outbox-message.ts";
 
-/** A call, as its group knows it. */
+/** A call as its group stores it. */
 export interface Member {
   readonly id: InvocationId;
   readonly ticket: number;
-  /** While it waits for a batch: the call, with its list. */
+  /** The full request with its input list, while the call waits for a batch. */
   readonly call?: InvocationRequest | undefined;
-  /** The call is a numbered record, so neither its group nor a limit may refuse it any more. */
+  /**
+   * The call is a numbered source record, so neither its group nor a limit may refuse it any more.
+   */
   readonly isRecord?: boolean | undefined;
-  /** Format 5 stores none of the following. */
+  /** Format 5 stores neither this field nor the following ones. */
   readonly priority?: number | undefined;
   /** The id of the invocation or subscription that has made the call. Clients have none. */
   readonly sender?: string | undefined;
-  /** A run of its own `join` or `refuse` singleton has sent it, so it gets a run for itself. */
+  /**
+   * The call is a sequel: its own `join` or `refuse` singleton sent it, so it gets a separate run.
+   */
   readonly isSequel?: boolean | undefined;
-  /** As in `CallGroup`. */
+  /** All calls of the group have the same object key. */
   readonly isOfKey?: boolean | undefined;
 }
 
 /** A group, or one run of a debounce or batch. The row exists only while it has a call. */
 export interface Group {
   readonly service: string;
-  /** The call that has been told to run, and whose end has not been reported. */
+  /** The call that has been ordered to run, until its end is reported. */
   readonly runner: Member | undefined;
   /** Calls that get the result of the runner, oldest first. */
   readonly followers: readonly Member[];
   /** Calls that wait for the next run, oldest first. */
   readonly waiting: readonly Member[];
-  /** Of the run of a batch: how many items of the result each follower gets. */
+  /** For the run of a batch: the number of result items that each follower gets. */
   readonly parts: readonly number[];
-  /** Of a debounce or batch that has waiting calls. */
+  /** The collection window of a debounce or batch that has waiting calls. */
   readonly window?: Window | undefined;
-  /** Of a singleton: when the runner was last told to run. */
+  /** For a singleton: the time of the last `run` order to the runner. */
   readonly toldAtMs?: number | undefined;
   /** A newer call has cancelled the runner. */
   readonly isReplaced?: boolean | undefined;
-  /** Of a debounce or batch that has waiting calls. Format 5 does not store it. */
+  /** The handler of a debounce or batch that has waiting calls. Format 5 does not store it. */
   readonly handler?: string | undefined;
-  /** Only the row that keeps the order of a group's records has these, and it has no calls. */
+  /** Set only in the row that orders a group's source records. That row has no calls. */
   readonly sources?: readonly SourceOrder[] | undefined;
 }
 
 /** The calls of one object that wait in groups. */
 export interface GroupedCalls {
   readonly count: number;
-  /** The groups of its key that may have calls which have not queued for it yet, oldest first. */
+  /** The groups of this key whose calls may not have queued for the key yet, oldest first. */
   readonly open: readonly OpenGroup[];
 }
 
@@ -62,37 +69,42 @@ export interface OpenGroup {
   readonly handler: string;
 }
 
-/** The time in which calls gather. */
+/** The period in which a debounce or batch collects calls. */
 export interface Window {
   readonly openedAtMs: number;
   readonly dueMs: number;
-  /** The time of its timer, at or before `dueMs`: a call that extends the window sets none. */
+  /**
+   * The time of the window's timer, at or before `dueMs`. Extending the window sets no new timer.
+   */
   readonly wakeMs: number;
 }
 
-/** The groups that have their home in a partition. */
+/** The groups that a partition coordinates. */
 export interface GroupTable {
-  /** Announces that the record will use these, so that the store loads them with one read. */
+  /** Prefetches groups that the record will use, so that the store loads them with one read. */
   require(ids: readonly InvocationId[]): void;
   get(id: InvocationId): Group | undefined;
   put(id: InvocationId, group: Group): void;
   delete(id: InvocationId): void;
 }
 
-/** A call on its way into its group. */
+/** A call's request to join its group. */
 export interface Joining {
   readonly targetId: InvocationId;
   readonly service: string;
   readonly group: CallGroup;
   readonly member: Member;
   readonly handler?: string | undefined;
-  /** No call joins: the message only fills the position of its record. */
+  /**
+   * The source record is a duplicate. No call joins, but the message fills its position in the
+   * order.
+   */
   readonly isRepeat?: boolean | undefined;
   /** When the message reached the home, if that holds it back. */
   readonly heldAtMs?: number | undefined;
 }
 
-/** How far the records of one source have come into a group. See `record-order.ts`. */
+/** The progress of one source's records into a group. See `record-order.ts`. */
 export interface SourceOrder {
   readonly name: string;
   /** The start of the newest chain. A sender begins one when it reads its source again. */
@@ -101,43 +113,47 @@ export interface SourceOrder {
   readonly last: RecordPosition | undefined;
   /** Since when a record is held, or else when the last one joined. */
   readonly sinceMs: number;
-  /** These wait for a previous record. They are sorted by offset. */
+  /** Records that wait for their predecessor, sorted by offset. */
   readonly held: readonly Joining[];
 }
 
-/** Results travel as `complete` messages; see `sinkOf`. */
+/**
+ * The messages between calls and their group. Results travel as `complete` messages; see `sinkOf`.
+ */
 export type GroupMessage =
-  /** To the home: a new call. */
+  /** Tells the coordinator about a new call. */
   | (Joining & { readonly kind: "join-group" })
-  /** To the home: a call has ended. */
+  /** Tells the coordinator that a call has ended. */
   | {
       readonly kind: "leave-group";
       readonly targetId: InvocationId;
       readonly member: Member;
-      /** Undefined if it has none for others: another call runs in its place. */
+      /** Undefined if the call has no result to share. Another call then runs instead. */
       readonly result: InvocationResult | undefined;
       readonly hasRun: boolean;
     }
-  /** From the home to a call. */
+  /** The coordinator's order to a call. */
   | {
       readonly kind: "group-order";
       readonly targetId: InvocationId;
       readonly ticket: number;
       readonly homeId: InvocationId;
-      /** `replace` is the `cancel` of format 6, which makes sure that the call ends. */
+      /** `replace` is the `cancel` of format 6, which also ensures that the call ends. */
       readonly order: "run" | "cancel" | "replace";
-      /** That of the most urgent call for which it runs, if its own is lower. */
+      /**
+       * The priority of the most urgent call that this run serves, if higher than the runner's own.
+       */
       readonly priority?: number | undefined;
     };
 
 export type GroupOrder = Extract<GroupMessage, { readonly kind: "group-order" }>;
 
-/** In place of a completion id: the result is that of a run, and is kept as the call's own. */
+/** A pseudo completion id: the result comes from a run, and is retained as the call's own. */
 export const SHARED = 0;
-/** In place of a completion id: nothing has run, so the idempotency key stays unused. */
+/** A pseudo completion id: nothing has run, so the idempotency key stays unused. */
 export const REFUSED = 1;
 
-/** A member as a sink, so that many of them are answered in pages like any other callers. */
+/** Returns a member as a sink, so that members get their results in pages like other callers. */
 export function sinkOf(
   { id, ticket }: Member,
   completionId: typeof SHARED | typeof REFUSED,

@@ -1,7 +1,7 @@
 /**
- * The row of an object counts its calls that wait in groups, so that it does not expire meanwhile.
- * It also lists the groups of its key. Their calls have not queued for the key yet, and a later
- * call would overtake them, so that call ends their wait first.
+ * Tracks the calls of an object that wait in groups. The object's row counts them, so that the
+ * object does not expire meanwhile. The row also lists the groups of the key. Their calls have not
+ * queued for the key yet, so a later call ends their wait first instead of overtaking them.
  */
 import {
   type InvocationId,
@@ -15,10 +15,10 @@ import type { Group, Member, OpenGroup } from "./group-row.ts";
 import { earlierRunId, runNext } from "./runs.ts";
 import { closeWindow } from "./window.ts";
 
-/** With more open groups than this, the oldest one of a key runs early. It bounds a record. */
+/** If a key has more open groups than this, the oldest runs early. This bounds a record's work. */
 export const KEY_GROUPS_MAX = 256;
 
-/** Notes that a call of an object begins to wait in its group. */
+/** Counts a call of an object that begins to wait in its group. */
 export function countGroupedCall(turn: Turn, target: InvocationTarget): void {
   const { objects } = turn.state;
   const instance = instanceOf(target);
@@ -28,7 +28,10 @@ export function countGroupedCall(turn: Turn, target: InvocationTarget): void {
   if (ownerId !== undefined) dropWaitingExpiry(turn, target.service, ownerId);
 }
 
-/** Lists a group of a key that a call has joined, unless that call has queued for the key. */
+/**
+ * Adds a group that a call has joined to its key's open groups, unless the call has already queued
+ * for the key.
+ */
 export function listGroup(turn: Turn, target: InvocationTarget, id: InvocationId): void {
   const { objects, groups } = turn.state;
   const instance = instanceOf(target);
@@ -39,7 +42,7 @@ export function listGroup(turn: Turn, target: InvocationTarget, id: InvocationId
   if (all.length > KEY_GROUPS_MAX) startWaiting(turn, (all[0] as OpenGroup).id);
 }
 
-/** Notes that a call no longer waits in its group, if it was counted. */
+/** Stops counting a call that no longer waits in its group, if it was counted. */
 export function uncountGroupedCall(turn: Turn, { target, flow, seat }: InvocationMetadata): void {
   if (seat?.isCounted !== true) return;
   const { objects, groups } = turn.state;
@@ -49,18 +52,18 @@ export function uncountGroupedCall(turn: Turn, { target, flow, seat }: Invocatio
   objects.setGroupedCalls(instance, count > 1 ? { count: count - 1, open: rest } : undefined);
 }
 
-/** Lets the grouped calls queue for a key that have to run before a new exclusive call. */
+/** Moves the grouped calls that must run before a new exclusive call into the key's queue. */
 export function startEarlierCalls(turn: Turn, call: InvocationMetadata): void {
   const { objects, groups, invocations } = turn.state;
   const { target, flow } = call;
   const open = objects.groupedCalls(instanceOf(target))?.open;
   if (open === undefined) return;
-  // The groups of one handler gather side by side, since its metadata has asked for that.
+  // The groups of one handler collect calls concurrently, as the handler's metadata intends.
   const others = open.filter(({ handler }) => handler !== target.handler || !flow?.group?.isOfKey);
   groups.require(others.map(({ id }) => id));
   const sender = senderOf(call);
-  // A batch that runs early drops no input. Other groups would lose their purpose if a handler
-  // that sends to them ended their wait with its own next call, so only the same sender does.
+  // A batch can always run early, since it drops no input. Other groups would be useless if any
+  // call ended their wait, so only a call from the same sender or to the same handler does.
   const goesFirst = ({ id, handler }: OpenGroup) =>
     groups.get(id)?.waiting.some((member) => {
       return member.call !== undefined || member.sender === sender || handler === target.handler;
@@ -74,13 +77,16 @@ function nextRunners(waiting: readonly Member[]): readonly InvocationId[] {
   return (waiting[0]?.isSequel === true ? waiting : waiting.slice(-1)).map(({ id }) => id);
 }
 
-/** Undefined for clients, which Stet cannot tell apart. */
+/** Returns the id of a call's sender, or undefined for clients, which Stet cannot tell apart. */
 export function senderOf({ invokedBy }: InvocationMetadata): string | undefined {
   if (invokedBy.kind === "subscription") return invokedBy.subscriptionId;
   return invokedBy.kind === "service" ? invokedBy.invocationId : undefined;
 }
 
-/** The next runs of a singleton queue for the key, and the last of them becomes its runner. */
+/**
+ * Ends the wait of a group's calls. A debounce or batch closes its window. A singleton queues its
+ * next runs for the key, and the last of them becomes its runner.
+ */
 function startWaiting(turn: Turn, id: InvocationId): void {
   const { groups } = turn.state;
   const group = groups.get(id);

@@ -1,4 +1,4 @@
-/** What the home of a group does when a call comes or goes. */
+/** Handles calls that join or leave a group, in the group's coordinator partition. */
 import type { Turn } from "../turn.ts";
 import { shareParts } from "./batch.ts";
 import type { GroupMessage, Joining, Member } from "./group-row.ts";
@@ -14,7 +14,10 @@ export function joinGroup(turn: Turn, message: Joining): void {
   else joinSingleton(turn, group, message);
 }
 
-/** The report may come twice, or of a call that the group has forgotten. */
+/**
+ * Removes an ended call from its group. If it was the runner, shares its result and starts the next
+ * run. The message may be a duplicate, or name a call that the group no longer has.
+ */
 export function leaveGroup(
   turn: Turn,
   { targetId, member, result, hasRun }: GroupMessage & { readonly kind: "leave-group" },
@@ -48,14 +51,14 @@ export function leaveGroup(
   }
   const isRefused = result !== undefined && !hasRun && parts.length === 0;
   if (isRefused && followers.some(({ isRecord }) => isRecord)) {
-    // Records wait for the limit, since no caller would try them again.
+    // Source records wait for the limit instead of being refused, since no caller would retry them.
     const records = followers.filter(({ isRecord }) => isRecord);
     const others = followers.filter(({ isRecord }) => !isRecord);
     share(turn, homeId, { runner, followers: others }, { result, hasRun });
     runNewest(turn, homeId, group, records);
     return;
   }
-  // A batch that was refused is not kept, so its calls name no run.
+  // A refused batch is not retained, so its calls get no run id.
   const run = { runner: hasRun || parts.length === 0 ? runner : undefined, followers };
   if (result?.kind === "success" && parts.length > 0) shareParts(turn, homeId, group, result.value);
   else if (result !== undefined) share(turn, homeId, run, { result, hasRun });

@@ -1,4 +1,7 @@
-/** What the partition of a call does for its group. */
+/**
+ * The member's side of the group protocol, in the call's own partition: the call joins, follows the
+ * coordinator's orders or receives a result, and reports its end.
+ */
 import { assertPresent } from "#base/assert";
 import {
   CANCELED,
@@ -40,7 +43,7 @@ const OF_NEW_CALL = {
   isRefused: undefined,
 };
 
-/** Lets a call in whose time has come: through its group, if it has one. */
+/** Admits a call that is due, through its group if it has one. */
 export function enter(turn: Turn, candidate: Candidate): void {
   const { metadata } = candidate;
   const group = metadata.flow?.group;
@@ -88,7 +91,8 @@ function join(turn: Turn, candidate: Candidate, given: CallGroup): void {
   const joining = { kind: "join-group", targetId: group.id, service, group, member } as const;
   const message = isFormat6 ? { ...joining, handler } : joining;
   if (group.isOfKey === true) {
-    // The next call of this record has to find it in the group of its key.
+    // Join immediately, so that the next call in this log record finds this call in the key's
+    // group.
     joinGroup(turn, message);
     listGroup(turn, metadata.target, group.id);
   } else {
@@ -100,7 +104,7 @@ function seated(candidate: Candidate, seat: InvocationMetadata["seat"]): Candida
   return { ...candidate, metadata: { ...candidate.metadata, seat } };
 }
 
-/** What a batch takes of a call. */
+/** Builds the request that a call contributes to a batch. */
 function callOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): InvocationRequest {
   const { target, limitKey, retention, traceParent, flow, invokedBy } = metadata;
   const input = assertPresent(turn.state.journals.index(id).entry(0), "a call has its input");
@@ -120,8 +124,8 @@ function callOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): Inv
 }
 
 /**
- * The metadata of a restart. A singleton stays one; of a debounce or batch, the operator has asked
- * for just this input.
+ * Returns the metadata for a restart. A singleton's call stays in its group. A call of a debounce
+ * or batch leaves its group, since the operator wants to run exactly this input.
  */
 export function forRestart(metadata: InvocationMetadata): InvocationMetadata {
   const { flow } = metadata;
@@ -131,7 +135,7 @@ export function forRestart(metadata: InvocationMetadata): InvocationMetadata {
   return { ...metadata, seat: undefined, flow: { ...flow, group } };
 }
 
-/** Changes what a call knows of its group, if it has one. */
+/** Returns a call with changed group fields. A call without a group is returned unchanged. */
 export function changeGroup<Call extends { readonly flow?: CallFlow | undefined }>(
   call: Call,
   change: Partial<CallGroup>,
@@ -140,7 +144,10 @@ export function changeGroup<Call extends { readonly flow?: CallFlow | undefined 
   return flow?.group ? { ...call, flow: { ...flow, group: { ...flow.group, ...change } } } : call;
 }
 
-/** Marks a call that a singleton sends to itself. It may reach the group after its sender's end. */
+/**
+ * Marks a call that a singleton sends to itself. The call may reach the group after its sender
+ * ends.
+ */
 export function markSequel(
   { state }: Turn,
   request: InvocationRequest,
@@ -152,12 +159,13 @@ export function markSequel(
   return isSequel ? changeGroup(request, { isSequel }) : request;
 }
 
-/** Runs or cancels a call, as its group has decided. Each order may come more than once. */
+/** Runs or cancels a call, as its group has ordered. An order may arrive more than once. */
 export function obey(turn: Turn, message: GroupOrder): void {
   const { targetId: id, ticket, homeId, order, priority } = message;
   const status = turn.state.invocations.get(id);
   if (status?.metadata.seat?.ticket !== ticket || status.kind === "completed") {
-    // Not in this record: the next call that the group chooses may be gone as well.
+    // Defer the message to a later record, since the next call that the group chooses may be gone
+    // too.
     const member = { id, ticket };
     sendLater(turn, {
       kind: "leave-group",
@@ -180,7 +188,7 @@ export function obey(turn: Turn, message: GroupOrder): void {
   }
 }
 
-/** Ends a waiting call with what its group has sent. */
+/** Ends a waiting call with the result that its group has sent. */
 export function takeResult(
   turn: Turn,
   message: OutboxMessage & { readonly kind: "complete" },
@@ -189,7 +197,7 @@ export function takeResult(
   const status = turn.state.invocations.get(id);
   if (!waitsInGroup(status) || status.queue.sequence !== ticket) return;
   uncountGroupedCall(turn, status.metadata);
-  // The group has forgotten it, and needs no report.
+  // The group has already removed the call, so the call must not report its end.
   const left = {
     ...status,
     metadata: { ...changeGroup(status.metadata, { runId }), seat: undefined },
@@ -200,7 +208,7 @@ export function takeResult(
   else completeUnstarted(turn, id, left, result);
 }
 
-/** Tells the group of a call, if it has one, that the call has ended. */
+/** Notifies a call's group, if it has one, that the call has ended. */
 export function reportEnd(
   turn: Turn,
   id: InvocationId,
@@ -211,9 +219,9 @@ export function reportEnd(
   if (seat === undefined) return;
   const isStopped =
     result.kind === "failure" && (result.failure === CANCELED || result.failure === KILLED);
-  // A call that is stopped before it runs takes no other with it, unless it is their batch.
+  // A call that is stopped before it runs does not fail the other calls, unless it is their batch.
   const isShared = hasRun || !isStopped || (flow?.group?.parts.length ?? 0) > 0;
-  // The calls of a batch that was stopped are not refused, so their repeats must not run them.
+  // The calls of a stopped batch do not count as refused, so repeated requests must not run them.
   const isFinal = isStopped && isShared && hasWaitRule(turn.state);
   const mayBeHeld = !isShared && flow?.refusable !== undefined;
   send(turn, {

@@ -1,10 +1,11 @@
 /**
- * Restores the order of the records of one source at the home of their group.
+ * Restores the order of one source's records at the coordinator of their group.
  *
- * Records are spread over the partitions by their ids, so their messages reach the home in any
- * order. Each therefore names the offset of the group's previous record, and the home holds it back
- * until that one has joined. A record that turns out to be a repeat joins nothing, but still fills
- * its position. The home keeps this in a row beside that of the group, while the source sends.
+ * Records are spread over the partitions by their ids, so their messages reach the coordinator in
+ * any order. Each record therefore names the offset of the group's previous record, and the
+ * coordinator holds it back until that predecessor has joined. A duplicate record does not join,
+ * but still fills its position. While a source is sending, the coordinator keeps this state in a
+ * row beside the group's row.
  */
 import {
   type InvocationId,
@@ -19,14 +20,14 @@ import { joinGroup } from "./home.ts";
 import { emptyGroup, orderRowId, tell } from "./runs.ts";
 import { setTimer } from "./window.ts";
 
-/** Beyond these bounds the home lets records join out of order. */
+/** Beyond these bounds, the coordinator lets records join out of order. */
 const SOURCES_MAX = 1_024;
 const HELD_MAX = 2 * RECORD_ORDER.callsMax;
 const HELD_BYTES_MAX = 2 * RECORD_ORDER.bytesMax;
 const NEWEST_WINS: readonly string[] = ["debounce", "next", "replace"];
 const CANCEL = { order: "cancel" } as const;
 
-/** Tells the group of a record that was taken before not to wait for it. */
+/** Tells the group of a duplicate source record not to wait for that record. */
 export function passOver(turn: Turn, { id, target, flow }: InvocationRequest): void {
   const group = flow?.group;
   if (group?.position === undefined) return;
@@ -35,7 +36,7 @@ export function passOver(turn: Turn, { id, target, flow }: InvocationRequest): v
   send(turn, { ...to, group, member: { id, ticket: 0 }, isRepeat: true });
 }
 
-/** Lets a call join its group now, or once the previous record of its source has. */
+/** Lets a call join its group, now or as soon as the previous record of its source has joined. */
 export function joinInOrder(turn: Turn, message: Joining): void {
   const { position } = message.group;
   if (position === undefined) {
@@ -61,7 +62,7 @@ export function joinInOrder(turn: Turn, message: Joining): void {
   turn.state.groups.put(rowId, { ...emptyGroup(message.service), sources });
 }
 
-/** Stops waiting for records that are overdue, and forgets the sources that are silent. */
+/** Stops waiting for overdue records, and removes idle sources. */
 export function wakeOrder(turn: Turn, rowId: InvocationId, row: Group): void {
   const sources = (row.sources ?? []).flatMap((source) => {
     if (turn.nowMs < source.sinceMs + RECORD_ORDER.waitMs) return source;
@@ -75,7 +76,7 @@ export function wakeOrder(turn: Turn, rowId: InvocationId, row: Group): void {
   setTimer(turn, rowId, Math.min(...sources.map(({ sinceMs }) => sinceMs)) + RECORD_ORDER.waitMs);
 }
 
-/** A call that has ended while it was held back only fills its position. */
+/** Marks a held call that has ended, so that it fills its position without joining. */
 export function dropHeld(turn: Turn, homeId: InvocationId, { id, ticket }: Member): void {
   const rowId = orderRowId(homeId);
   const row = turn.state.groups.get(rowId);
@@ -86,7 +87,10 @@ export function dropHeld(turn: Turn, homeId: InvocationId, { id, ticket }: Membe
   turn.state.groups.put(rowId, { ...row, sources });
 }
 
-/** Lets the held calls join, up to the last one that lacks no previous record; or all of them. */
+/**
+ * Lets the held calls join, up to the last one whose predecessor has joined. With `isForced`, all
+ * of them join.
+ */
 function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrder {
   let { last } = source;
   let count = 0;

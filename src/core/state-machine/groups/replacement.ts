@@ -1,4 +1,6 @@
-/** Ends the running call of a `replace` singleton, also one that cannot take its cancellation. */
+/**
+ * Ends the running call of a `replace` singleton, even if the call cannot handle its cancellation.
+ */
 import type {
   AttemptEvent,
   InvocationId,
@@ -10,12 +12,18 @@ import { isCancelled } from "../flow-control/ticket-plan.ts";
 import { resume, takesNotifications } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
 
-/** A replaced call may fail outside of its steps for this long. */
+/** A replaced call may keep failing outside of its steps for this long before it is killed. */
 const GRACE_MS = 30_000;
-/** An error that the handler has reported, and a journal that its code no longer matches. */
+/**
+ * The codes of an error that the handler reported, and of a journal that no longer matches its
+ * code.
+ */
 const HANDLER_FAILURES: readonly (string | undefined)[] = ["RT0007", "RT0016"];
 
-/** Each newer call repeats this order, which then only ends a pause. */
+/**
+ * Cancels a replaced call. Each newer call repeats this order, which then only resumes a paused
+ * call.
+ */
 export function replace(turn: Turn, id: InvocationId, before: InvocationStatus): void {
   const { seat } = before.metadata;
   if (seat === undefined || !takesNotifications(before)) {
@@ -28,14 +36,15 @@ export function replace(turn: Turn, id: InvocationId, before: InvocationStatus):
     turn.state.invocations.put(id, status);
     if (status.kind === "invoked") turn.effects.push({ kind: "retry-now", invocationId: id });
   }
-  // A second signal would interrupt its compensations.
+  // A second cancel signal would interrupt the call's compensations.
   if (!isCancelled(turn.state, id)) cancel(turn, id);
   else if (status.kind === "paused") resume(turn, id, status);
 }
 
 /**
- * Whether a replaced call has to be killed: it has used up its retries, or it fails again and again
- * outside of a step. A step, or a deployment that is down, gets all the retries of its policy.
+ * Returns whether a replaced call has to be killed: it has used up its retries, or it keeps failing
+ * outside of a step. A failing step or an unreachable deployment gets all the retries of the
+ * policy.
  */
 export function isBeyondCancel(
   { nowMs }: Turn,

@@ -1,4 +1,4 @@
-/** How the home of a group starts a run, and passes on its result. */
+/** Starts the runs of a group at its coordinator, and distributes their results. */
 import {
   type Failure,
   type InvocationId,
@@ -16,28 +16,36 @@ import { obey } from "./member.ts";
 
 const encoder = new TextEncoder();
 
-/** The id of a row for one run, in the partition of its group. A batch also runs under that id. */
+/**
+ * Returns the id of a new row for one run, in the group's partition. A batch also runs under that
+ * id.
+ */
 export function newRunId(turn: Turn, homeId: InvocationId): InvocationId {
   const name = `run,${homeId},${turn.nowMs},${turn.state.nextSequence()}`;
   return withUuid(homeId, sha256(encoder.encode(name)));
 }
 
-/** The id of the row in which followers wait for a runner that a singleton has left behind. */
+/**
+ * Returns the id of the row that holds a runner's followers once its singleton has queued the next
+ * run.
+ */
 export function earlierRunId(homeId: InvocationId, { id, ticket }: Member): InvocationId {
   return withUuid(homeId, sha256(encoder.encode(`earlier,${homeId},${id},${ticket}`)));
 }
 
-/** The id of the row that keeps the order of a group's records. */
+/** Returns the id of the row that orders a group's source records. */
 export function orderRowId(homeId: InvocationId): InvocationId {
   return withUuid(homeId, sha256(encoder.encode(`order,${homeId}`)));
 }
 
-/** A group before its first call. */
 export function emptyGroup(service: string): Group {
   return { service, runner: undefined, followers: [], waiting: [], parts: [] };
 }
 
-/** Lets the newest of some calls run for all of them, and stores the group; or removes it. */
+/**
+ * Orders the newest of `calls` to run for all of them, and stores the group. Deletes the group if
+ * `calls` is empty.
+ */
 export function runNewest(
   turn: Turn,
   homeId: InvocationId,
@@ -63,7 +71,10 @@ export function runNewest(
   tell(turn, homeId, runner, { order: "run", priority });
 }
 
-/** Starts the next run of a singleton: one for all waiting calls, or that of the oldest sequel. */
+/**
+ * Starts the next run of a singleton. A sequel at the front runs alone; otherwise one run serves
+ * all waiting calls.
+ */
 export function runNext(turn: Turn, homeId: InvocationId, { service, waiting }: Group): void {
   const count = waiting[0]?.isSequel === true ? 1 : waiting.length;
   runNewest(turn, homeId, { service, waiting: waiting.slice(count) }, waiting.slice(0, count));
@@ -73,7 +84,10 @@ function priorityOf({ priority = PRIORITIES.usual }: Member): number {
   return priority;
 }
 
-/** A call of one key queues for it at once, so that no later call of this record overtakes it. */
+/**
+ * Sends an order to a member. In a group of one key, `run` is applied immediately, so that no later
+ * call in this log record overtakes the member.
+ */
 export function tell(
   turn: Turn,
   homeId: InvocationId,
@@ -88,13 +102,15 @@ export function tell(
   else send(turn, message);
 }
 
-/** Ends a call that the group does not take. */
+/** Refuses a call that the group does not accept, which ends the call. */
 export function refuse(turn: Turn, member: Member, failure: Failure): void {
   const result = { kind: "failure", failure } as const;
   answer(turn, sinkOf(member, REFUSED), { invocationId: member.id, target: undefined, result });
 }
 
-/** Gives all followers the result of the runner; most of many get it in records that follow. */
+/**
+ * Sends the runner's result to all followers. Many followers get it in pages, over several records.
+ */
 export function share(
   turn: Turn,
   homeId: InvocationId,

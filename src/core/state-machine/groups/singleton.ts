@@ -1,4 +1,4 @@
-/** Groups of which at most one call is unfinished. */
+/** Singletons: groups that run at most one call at a time. */
 import { failureOf, GROUP_CALLS_MAX, type InvocationId } from "#core/model/index";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import type { Turn } from "../turn.ts";
@@ -12,8 +12,8 @@ const GROUP_FULL = failureOf(
 );
 
 /**
- * A new call makes the home repeat an order that is this old. After a restore from snapshots of
- * different moments, the order or the report of the end may be lost.
+ * A new call makes the coordinator repeat a `run` order that is this old. A restore from snapshots
+ * of different times may have lost the order, or the runner's report of its end.
  */
 const REPEAT_AFTER_MS = 60_000;
 
@@ -25,7 +25,7 @@ export function joinSingleton(turn: Turn, known: Group, message: Joining): void 
   const { targetId: homeId } = message;
   const { mode } = message.group;
   const { runner, followers, waiting, toldAtMs = 0 } = known;
-  // The sender of a record has found the group free, and can no longer hear a refusal.
+  // The source record's sender found the group free, and can no longer receive a refusal.
   const isConfirmed =
     mode === "refuse" && message.member.isRecord === true && hasWaitRule(turn.state);
   const member = isConfirmed ? { ...message.member, isSequel: true } : withSequel(message, runner);
@@ -42,7 +42,7 @@ export function joinSingleton(turn: Turn, known: Group, message: Joining): void 
     refuse(turn, member, failureOf(409, describeBusySingleton(runner.id)));
   } else if (mode === "replace") {
     if (hasWaitRule(turn.state)) tell(turn, homeId, runner, { order: "replace" });
-    // A second signal would interrupt the compensations of the runner.
+    // A second cancel signal would interrupt the runner's compensations.
     else if (known.isReplaced !== true) tell(turn, homeId, runner, { order: "cancel" });
     for (const replaced of waiting) tell(turn, homeId, replaced, { order: "cancel" });
     group = { ...group, waiting: [member], isReplaced: true };
@@ -50,7 +50,7 @@ export function joinSingleton(turn: Turn, known: Group, message: Joining): void 
     if (waiting.length >= GROUP_CALLS_MAX) refuse(turn, member, GROUP_FULL);
     else group = { ...group, waiting: [...waiting, member] };
   } else if (mode === "next") {
-    // The oldest gives way, since the next run must have the newest input.
+    // Drop the oldest call, since the next run must have the newest input.
     const isFull = waiting.length >= GROUP_CALLS_MAX;
     if (isFull) refuse(turn, waiting[0] as Member, GROUP_FULL);
     group = { ...group, waiting: [...waiting.slice(isFull ? 1 : 0), member] };
@@ -62,10 +62,14 @@ export function joinSingleton(turn: Turn, known: Group, message: Joining): void 
   if (group !== known) turn.state.groups.put(homeId, group);
 }
 
-/** A runner that sends the next page must not have it answered, or refused, by its own run. */
+/**
+ * Marks a member as a sequel if its own singleton sent it. A runner that sends itself a call, such
+ * as for the next page, must not have that call joined to its own run or refused.
+ */
 function withSequel({ member, group }: Joining, runner: Member | undefined): Member {
   if (group.mode !== "join" && group.mode !== "refuse") return member;
-  // A delayed call counts only while its sender runs, or two chains of them would never merge.
+  // A delayed call is a sequel only while its sender runs, or two chains of such calls would never
+  // merge.
   const isOfRunner = runner !== undefined && member.sender === runner.id && !group.isAwaited;
   return group.isSequel === true || isOfRunner ? { ...member, isSequel: true } : member;
 }

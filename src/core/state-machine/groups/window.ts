@@ -1,4 +1,6 @@
-/** Debounce and batch: calls gather for a while, and then have one run. */
+/**
+ * Adds a call to a debounce or batch. These collect calls for a while, and then run once for all.
+ */
 import { GROUP_CALLS_MAX, type InvocationId, TIME_MS_MAX } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
@@ -16,7 +18,7 @@ export function joinWindow(turn: Turn, known: Group, message: Joining): void {
   }
   const fill = (calls: readonly Member[]) =>
     Math.max(calls.length / GROUP_CALLS_MAX, itemsMax === undefined ? 0 : fillOf(calls, itemsMax));
-  // The timer may be late, as after a change of leaders.
+  // The timer may be late, for example after a leader change.
   const isOver =
     known.window !== undefined &&
     (known.window.dueMs <= turn.nowMs || fill([...known.waiting, member]) > 1);
@@ -42,7 +44,7 @@ export function joinWindow(turn: Turn, known: Group, message: Joining): void {
   turn.state.groups.put(homeId, { ...group, waiting, window, handler });
 }
 
-/** Runs the waiting calls, unless later ones have extended their window. */
+/** Handles a group's timer: runs the waiting calls, unless later calls have extended the window. */
 export function wakeGroup(
   turn: Turn,
   { groupId, timeMs }: Timer & { readonly kind: "group" },
@@ -59,7 +61,7 @@ export function wakeGroup(
   turn.state.groups.put(groupId, { ...group, window: { ...window, wakeMs } });
 }
 
-/** Moves the waiting calls to a row of their own, so that the next ones can gather meanwhile. */
+/** Runs the waiting calls. They move to a separate row, so that the group can collect new calls. */
 export function closeWindow(turn: Turn, homeId: InvocationId, group: Group): void {
   const { service, waiting } = group;
   removeTimer(turn, homeId, group);

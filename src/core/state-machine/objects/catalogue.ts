@@ -1,60 +1,77 @@
-/** What a partition keeps of the objects of services that have an expiry or an index. */
+/**
+ * The catalogue: the expiry queue and the index that a partition keeps for the objects of services
+ * that have an expiry or an index.
+ */
 import type { CallFlow, InvocationId, Retention } from "#core/model/index";
 import type { IndexValue } from "#core/model/object-settings";
 
-/** What a service asks for. */
+/** The expiry and index settings of one service, as a partition rule. */
 export interface ObjectRule {
   readonly kind: "objects";
   readonly service: string;
   readonly expiresAfterMs: number | undefined;
-  /** Runs before an object expires. */
+  /** The handler that runs before an object expires. */
   readonly handler: string | undefined;
   /** The sources of the fields to index, with `KEY_SOURCE`; empty without an index. */
   readonly sources: readonly string[];
-  /** See `fieldReader`. */
+  /** Unreadable state gets a distinct index value instead of `null`. See `fieldReader`. */
   readonly marksUnreadable?: boolean | undefined;
 }
 
 export interface CataloguedField {
   readonly source: string;
-  /** Names its entries. A field that is removed and added again gets another. */
+  /**
+   * Identifies the field's index entries. A field that is removed and added again gets a new
+   * number.
+   */
   readonly number: number;
-  /** Whether all objects have an entry. */
+  /** Whether all objects have an index entry for this field. */
   readonly isComplete: boolean;
 }
 
-/** The walk over all objects that follows a change of the rule. */
+/** A scan of all existing objects, which follows a change of the rule. */
 export interface CataloguePass {
-  /** Tells it from the walks before. */
+  /** Distinguishes this scan from earlier scans. */
   readonly number: number;
-  /** The last instance that it has passed, of any service. */
+  /** The scan's cursor: the last instance that it has passed, which may belong to any service. */
   readonly after: string | undefined;
-  /** Whether it also puts the objects into the queue of expiry. */
+  /** Whether the scan also adds the objects to the expiry queue. */
   readonly enqueues: boolean;
 }
 
-/** A rule as the partition follows it. */
+/** A service's row in the catalogue: its rule as applied, with the progress of the work for it. */
 export interface CataloguedService
   extends Pick<ObjectRule, "expiresAfterMs" | "handler" | "marksUnreadable"> {
-  /** When it got its expiry. Writes before that time were not noted, so idleness begins there. */
+  /**
+   * The time at which the service got its expiry. Earlier writes were not tracked, so idle time
+   * counts from here.
+   */
   readonly sinceMs: number;
-  /** Names the rows with the indexed values of its objects; 0 without an index. */
+  /**
+   * Identifies the rows with the indexed values of the service's objects. It is 0 without an index.
+   */
   readonly epoch: number;
   readonly fields: readonly CataloguedField[];
   readonly pass: CataloguePass | undefined;
-  /** The handlers of expiry that were started last. Some may have ended. */
+  /** The most recently started expiry handlers. Some may have ended. */
   readonly running: readonly InvocationId[];
 }
 
-/** In the row of an object that can expire. */
+/** The times in the row of an object that can expire. */
 export interface ObjectTimes {
-  /** 0 if no write was noted. */
+  /** The time of the last write, or 0 if no write was tracked. */
   readonly writtenAtMs: number;
-  /** The time of its entry in the queue. A write does not move the entry; its turn does. */
+  /**
+   * The time of the object's entry in the expiry queue. The entry moves when it is due, not on a
+   * write.
+   */
   readonly queuedAtMs: number;
 }
 
-/** An object gets its turn when the service's time has passed since `timeMs`. */
+/**
+ * An entry of the expiry queue. It is due once the service's `expiresAfterMs` has passed since
+ * `timeMs`.
+ */
 export interface QueuedObject {
   readonly timeMs: number;
   readonly instance: string;
@@ -74,7 +91,7 @@ export interface CatalogueTables {
   putService(name: string, service: CataloguedService | undefined): void;
 
   values(epoch: number, instance: string): IndexedValues | undefined;
-  /** Declares that an object has no values, which saves the store a read. */
+  /** Declares that an object has no indexed values yet, which saves the store a read. */
   markFresh(epoch: number, instance: string): void;
   putValues(epoch: number, instance: string, values: IndexedValues | undefined): void;
   removeEpoch(epoch: number): void;
@@ -88,30 +105,32 @@ export interface CatalogueTables {
   removeQueue(service: string): void;
 }
 
-/** What a leader has found to do. */
+/** A step of catalogue maintenance that a leader proposes. */
 export type TendStep =
-  /** The services differ from the rules, as they do after a resize. */
+  /** The catalogue's services differ from the rules, for example after a resize. */
   | { readonly kind: "follow-rules" }
   | {
       readonly kind: "pass";
       readonly service: string;
       readonly number: number;
       readonly instances: readonly string[];
-      /** Where the walk continues; undefined at its end. */
+      /** The cursor from which the scan continues, or undefined at its end. */
       readonly after: string | undefined;
     }
   | {
       readonly kind: "expire";
       readonly service: string;
       readonly due: readonly DueObject[];
-      /** Of the service's handler, if it has one. */
+      /** The service's expiry handler, if it has one. */
       readonly callee: ExpiryCallee | undefined;
     };
 
 export interface DueObject extends QueuedObject {
-  /** A fresh id for the call of the handler. Without one, the object goes unasked. */
+  /**
+   * A new id for the call of the expiry handler. Without an id, the object expires without a call.
+   */
   readonly callId: InvocationId | undefined;
-  /** The limit of that call. */
+  /** The flow-control options of the expiry handler's call. */
   readonly flow?: CallFlow | undefined;
 }
 
@@ -120,7 +139,7 @@ export interface ExpiryCallee {
   readonly retention: Retention;
 }
 
-/** When an object has been idle for long enough; undefined if its service has no expiry. */
+/** Returns when an idle object expires, or undefined if its service has no expiry. */
 export function expiresAtMs(
   { expiresAfterMs, sinceMs }: CataloguedService,
   times: ObjectTimes | undefined,

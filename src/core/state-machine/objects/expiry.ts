@@ -1,4 +1,4 @@
-/** Removes the state of objects that have been idle for as long as their service says. */
+/** Removes the state of objects that have been idle for their service's expiry time. */
 import {
   CANCEL_SIGNAL,
   CANCELED,
@@ -25,14 +25,14 @@ import {
 } from "./catalogue.ts";
 import { afterChange, beforeChange, enqueue } from "./state-changes.ts";
 
-/** Handlers of expiry that one partition runs for one service at a time. */
+/** The most expiry handlers that one partition runs concurrently for one service. */
 export const EXPIRY_HANDLERS_MAX = 8;
-/** An object in use gets its next turn after a tenth of its idle time, within these bounds. */
+/** An object in use is checked again after a tenth of its idle time, within these bounds. */
 const RETRY_MS = { min: 1_000, max: 60 * 60_000 };
 
 const NO_INPUT = new Uint8Array(0);
 
-/** The handlers of expiry that have not ended. */
+/** Returns the service's expiry handlers that have not ended. */
 export function runningHandlers(
   { invocations }: Pick<PartitionState, "invocations">,
   { running }: CataloguedService,
@@ -41,7 +41,10 @@ export function runningHandlers(
   return running.filter((id) => (invocations.get(id)?.kind ?? "completed") !== "completed");
 }
 
-/** Gives objects their turn. The record decides what is due, and not the leader's list. */
+/**
+ * Processes due entries of the expiry queue: expires each object, calls its expiry handler, or
+ * queues it again. The leader's list may be stale, so each object is checked again here.
+ */
 export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expire" }): void {
   const { catalogue, objects } = turn.state;
   const { service: name, due, callee } = step;
@@ -64,7 +67,7 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
       againAt(turn.nowMs + Math.min(Math.max(tenthMs, RETRY_MS.min), RETRY_MS.max));
     } else if (callee === undefined || callId === undefined) expire(turn, name, instance);
     else {
-      // Unless the handler lets it go, the object stays for another period.
+      // Unless the handler lets the object expire, it stays for another period.
       againAt(turn.nowMs + afterMs);
       callHandler(turn, { id: callId, instance, flow }, callee);
       running.push(callId);
@@ -104,12 +107,13 @@ function callHandler(
 }
 
 /**
- * Ends an invocation if it is the call of a handler of expiry that still waits for its limit. It
- * has the key, so a new call or a patch would wait as long, for an object that stays anyway.
+ * Cancels an invocation if it is an expiry handler that still waits for its limit. It holds the
+ * key, so a new call or a patch would have to wait too, although that use keeps the object alive
+ * anyway.
  */
 export function dropWaitingExpiry(turn: Turn, service: string, ownerId: InvocationId): void {
   const { running = [], handler } = turn.state.catalogue.services().get(service) ?? {};
-  // A restore into other partitions forgets which handlers of expiry are under way.
+  // A restore into different partitions loses the list of running expiry handlers.
   const looksUp = handler !== undefined && hasWaitRule(turn.state);
   if (!looksUp && !running.includes(ownerId)) return;
   const status = turn.state.invocations.get(ownerId);
@@ -119,15 +123,18 @@ export function dropWaitingExpiry(turn: Turn, service: string, ownerId: Invocati
   completeUnstarted(turn, ownerId, status, { kind: "failure", failure: CANCELED });
 }
 
-/** A handler that was cancelled may catch that and return, without having done its work. */
+/**
+ * Returns whether an expiry handler succeeded without being cancelled. A cancelled handler may
+ * catch the cancellation and return without having done its work.
+ */
 export function hasDoneItsWork(turn: Turn, id: InvocationId, result: InvocationResult): boolean {
   if (result.kind !== "success") return false;
   return !turn.state.journals.index(id).notifications.has(signalKey(CANCEL_SIGNAL));
 }
 
 /**
- * Called when a handler of expiry ends, while it still has the key. The object stays if the
- * handler has not done its work or has written to it, or if another call waits for it.
+ * Expires an object when its expiry handler ends, while the handler still holds the key. The object
+ * stays if the handler has not done its work or has written state, or if another call is waiting.
  */
 export function finishExpiry(
   turn: Turn,
@@ -141,7 +148,8 @@ export function finishExpiry(
   if (!isDone || service === undefined) return;
   if ((service.handler ?? target.handler) !== target.handler) return;
   const times = objects.times(instance);
-  // A handler may take longer than the period after it has written, also if that was not noted.
+  // Check for a write, tracked or not, since the handler's creation. The handler may have run for
+  // longer than the expiry time after writing.
   if (Math.max(times?.writtenAtMs ?? 0, service.sinceMs) >= createdAtMs) return;
   const idleAtMs = expiresAtMs(service, times) ?? Number.POSITIVE_INFINITY;
   const next = objects.inboxHead(instance) ?? objects.groupedCalls(instance);

@@ -1,4 +1,4 @@
-/** Brings the catalogue in line with the rules, and walks the objects that exist already. */
+/** Updates the catalogue after a change of the rules, and scans the objects that already exist. */
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, ObjectRule, TendStep } from "./catalogue.ts";
@@ -7,7 +7,10 @@ import { enqueue, index } from "./state-changes.ts";
 
 type Followed = Pick<PartitionState, "rules" | "catalogue">;
 
-/** The services whose rows differ from their rules. One that has lost its rule has an empty one. */
+/**
+ * Returns the rules that the catalogue has not applied yet, with an empty rule for each service
+ * whose rule was removed.
+ */
 export function findUnfollowed(state: Followed): readonly ObjectRule[] {
   const services = state.catalogue.services();
   const rules = state.rules().filter((rule) => rule.kind === "objects");
@@ -57,12 +60,13 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
   const fields = sources.map((source) => {
     const known = oldFields.find((field) => field.source === source);
     if (known === undefined) return { source, number: state.nextSequence(), isComplete: false };
-    // The entries stay in use while the walk reads their values in the new way.
+    // The existing entries stay in use while the scan reads their values again with the new
+    // setting.
     return marksUnreadable === before?.marksUnreadable ? known : { ...known, isComplete: false };
   });
   const beginsToExpire = expiresAfterMs !== undefined && !didExpire;
   const hasNewFields = fields.some((field) => !oldFields.includes(field));
-  // The walk also takes the values of removed fields out of the rows.
+  // The scan also deletes the values of removed fields from the rows.
   const needsPass = beginsToExpire || hasNewFields || (removed.length > 0 && fields.length > 0);
   const enqueues = beginsToExpire || before?.pass?.enqueues === true;
   return {
@@ -77,7 +81,10 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
   };
 }
 
-/** Objects that come later, or change meanwhile, catalogue themselves when they are written. */
+/**
+ * Catalogues one page of the scan. Objects that are created or changed meanwhile are catalogued
+ * when they are written.
+ */
 export function applyPass(turn: Turn, step: TendStep & { readonly kind: "pass" }): void {
   const { catalogue, objects } = turn.state;
   const { service: name, number, instances, after } = step;

@@ -1,4 +1,4 @@
-/** Keeps the index and the time of an object in step with its state, in the same record. */
+/** Updates an object's index entries and write time in the same record that changes its state. */
 import { fieldReader, stateNameOf } from "#core/model/object-settings";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, IndexedValues, ObjectTimes } from "./catalogue.ts";
@@ -8,11 +8,13 @@ export interface TendedObject {
   readonly name: string;
   readonly service: CataloguedService;
   readonly instance: string;
-  /** As they were before the change. The store forgets them with the object's last value. */
+  /** The object's times before the change. The store deletes them with the object's last value. */
   readonly times: ObjectTimes | undefined;
 }
 
-/** Call it before a change of state, and `afterChange` with its result, if it has one. */
+/**
+ * Call this before changing an object's state. If it returns an object, pass that to `afterChange`.
+ */
 export function beforeChange(turn: Turn, name: string, instance: string): TendedObject | undefined {
   const { catalogue, objects } = turn.state;
   const service = catalogue.services().get(name);
@@ -22,7 +24,11 @@ export function beforeChange(turn: Turn, name: string, instance: string): Tended
   return { name, service, instance, times: objects.times(instance) };
 }
 
-/** @param changed the name whose value was set or cleared; undefined if any may have changed */
+/**
+ * Updates the index and the write time after a change of state.
+ *
+ * @param changed the name whose value was set or cleared; undefined if any may have changed
+ */
 export function afterChange(turn: Turn, object: TendedObject, changed?: string): void {
   const { name, service, instance, times } = object;
   const { catalogue, objects } = turn.state;
@@ -42,7 +48,7 @@ export function afterChange(turn: Turn, object: TendedObject, changed?: string):
   else objects.setTimes(instance, { writtenAtMs, queuedAtMs: times.queuedAtMs });
 }
 
-/** The caller has removed the entry that the object had before. */
+/** Adds an object to the expiry queue. The caller must have removed its previous entry. */
 export function enqueue(turn: Turn, { name, instance }: TendedObject, times: ObjectTimes): void {
   turn.state.objects.setTimes(instance, times);
   turn.state.catalogue.enqueue(name, { timeMs: times.queuedAtMs, instance });
@@ -51,11 +57,13 @@ export function enqueue(turn: Turn, { name, instance }: TendedObject, times: Obj
 
 interface Reading {
   readonly hasState: boolean;
-  /** Whether a name in the state may have another value than the index has. */
+  /** Returns whether the state value with this name may differ from the indexed value. */
   isStale(name: string): boolean;
 }
 
-/** Reads the fields that are stale or new, and moves the entries of those that have changed. */
+/**
+ * Reads the fields that are stale or new, and updates the index entries of those that have changed.
+ */
 export function index(turn: Turn, object: TendedObject, { hasState, isStale }: Reading): void {
   const { catalogue, objects } = turn.state;
   const { service, instance } = object;

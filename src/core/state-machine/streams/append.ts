@@ -1,4 +1,4 @@
-/** Appends by the rules of the Durable Streams protocol. */
+/** Applies appends by the rules of the Durable Streams protocol. */
 import {
   mediaTypeOf,
   type StreamBounds,
@@ -58,14 +58,17 @@ export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): S
   return { ...success(edit.head, true), sequence: producer?.sequence };
 }
 
-/** Closing ends an open writer, as the end of its invocation would. */
+/** Closes a stream. An open writer ends as if its invocation had ended. */
 export function closeStream(edit: StreamEdit): void {
   if (edit.head.isClosed) return;
   endWriter(edit);
   change(edit, { isClosed: true, owner: undefined, touchedAtMs: edit.turn.nowMs });
 }
 
-/** The answer to an append that has come before, or that a later epoch has overtaken. */
+/**
+ * Returns the outcome for a duplicate append, or for a producer that a later epoch has fenced.
+ * Returns undefined for a new append.
+ */
 function answerLate(
   head: StreamHead,
   { epoch, sequence }: StreamProducer,
@@ -97,7 +100,7 @@ export function otherType(head: StreamHead): StreamRefusal {
 
 interface Producing {
   readonly producer: StreamProducer;
-  /** Its append before this one. */
+  /** The producer's previous append. */
   readonly last: StreamProducer | undefined;
   readonly known: AppendOrder;
 }

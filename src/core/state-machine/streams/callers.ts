@@ -1,4 +1,4 @@
-/** The side of the invocation that uses streams. */
+/** Applies a handler's stream calls in the calling invocation's partition. */
 import {
   failureOf,
   type InvocationId,
@@ -13,7 +13,10 @@ import type { Issuer, JournalCommandOf } from "../entries/issuer.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 
-/** Open writers of one invocation, and streams that close with it. */
+/**
+ * The most streams attached to one invocation: its open writers, plus the streams that close with
+ * it.
+ */
 const TIES_MAX = 1_000;
 
 /** Applies a call of `stet.streams` or `stet.links`. */
@@ -48,7 +51,10 @@ interface Calling {
   readonly metadata: InvocationMetadata;
 }
 
-/** Opens the writers of a restart's prefix. Where a stream refuses, the handler's commit fails. */
+/**
+ * Reopens the writers in the journal prefix of a restart. If a stream refuses, the handler's later
+ * commit fails.
+ */
 export function openAgain(
   turn: Turn,
   { id, metadata }: Calling,
@@ -62,7 +68,12 @@ export function openAgain(
   return latest;
 }
 
-/** @returns the caller's new metadata; undefined if it has too many streams, and nothing is sent */
+/**
+ * Sends a call to its stream.
+ *
+ * @returns the caller's new metadata; undefined if the caller has too many streams, in which case
+ *   nothing is sent
+ */
 function callStream(
   turn: Turn,
   { id, metadata }: Calling,
@@ -76,7 +87,10 @@ function callStream(
   return ties === before ? metadata : { ...metadata, streams: ties.length > 0 ? ties : undefined };
 }
 
-/** A tie too many does no harm: the stream then ignores the end of the invocation. */
+/**
+ * Returns the caller's attached streams after a request. An extra entry is harmless, since that
+ * stream ignores the end of the invocation.
+ */
 function tiesAfter(
   ties: readonly StreamTie[],
   id: InvocationId,
@@ -100,7 +114,7 @@ function tiesAfter(
   }
 }
 
-/** Tells the streams of an invocation that it has ended. */
+/** Notifies an invocation's attached streams that it has ended. */
 export function leaveStreams(turn: Turn, { id, metadata }: Calling): void {
   const caller = { invocationId: id, incarnation: metadata.incarnation };
   for (const targetId of new Set(metadata.streams?.map((tie) => tie.id))) {

@@ -27,16 +27,18 @@ import type { StreamHead } from "./stream-rows.ts";
 
 type Create = StreamWrite & { readonly kind: "create" };
 
-/** Many times as long as a node tries one batch. */
+/**
+ * A sender's last batch is kept this long, which is many times longer than a node retries a batch.
+ */
 const SENDER_KEPT_MS = 10 * 60_000;
 
-/** Applies a batch once, however often its node sends it. */
+/** Applies a batch of writes exactly once, however often its node sends it. */
 export function applyWriteStreams(turn: Turn, command: CommandOf<"write-streams">): void {
   const { sender, number, bounds, writes, requestId } = command;
   const { streams } = turn.state;
   const last = streams.senders().get(sender);
   if (last !== undefined && number <= last.number) {
-    // The node has given up an earlier batch, and does not wait for its answer.
+    // A lower number is a batch that the node has abandoned, so its outcomes are not needed.
     const outcomes = number === last.number ? last.outcomes : [];
     reply(turn, requestId, { kind: "streams-written", outcomes });
     return;

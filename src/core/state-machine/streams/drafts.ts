@@ -1,4 +1,11 @@
-/** Lets steps write, although they may run several times, and two runs may overlap. */
+/**
+ * Drafts let a step write to a stream, although the step may run several times and two runs may
+ * overlap.
+ *
+ * A handler opens a writer, and each run of the step begins a new draft, which discards the
+ * previous draft: the stream appends a reset that tells readers to drop those messages. The handler
+ * then commits the draft of the run that its journal has recorded.
+ */
 import type { StreamCall, StreamOutcome, StreamRefusal, StreamWrite } from "#core/model/index";
 import {
   appendChunk,
@@ -18,9 +25,12 @@ import {
   type StreamHead,
 } from "./stream-rows.ts";
 
-/** A commit can name one of this many earlier drafts. Only late runs follow the journaled one. */
+/**
+ * A commit can name one of this many earlier drafts. Only late runs begin a draft after the
+ * journaled run has.
+ */
 const PAST_DRAFTS_MAX = 16;
-/** Runs that fail one after the other count as one. */
+/** The most discarded ranges in a stream. Consecutive failed runs share one range. */
 const DISCARDED_MAX = 10_000;
 
 export function openWriter(
@@ -49,7 +59,7 @@ export function beginDraft(
   if (writer?.id !== writerId) return writerEnded(edit.head);
   const problem = findTooManyDiscarded(edit.head);
   if (problem !== undefined) return problem;
-  // After a restore, no other draft gets the id that a journal has.
+  // The id is a hash, so that after a restore no new draft gets an id that a journal already has.
   const id = `${nextHash(Number(writer.draft?.id ?? pastDrafts.at(-1)?.id ?? 0), edit.turn)}`;
   endDraft(edit, false);
   const draft = { id, from: undefined, count: 0, producers: [], order: undefined };
@@ -67,7 +77,7 @@ function findTooManyDiscarded(head: StreamHead): StreamRefusal | undefined {
   return refusal("STREAM_FULL", head, `can have at most ${DISCARDED_MAX} discarded drafts`);
 }
 
-/** Leaves readers with the messages of the named draft, whichever draft is open. */
+/** Commits the named draft, so that readers keep its messages even if another draft is open. */
 export function commitDraft(
   edit: StreamEdit,
   caller: StreamCaller,
@@ -87,14 +97,19 @@ export function commitDraft(
   else if (count !== undefined && count !== named.count) {
     problem = `has ${named.count} messages of this draft, and the step has sent ${count}`;
   }
-  // Either way the writer ends, so that the handler can open another.
+  // The writer ends even if the commit fails, so that the handler can open a new writer.
   endWriter(edit, problem === undefined && past === undefined);
   if (problem !== undefined) return refusal("STREAM_DRAFT_LOST", head, problem);
   if (past?.isKept === false) appendAgain(edit, past);
   return success(edit.head, true);
 }
 
-/** @param keepsDraft by default, as the writer was opened */
+/**
+ * Ends the open writer, if there is one.
+ *
+ * @param keepsDraft whether to keep the open draft; defaults to the option with which the writer
+ *   was opened
+ */
 export function endWriter(edit: StreamEdit, keepsDraft = edit.head.writer?.keeps): void {
   if (keepsDraft === undefined) return;
   endDraft(edit, keepsDraft);
@@ -110,7 +125,10 @@ function endDraft(edit: StreamEdit, isKept: boolean): void {
   if (!isKept) discard(edit, writer.draft, writer.reset);
 }
 
-/** Appends a reset, and behind it what others have appended during the draft. */
+/**
+ * Discards a draft: appends a reset, and then repeats the appends that came from elsewhere during
+ * the draft.
+ */
 function discard(edit: StreamEdit, { from, count }: OpenDraft, reset: Uint8Array): void {
   if (from === undefined) return;
   const { end, discarded } = edit.head;

@@ -18,23 +18,25 @@ import { change, newHead, notFound, refusal, type StreamEdit, success } from "./
 import { isSameCaller, type StreamCaller } from "./stream-rows.ts";
 import { answer, failedWith, read } from "./waiting-reads.ts";
 
-/** Messages of an outbox to the stream `targetId`. */
+/** The outbox messages to the stream `targetId`. */
 export type StreamMessage =
   | {
       readonly kind: "call-stream";
       readonly targetId: InvocationId;
       readonly request: StreamRequest;
       readonly caller: StreamCaller;
-      /** Undefined if the handler does not wait for an answer. */
+      /** Undefined if the handler does not wait for a response. */
       readonly completionId: number | undefined;
     }
-  /** An invocation has ended that had a writer, or whose end closes the stream. */
+  /** An invocation has ended that had a writer open, or whose end closes the stream. */
   | {
       readonly kind: "leave-stream";
       readonly targetId: InvocationId;
       readonly caller: StreamCaller;
     }
-  /** To itself: answers further handlers that wait. */
+  /**
+   * The stream sends this to itself, to continue responding to waiting handlers in the next record.
+   */
   | { readonly kind: "wake-stream"; readonly targetId: InvocationId };
 
 type Call = StreamMessage & { readonly kind: "call-stream" };
@@ -60,7 +62,10 @@ export function applyStreamMessage(turn: Turn, message: StreamMessage): void {
   finishEdit(edit);
 }
 
-/** A handler that has only sent its call cannot be told of a refusal, so operators are. */
+/**
+ * Sends a call's result to the handler. A one-way call gets no response, so its refusal is reported
+ * to operators.
+ */
 function conclude(turn: Turn, call: Call, result: InvocationResult | undefined): void {
   const { caller, completionId } = call;
   if (result === undefined) return;
@@ -71,7 +76,7 @@ function conclude(turn: Turn, call: Call, result: InvocationResult | undefined):
   }
 }
 
-/** @returns undefined if the handler waits */
+/** Returns the call's result, or undefined if the handler has to wait for messages. */
 function applyCall(
   turn: Turn,
   call: Call,

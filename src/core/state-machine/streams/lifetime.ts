@@ -1,4 +1,4 @@
-/** How a request finds its stream, and how a stream ends. */
+/** Looks up, expires and removes streams. */
 import type { InvocationId } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
@@ -6,7 +6,10 @@ import { change, notFound, removeTimer, type StreamEdit, storeStream } from "./s
 import { expiryOf, isExpired } from "./stream-rows.ts";
 import { answer, failedWith, releaseWaiting, wakeWaiting } from "./waiting-reads.ts";
 
-/** Removes a stream that has expired before its timer has fired. */
+/**
+ * Loads a stream for editing. If it has expired before its timer fired, removes it and returns
+ * undefined.
+ */
 export function findStream(turn: Turn, id: InvocationId): StreamEdit | undefined {
   const head = turn.state.streams.head(id);
   if (head === undefined) return undefined;
@@ -16,7 +19,9 @@ export function findStream(turn: Turn, id: InvocationId): StreamEdit | undefined
   return undefined;
 }
 
-/** Ends a change: answers the handlers that wait for it, and stores it. */
+/**
+ * Completes an edit: responds to the handlers that wait for new messages, and stores the stream.
+ */
 export function finishEdit(edit: StreamEdit): void {
   wakeWaiting(edit);
   storeStream(edit);
@@ -30,12 +35,15 @@ export function removeStream(edit: StreamEdit): void {
   turn.state.streams.putHead(id, undefined);
 }
 
-/** A stream that was used since its timer was set gets the next one. */
+/**
+ * Handles a stream's expiry timer. If the stream was used since the timer was set, sets a new
+ * timer.
+ */
 export function fireStreamTimer(turn: Turn, timer: Timer & { readonly kind: "stream" }): void {
   const edit = findStream(turn, timer.streamId);
   if (edit?.head.timerMs !== timer.timeMs) return;
   if (expiryOf(edit.head) <= turn.nowMs) {
-    // Invocations keep it.
+    // Invocations keep the stream alive beyond its retention.
     releaseWaiting(edit, turn.nowMs);
     change(edit, { touchedAtMs: turn.nowMs });
   }

@@ -1,4 +1,6 @@
-/** What a reader gets after an offset. Clients and handlers read by the same rules. */
+/**
+ * Reads the page of a stream that follows an offset. Clients and handlers read by the same rules.
+ */
 import type { StreamOffset, StreamRefusal } from "#core/model/index";
 import { refusal } from "./stream-edit.ts";
 import type { ChunkRange, StreamChunk, StreamHead } from "./stream-rows.ts";
@@ -9,7 +11,7 @@ export type StreamView = "all" | "committed";
 export interface PageRequest {
   readonly from: StreamOffset | "start" | "now";
   readonly view: StreamView;
-  /** The page ends with the append that reaches one of these. */
+  /** The page ends with the append that reaches `bytesMax` or `appendsMax`. */
   readonly bytesMax: number;
   readonly appendsMax: number;
 }
@@ -19,9 +21,9 @@ export interface ChunkPage {
   readonly from: StreamOffset;
   readonly chunks: readonly StreamChunk[];
   readonly next: StreamOffset;
-  /** The view has nothing after `next` now. */
+  /** The view currently has nothing after `next`. */
   readonly isUpToDate: boolean;
-  /** It never will. */
+  /** The stream is closed, and the view will never have anything after `next`. */
   readonly isAtEnd: boolean;
 }
 
@@ -64,7 +66,7 @@ function hashAt({ end, writer }: StreamHead, position: number, fetch: Fetch): nu
   return fetch({ from: position, to: position + 1, bytesMax: 1 })[0]?.before;
 }
 
-/** The same offset, or the end of the discarded range that it is in. */
+/** Returns the end of the discarded range that contains an offset, or else the offset itself. */
 function skipDiscarded({ discarded }: StreamHead, at: StreamOffset): StreamOffset {
   let [low, high] = [0, discarded.length];
   while (low < high) {

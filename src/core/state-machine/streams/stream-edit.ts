@@ -1,4 +1,4 @@
-/** A stream while one request changes it. */
+/** The working copy of a stream while one request changes it. */
 import type { ErrorCode } from "#core/errors/index";
 import {
   FIRST_OFFSET,
@@ -16,11 +16,11 @@ import { expiryOf, type StreamChunk, type StreamHead, type StreamPlace } from ".
 export interface StreamEdit {
   readonly turn: Turn;
   readonly id: InvocationId;
-  /** Steps replace it, and `storeStream` stores the last one. */
+  /** Each change replaces this value, and `storeStream` stores the final one. */
   head: StreamHead;
 }
 
-/** A stream that is trimmed keeps about this much more than it has to. */
+/** Trim points per `keptBytes`. A trimmed stream keeps about 1/16 more than it has to. */
 const CUTS_PER_SIZE = 16;
 const FIRST_PLACE: StreamPlace = { ...FIRST_OFFSET, bytes: 0, count: 0 };
 
@@ -59,7 +59,7 @@ export function change(edit: StreamEdit, changes: Partial<StreamHead>): void {
   edit.head = { ...edit.head, ...changes };
 }
 
-/** Appends without a look at any bound. */
+/** Appends a chunk without checking any bound. */
 export function appendChunk(
   edit: StreamEdit,
   content: Omit<StreamChunk, "before" | "after">,
@@ -83,8 +83,8 @@ export function appendChunk(
 }
 
 /**
- * Another history has other times or log indexes. The hash has 52 bits, and does not depend on the
- * messages, so an offset says nothing about them.
+ * Returns the hash of the next offset. It comes from the record's time and log index, which differ
+ * if the stream was recreated or restored. It has 52 bits, and reveals nothing about the messages.
  */
 export function nextHash(hash: number, { nowMs, logIndex }: Turn): number {
   const high = mix(Math.floor(hash / 2 ** 32), mix(hash >>> 0, logIndex));
@@ -98,11 +98,14 @@ function mix(left: number, right: number): number {
   return (bits ^ (bits >>> 13)) >>> 0;
 }
 
-/** Appends and bytes from the first message of an open draft on. One record may copy them all. */
+/**
+ * The bounds on appends and bytes since an open draft's first message. One record may copy them
+ * all.
+ */
 export const DRAFT_APPENDS_MAX = 200_000;
 export const DRAFT_BYTES_MAX = 32 * 1024 * 1024;
 
-/** The bound that an append would pass. */
+/** Returns a refusal if an append would exceed the bounds of the stream or of its open draft. */
 export function findFullness(
   head: StreamHead,
   { data }: StreamMessages,
@@ -126,7 +129,7 @@ export function storeStream(edit: StreamEdit): void {
   trimFront(edit);
   const { turn, id, head } = edit;
   const timeMs = expiryOf(head);
-  // A timer that is too early sets the next one when it fires.
+  // A timer that fires too early sets the next timer, so only an earlier expiry needs a new one.
   if (head.timerMs === 0 || timeMs < head.timerMs) {
     removeTimer(edit);
     const timer = { kind: "stream", timeMs: Math.max(1, timeMs), streamId: id } as const;
@@ -159,7 +162,11 @@ export function success({ end, isClosed }: StreamHead, isNew: boolean): StreamSu
   return { kind: "done", isNew, end: { position: end.position, hash: end.hash }, isClosed };
 }
 
-/** @param rest continues a sentence that begins with the name of the stream */
+/**
+ * Builds a refusal.
+ *
+ * @param rest continues a sentence that begins with the name of the stream
+ */
 export function refusal(code: ErrorCode, address: StreamAddress, rest: string): StreamRefusal {
   return { kind: "refused", code, message: `The stream ${formatStreamAddress(address)} ${rest}` };
 }

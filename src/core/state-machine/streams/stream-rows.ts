@@ -1,4 +1,4 @@
-/** What a partition stores of its streams. */
+/** The rows that a partition stores for its streams. */
 import type {
   InvocationId,
   StreamAddress,
@@ -9,7 +9,7 @@ import type {
   StreamProducer,
 } from "#core/model/index";
 
-/** An offset, with the sums of all appends before it. */
+/** An offset, with the total bytes and messages of all appends before it. */
 export interface StreamPlace extends StreamOffset {
   readonly bytes: number;
   readonly count: number;
@@ -17,22 +17,28 @@ export interface StreamPlace extends StreamOffset {
 
 /** One append. Its row never changes. */
 export interface StreamChunk extends StreamMessages {
-  /** The hashes of the offsets before and after it. */
+  /** `before` and `after` are the hashes of the offsets on both sides of this append. */
   readonly before: number;
   readonly after: number;
-  /** Whether a draft has appended it. */
+  /** Whether the append belongs to a draft. */
   readonly isDraft?: boolean | undefined;
-  /** Only of a reset, whose `data` are its further members: the messages that readers forget. */
+  /**
+   * Set only in a reset: the number of messages that readers must drop. `data` then has the reset's
+   * other JSON members.
+   */
   readonly drop?: number | undefined;
 }
 
-/** One run of an invocation. */
+/** Identifies one incarnation of an invocation. */
 export interface StreamCaller {
   readonly invocationId: InvocationId;
   readonly incarnation: number;
 }
 
-/** What tells repeated and late appends. The stream has one, and each draft has its own. */
+/**
+ * The state that detects duplicate and late appends. A stream and each of its drafts have their
+ * own.
+ */
 export interface AppendOrder {
   /** The last append of each producer. */
   readonly producers: readonly StreamProducer[];
@@ -42,20 +48,22 @@ export interface AppendOrder {
 
 export interface OpenDraft extends AppendOrder {
   readonly id: string;
-  /** The place before its first message; undefined while it has none. */
+  /** The position before the draft's first message, or undefined while it has no message. */
   readonly from: StreamPlace | undefined;
-  /** Its own messages. Others may have appended between them. */
+  /**
+   * The number of the draft's own messages. Appends from elsewhere may be interleaved with them.
+   */
   readonly count: number;
 }
 
 /** A draft that has ended. A commit may still name it. */
 export interface PastDraft {
   readonly id: string;
-  /** The positions between which its messages are. */
+  /** The draft's messages are between the positions `from` and `to`. */
   readonly from: number;
   readonly to: number;
   readonly count: number;
-  /** Whether readers have its messages for good. */
+  /** Whether readers keep the draft's messages permanently. */
   readonly isKept: boolean;
 }
 
@@ -64,7 +72,10 @@ export interface StreamWriter {
   readonly caller: StreamCaller;
   readonly reset: Uint8Array;
   readonly keeps: boolean;
-  /** The position at which it was opened. Nothing after it is trimmed while it is open. */
+  /**
+   * The position at which the writer was opened. Nothing after it is trimmed while the writer is
+   * open.
+   */
   readonly openedAt: number;
   readonly draft: OpenDraft | undefined;
 }
@@ -85,40 +96,46 @@ export interface WaitingRead extends StreamCaller {
 /** Everything about a stream but its messages. */
 export interface StreamHead extends StreamAddress, StreamExpiry, AppendOrder {
   readonly contentType: string;
-  /** The log index of its creation, which tells it from earlier streams of its name. */
+  /**
+   * The log index of the stream's creation, which distinguishes it from earlier streams with its
+   * name.
+   */
   readonly born: number;
   readonly createdAtMs: number;
-  /** The last append or change, or the last read that was noted. */
+  /** The time of the last append or change, or of the last recorded read. */
   readonly touchedAtMs: number;
-  /** How long it is kept after that, unless it has an expiry of its own. */
+  /** The stream is kept this long after `touchedAtMs`, unless it has a TTL or an expiry time. */
   readonly retentionMs: number;
-  /** The time of its timer, which is not after its expiry. */
+  /** The time of the stream's timer, which is never after its expiry. */
   readonly timerMs: number;
   readonly start: StreamPlace;
   readonly end: StreamPlace;
   readonly isClosed: boolean;
   /** Older messages are trimmed once the newer ones have this many bytes. */
   readonly keptBytes: number | undefined;
-  /** The places to which the front can be trimmed, in their order. */
+  /** The positions to which the front of the stream can be trimmed, in ascending order. */
   readonly cuts: readonly StreamPlace[];
-  /** The invocation whose end closes it. */
+  /** The invocation whose end closes the stream. */
   readonly owner: StreamCaller | undefined;
   readonly writer: StreamWriter | undefined;
-  /** The newest one is the last. */
+  /** Recently ended drafts, oldest first. */
   readonly pastDrafts: readonly PastDraft[];
-  /** In their order; two never touch. */
+  /** The discarded ranges in ascending order. Adjacent ranges are merged. */
   readonly discarded: readonly DiscardedRange[];
   readonly waiting: readonly WaitingRead[];
 }
 
-/** The last batch of one run of a node. */
+/** The last batch of writes from one run of a node, kept to recognise a retry. */
 export interface StreamSender {
   readonly number: number;
   readonly timeMs: number;
   readonly outcomes: readonly StreamOutcome[];
 }
 
-/** Positions from `from` to before `to`. A read ends with the append that reaches `bytesMax`. */
+/**
+ * Positions from `from` up to, but excluding, `to`. A read ends with the append that reaches
+ * `bytesMax`.
+ */
 export interface ChunkRange {
   readonly from: number;
   readonly to: number;
@@ -127,9 +144,9 @@ export interface ChunkRange {
 
 export interface StreamTables {
   head(id: InvocationId): StreamHead | undefined;
-  /** Announces that the record will read these heads, so that the store loads them together. */
+  /** Prefetches heads that the record will read, so that the store loads them together. */
   expect(ids: readonly InvocationId[]): void;
-  /** Undefined removes the head. */
+  /** Stores a head, or deletes it if `head` is undefined. */
   putHead(id: InvocationId, head: StreamHead | undefined): void;
   /** The range must be between the start and the end of the stream. */
   chunks(id: InvocationId, range: ChunkRange): readonly StreamChunk[];
@@ -141,31 +158,33 @@ export interface StreamTables {
   putSender(name: string, sender: StreamSender | undefined): void;
 }
 
-/** A read of a stream with a TTL is noted at most once in this part of the TTL. */
+/** A read of a stream with a TTL is recorded at most once in this fraction of the TTL. */
 const TOUCH_SHARE = 0.1;
 
-/** The word for operators. */
+/** Returns the state of a stream as operators see it. */
 export function stateOfStream({ isClosed, writer }: StreamHead): "open" | "writing" | "closed" {
   if (isClosed) return "closed";
   return writer === undefined ? "open" : "writing";
 }
 
-/** When a stream expires unless it is used before. */
+/** Returns when a stream expires unless it is used before then. */
 export function expiryOf(head: StreamHead): number {
   const { expiresAtMs, ttlMs, touchedAtMs, retentionMs } = head;
   if (expiresAtMs !== undefined) return expiresAtMs;
-  // The last read may be that much later than the last one that was noted.
+  // The last read may be up to `TOUCH_SHARE` of the TTL later than the last recorded read.
   return touchedAtMs + (ttlMs === undefined ? retentionMs : ttlMs + Math.ceil(ttlMs * TOUCH_SHARE));
 }
 
-/** The usual retention waits for the invocations that use a stream. An own expiry does not. */
+/**
+ * The default retention does not end while invocations use a stream. A TTL or an expiry time does.
+ */
 export function isExpired(head: StreamHead, nowMs: number): boolean {
   if (nowMs < expiryOf(head)) return false;
   if (head.expiresAtMs !== undefined || head.ttlMs !== undefined) return true;
   return head.owner === undefined && head.writer === undefined && head.waiting.length === 0;
 }
 
-/** Whether a read has to be noted. */
+/** Returns whether a read has to be recorded, to extend the stream's TTL. */
 export function needsTouch(
   { ttlMs, touchedAtMs }: Pick<StreamHead, "ttlMs" | "touchedAtMs">,
   nowMs: number,

@@ -1,4 +1,4 @@
-/** Handlers that read a stream, and wait if it has nothing for them yet. */
+/** Serves handlers that read a stream, and makes them wait if it has no new messages. */
 import { ERRORS } from "#core/errors/index";
 import {
   concatBytes,
@@ -18,21 +18,26 @@ import { type ChunkPage, readPage } from "./read-page.ts";
 import { change, refusal, type StreamEdit } from "./stream-edit.ts";
 import { needsTouch, type StreamCaller, type WaitingRead } from "./stream-rows.ts";
 
-/** An answer stays in the journal of its handler. Two parts of it are stored for each append. */
+/**
+ * The bounds of a page, which stays in the reader's journal. An encrypted page stores two parts for
+ * each append.
+ */
 const PAGE = { view: "committed", bytesMax: 256 * 1024, appendsMax: 400 } as const;
 const WAITING_MAX = 1_000;
-/** If a stream has no room for another wait, those that are this old get an empty answer. */
+/** When a stream has too many waiting reads, those that are at least this old get an empty page. */
 const WAIT_MS_MIN = 60_000;
-/** Bytes of the answers to one append. The next record continues. */
+/**
+ * The most bytes of responses that one record sends to waiting reads. The next record continues.
+ */
 const ANSWERED_BYTES_MAX = 4 * 1024 * 1024;
 
 const encoder = new TextEncoder();
 const [PAGE_START, COMMA] = [encoder.encode('{"messages":['), encoder.encode(",")];
 
-/** A call of a handler that gets an answer. */
+/** A handler's call that awaits a response. */
 export type Asker = StreamCaller & { readonly completionId: number };
 
-/** @returns undefined if the handler waits */
+/** Returns the next page for a handler, or undefined if the handler has to wait for messages. */
 export function read(
   edit: StreamEdit,
   asker: Asker,
@@ -53,7 +58,7 @@ export function read(
   return undefined;
 }
 
-/** Answers the handlers for which the stream has news. */
+/** Responds to the waiting handlers for which the stream has new messages, or has ended. */
 export function wakeWaiting(edit: StreamEdit): void {
   const { turn, id, head } = edit;
   if (head.waiting.length === 0) return;
@@ -63,7 +68,7 @@ export function wakeWaiting(edit: StreamEdit): void {
     if (bytes > ANSWERED_BYTES_MAX) return each;
     if (each.from.position >= limit.position && !head.isClosed) return each;
     const page = pageAfter(edit, each.from);
-    // It moves past discarded drafts, which may be trimmed before the next message comes.
+    // Move the read past discarded drafts, which may be trimmed before the next message arrives.
     if (page.kind === "page" && page.chunks.length === 0 && !page.isAtEnd) {
       return { ...each, from: page.next };
     }
@@ -77,8 +82,9 @@ export function wakeWaiting(edit: StreamEdit): void {
 }
 
 /**
- * Gives an empty answer to those that have waited since a time. A stream does not hear that a
- * waiting invocation has ended, and those that still run read again.
+ * Sends an empty page to the reads that have waited since `sinceMs` or longer. A stream is not
+ * notified when a waiting invocation ends, so this clears such reads. Invocations that still run
+ * read again.
  */
 export function releaseWaiting(edit: StreamEdit, sinceMs: number): void {
   const isOld = (each: WaitingRead) => each.sinceMs <= sinceMs;
@@ -92,7 +98,7 @@ function pageAfter({ turn, id, head }: StreamEdit, from: StreamOffset | "start")
   return readPage(head, { ...PAGE, from }, (range) => turn.state.streams.chunks(id, range));
 }
 
-/** Encrypted messages stay as they are, between the parts that the state machine writes. */
+/** Builds a page's JSON. Encrypted messages stay encrypted, spliced between the plain parts. */
 function resultOf(page: Pick<ChunkPage, "chunks" | "next" | "isAtEnd">): InvocationResult {
   const { chunks, next, isAtEnd } = page;
   const parts = [

@@ -1,34 +1,38 @@
-/** Backing off together: a rejection closes a level, and successes open it step by step. */
+/**
+ * The shared back-off of a level. When a call fails with an error that the level's rule lists, the
+ * level closes for a delay. It then grants one call as a probe, and each success doubles the number
+ * of calls in flight until the level is fully open.
+ */
 import type { TicketOutcome } from "../tickets.ts";
 
 export interface BackOff {
-  /** When the first rejection came since the last success. */
+  /** The time of the first rejection since the last success. */
   readonly sinceMs: number;
   readonly closedAtMs: number;
   readonly closedUntilMs: number;
-  /** The delay after the next rejection that names none. */
+  /** The delay to apply after the next rejection, unless that rejection specifies a delay. */
   readonly delayMs: number;
-  /** How many calls may be under way; each success doubles it. */
+  /** The number of calls that may be in flight. Each success doubles it. */
   readonly width: number;
-  /** How many more may go now. */
+  /** The number of further calls that may be granted now. */
   readonly allowance: number;
   readonly lastGrantMs: number;
 }
 
 const FIRST_DELAY_MS = 1_000;
 const DELAY_MS_MAX = 60_000;
-/** From this width on, the level is open again. */
+/** The back-off ends when its width reaches this number of calls. */
 const WIDTH_MAX = 1_024;
-/** Calls that run for long must not keep the level closed: one more goes after this time. */
+/** One more probe is granted after this time, so that long calls cannot keep the level closed. */
 const PATIENCE_MS = 10_000;
-/** A level forgets a rejection this long after it has opened again. */
+/** A level drops its back-off state this long after the delay has ended. */
 const REMEMBERED_MS = 600_000;
 
 export function isOver({ closedUntilMs }: BackOff, nowMs: number): boolean {
   return nowMs >= closedUntilMs + REMEMBERED_MS;
 }
 
-/** When the next call may go. */
+/** Returns the time at which the next call may be granted. */
 export function opensAtMs({ closedUntilMs, allowance, lastGrantMs }: BackOff): number {
   return allowance > 0 ? closedUntilMs : Math.max(closedUntilMs, lastGrantMs + PATIENCE_MS);
 }
@@ -56,7 +60,10 @@ export function afterRejection(
   };
 }
 
-/** A call that went while the level was backing off has ended without closing it again. */
+/**
+ * Updates the back-off after a probe has ended without a rejection. A success doubles the width.
+ * Returns undefined once the level is fully open.
+ */
 export function afterProbe(
   backOff: BackOff,
   { grantedMs, kind }: { readonly grantedMs: number; readonly kind: TicketOutcome["kind"] },

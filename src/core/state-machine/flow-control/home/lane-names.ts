@@ -1,29 +1,30 @@
 /**
- * The names of the nodes in which tickets take turns. `openai/3/acme/=/new` is, from the top: the
- * limit, a class of tickets, a key, the tickets whose path ends at that key, and their kind. A
- * ticket that has stepped aside for others has a tag behind its kind: `new~over.1.5000.tokens`.
+ * The names of the nodes in the fair queueing tree. The components of `openai/3/acme/=/new` are the
+ * limit, a class of tickets, a key, a marker for the tickets whose path ends at that key, and their
+ * kind. A ticket that was moved aside to let others pass has a tag after its kind:
+ * `new~over.1.5000.tokens`.
  */
 import type { Units } from "#core/model/index";
 import { ALL_LEVELS, rootOf, type Ticket } from "../tickets.ts";
 
-/** No component of a path can be or contain one of these. */
+/** Markers in node names. No component of a path can be or contain any of the three. */
 export const OWN = "=";
 const TAG_MARK = "~";
 const COST_MARK = ">";
 
 /**
- * Tickets of one class need the same things, so that a block can pass over all of them or none.
- * The class of an ordinary start is its priority alone.
+ * All tickets of a class need the same resources, so a block skips either all of them or none. The
+ * class name of an ordinary start is just its priority.
  */
 export interface TicketClass {
   readonly priority: number;
   readonly slotLevels: number;
-  /** Rates and back-offs stop it. */
+  /** Rates and back-offs apply to the tickets of this class. */
   readonly needsUnits: boolean;
   readonly needsBudget: boolean;
 }
 
-/** The digit for what a class needs besides slots. */
+/** The digit in a class name that says what the class needs besides slots. */
 const NEEDS = { nothing: 0, all: 1, rates: 2 };
 
 export function laneName(ticket: Ticket, needsUnits: boolean, tag?: string): string {
@@ -35,7 +36,9 @@ export function laneName(ticket: Ticket, needsUnits: boolean, tag?: string): str
   return tag === undefined ? lane : withTag(lane, tag);
 }
 
-/** A `yielded` ticket goes as early as one of a resumed call, but may be refused like a new one. */
+/**
+ * A `yielded` ticket is served as early as a resumed call's, but may be refused like a new call's.
+ */
 function kindOf({ kind, isYielded }: Ticket): string {
   if (isYielded !== true) return kind;
   return kind === "new" ? "yielded" : "again";
@@ -53,33 +56,35 @@ export function readClass(component: string): TicketClass {
   return { priority, slotLevels, needsUnits, needsBudget: units === NEEDS.all };
 }
 
-/** The level that a node is at or below. */
+/** Returns the path of the level that a node belongs to. */
 export function pathOfNode(name: string): string {
   const [root = "", , ...rest] = name.split("/");
   const own = rest.indexOf(OWN);
   return [root, ...(own < 0 ? rest : rest.slice(0, own))].join("/");
 }
 
-/** The kind of the tickets in a lane; undefined for a node that is no lane. */
+/** Returns the kind of the tickets in a queue, or undefined if the node is not a queue. */
 export function kindOfLane(name: string): string | undefined {
   return name.split(`/${OWN}/`)[1]?.split(TAG_MARK)[0];
 }
 
-/** Whether a node is a lane of tickets that may be refused. */
+/** Returns whether a node is a queue of tickets that may be refused. */
 export function isNewLane(name: string): boolean {
   const kind = kindOfLane(name);
   return kind === "new" || kind === "yielded";
 }
 
-/** The tag of tickets that cost at least so much, which the budget at a depth lacks. */
+/**
+ * Returns the tag for tickets that the budget at `depth` defers, and that cost at least `count`.
+ */
 export function deferralTag(depth: number, unit: string, count: number): string {
   return `over.${depth}.${count}.${unit}`;
 }
 
 /**
- * The tag of the placeholders at a depth, and of the tickets that they count against.
+ * Returns the tag shared by the placeholders at a depth and the tickets that they count against.
  *
- * @param minCost of placeholders whose calls are deferred
+ * @param minCost the deferred cost, for placeholders whose calls a budget has deferred
  */
 export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[number]): string {
   // Records have their own, or a backlog that no limit refuses would keep calls from their refusal.
@@ -88,7 +93,7 @@ export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[nu
   return minCost === undefined ? tag : [tag, ...minCost].join(COST_MARK);
 }
 
-/** Splits a tag or name of placeholders into that without a cost, and the cost. */
+/** Splits the tag or counter name of placeholders into its base and its optional cost. */
 export function splitCost(name: string): readonly [base: string, minCost?: Units[number]] {
   const [base = "", unit, count] = name.split(COST_MARK);
   return unit === undefined ? [base] : [base, [unit, Number(count)]];
@@ -96,15 +101,15 @@ export function splitCost(name: string): readonly [base: string, minCost?: Units
 
 export interface LaneTag {
   readonly tag: string;
-  /** The level that blocks the lane. */
+  /** The level that blocks the queue. */
   readonly path: string;
-  /** The unit of the budget, if the lane has deferred tickets. */
+  /** The unit of the budget, if the queue has deferred tickets. */
   readonly unit: string | undefined;
-  /** The least that such a ticket costs. */
+  /** The minimum cost of the deferred tickets in the queue. */
   readonly count: number;
 }
 
-/** Undefined for a node without a tag. */
+/** Parses the tag in a node's name. Returns undefined if there is no tag. */
 export function readTag(name: string): LaneTag | undefined {
   const tag = name.split(TAG_MARK)[1];
   if (tag === undefined) return undefined;

@@ -1,4 +1,10 @@
-/** The partition that decides for a limit: it queues, grants and refuses tickets. */
+/**
+ * The coordinator of a limit: the partition that queues, grants and refuses its tickets.
+ *
+ * A ticket is granted on arrival if it fits and no other ticket of the limit waits. Otherwise it
+ * joins the fair queueing tree. The coordinator serves that tree until blocks skip every waiting
+ * ticket, and continues when a report or a deadline ends a block.
+ */
 
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
@@ -25,9 +31,11 @@ import { capRefusal, findRefusal, type Refusal, sendRefusal } from "./refusals.t
 import { returnRoom, takeRoom } from "./room.ts";
 import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./turns.ts";
 
-/** Tickets or blocks that are looked at in one go; a later record looks at the others. */
+/** The most tickets or blocks that one pass processes. A later record processes the rest. */
 const MOVES_MAX = 256;
-/** Messages within a partition after which a record leaves its further grants to the next one. */
+/**
+ * After this many messages within the partition, a record defers further grants to the next record.
+ */
 const CHAIN_MAX = 4 * MOVES_MAX;
 
 export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">): void {
@@ -41,7 +49,8 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
-  // A record that still has to be confirmed is judged like a new call, but queues as a patient one.
+  // A source record that is not confirmed yet may be refused like a new call, but queues as
+  // `patient`.
   const isHeard = ticket.kind === "patient" && asked.wantsReceipt && ticket.isYielded !== true;
   const kind = isHeard ? "new" : ticket.kind;
   const refusal = findRefusal(turn, isHeard ? { ...ticket, kind } : ticket, levels);
@@ -59,7 +68,8 @@ export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">)
   tickets.set(name, { ticket, place, sinceMs: turn.nowMs, pendingLevels: 0, probeLevels: 0 });
   grantWaiting(turn, root);
   const placeNow = () => tickets.get(name)?.place;
-  // A repeat may have crossed its refusal, and must not push another ticket out.
+  // A repeated request may have crossed its refusal in transit, so it must not evict another
+  // ticket.
   const isCounted = kind === "new" && !asked.isRepeated && ticket.isYielded !== true;
   for (const level of isCounted ? levels.toReversed() : []) {
     const newest = placeNow();
@@ -105,10 +115,10 @@ export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ti
   reopen(turn, report.path);
 }
 
-/** Something has changed on the levels of a path: the tickets that wait there may go now. */
+/** Ends the blocks on a path's levels after a change there, and grants the tickets that now fit. */
 export function reopen(turn: Turn, path: string): void {
   const { blocks, order } = turn.state.limits;
-  // No ticket waits anywhere in this partition without a block.
+  // Every waiting ticket is behind a block, so without blocks no ticket waits in this partition.
   if (blocks.rows.size === 0) return;
   for (const level of levelsOf(path)) {
     for (const name of ["slots", "units", "budget"].map((lack) => blockName(level, lack))) {
@@ -122,7 +132,7 @@ export function reopen(turn: Turn, path: string): void {
   grantWaiting(turn, rootOf(path));
 }
 
-/** Grants tickets in their turns until blocks pass over all that wait; returns how many it saw. */
+/** Grants tickets in fair order until blocks skip all that remain. Returns how many it examined. */
 function grantWaiting(turn: Turn, root: string): number {
   const { state } = turn;
   const { order, tickets, claims } = state.limits;
@@ -162,7 +172,10 @@ function nextHead(turn: Turn, lane: string): Head {
   return deferred === undefined ? head : headOf(turn.state, deferred);
 }
 
-/** Sets the block that keeps the first ticket of a lane waiting. Returns false if it may go. */
+/**
+ * Holds back the first ticket of a queue if it cannot be granted, by setting a block or moving it
+ * to a tagged queue. Returns false if the ticket may be granted.
+ */
 function staysBehind(turn: Turn, head: Head, levels: readonly Level[]): boolean {
   const block = findObstacle(turn, head.ticket, levels);
   if (block !== undefined && !isTagBlock(block)) {
@@ -176,7 +189,10 @@ function staysBehind(turn: Turn, head: Head, levels: readonly Level[]): boolean 
   return true;
 }
 
-/** A call does not pass the earlier ones of its limit that placeholders have held back. */
+/**
+ * Returns the tag of a queue in which placeholders hold back earlier calls for the same next limit.
+ * The ticket must not overtake those calls.
+ */
 function findEarlierTag(turn: Turn, { ticket, lane }: Head, levels: readonly Level[]) {
   if (ticket.nextLimit === undefined || readTag(lane) !== undefined) return undefined;
   return levels
@@ -184,10 +200,10 @@ function findEarlierTag(turn: Turn, { ticket, lane }: Head, levels: readonly Lev
     .find((tag) => turn.state.limits.nodes.get(withTag(lane, tag)) !== undefined);
 }
 
-/** Moves a ticket to the lane with a tag. It keeps the time of its arrival. */
+/** Moves a ticket to the tagged queue. The ticket keeps its arrival time. */
 function moveAside(turn: Turn, head: Head, tag: string): void {
   const { ticket, sinceMs } = head;
-  // It joins the new lane first, so that its key keeps its turn.
+  // Enqueue before dequeuing, so that the ticket's key keeps its position in the fair order.
   const place = enqueue(turn, ticket, sinceMs, tag);
   dequeue(turn, head, "removed");
   endTagBlock(turn, head.lane);
@@ -197,7 +213,9 @@ function moveAside(turn: Turn, head: Head, tag: string): void {
   if (unit !== undefined) sendReceipt(turn, ticket, { lacks: [unit, count] });
 }
 
-/** The block of a tag was set for a ticket that has now left its lane, and the next may fit. */
+/**
+ * Ends the block of a tagged queue. The ticket that caused it has left, and the next one may fit.
+ */
 function endTagBlock({ state: { limits } }: Turn, lane: string): void {
   const tag = readTag(lane);
   const name = tag && blockName(tag.path, tag.tag);
@@ -220,15 +238,16 @@ export function sendGrant(
   { invocationId, number, path }: Ticket,
   grantedMs: number,
 ): void {
-  // A call may give its grant back at once, which grants the next, and so on through a backlog.
+  // A call may return its grant immediately, which grants the next call, and so on through a
+  // backlog.
   const deliver = turn.loopback.length < CHAIN_MAX || !hasWaitRule(turn.state) ? send : sendLater;
   deliver(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
 }
 
-/** Ends the blocks and waits that are due, and removes meters that count nothing any more. */
+/** Ends the blocks and waits that are due, and removes idle meters. */
 export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">): void {
   const { order, blocks, meters } = turn.state.limits;
-  // All due blocks end before any ticket goes, so that their keys take turns.
+  // End all due blocks before granting any ticket, so that their keys are served in fair order.
   const roots = new Set<string>();
   const expired = new Set<string>();
   for (let moves = 0; moves < MOVES_MAX; moves++) {
@@ -252,7 +271,7 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
   }
 }
 
-/** Refuses the first ticket of a lane, and returns its path. */
+/** Refuses the first ticket of a queue because it has waited too long, and returns its path. */
 function expireHead(turn: Turn, lane: string): string {
   const path = pathOfNode(lane);
   const levels = ruledLevels(turn.state.rules(), path);
@@ -265,7 +284,10 @@ function expireHead(turn: Turn, lane: string): string {
   return path;
 }
 
-/** New rules apply to all that waits: the next record that wakes limits looks at every block. */
+/**
+ * Applies new rules to all waiting tickets: makes every block due, so that the next `wake-limits`
+ * record checks it again, and recomputes the deadlines of the queues.
+ */
 export function reviewQueues(turn: Turn): void {
   const { blocks, nodes } = turn.state.limits;
   for (const [name, block] of blocks.rows) blocks.set(name, { ...block, untilMs: turn.nowMs });

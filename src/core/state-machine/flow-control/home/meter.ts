@@ -1,4 +1,11 @@
-/** What a level has used of its rates and budgets. All functions return new values. */
+/**
+ * The usage of one level's rates and budgets. The functions in this file never modify a meter, but
+ * return new values.
+ *
+ * A granted charge is `pending` until its start is reported. It then counts against each rate for
+ * one more period, in a sliding window of 100 slices. Grants are also paced, so that they spread
+ * evenly over the period, apart from a burst. A budget is a plain sum for each calendar period.
+ */
 import { type Budget, CALLS, type FlowLimits, type Rate, type Units } from "#core/model/index";
 import type { Block } from "../limit-tables.ts";
 import type { Settlement } from "../tickets.ts";
@@ -7,7 +14,7 @@ import { afterGrant, type BackOff, isOver, opensAtMs } from "./back-off.ts";
 import { periodEndMs } from "./calendar.ts";
 
 export interface Meter {
-  /** Granted, and not reported as started: it counts against each rate until then. */
+  /** Units that are granted but not yet reported as started. They count against every rate. */
   readonly pending: Units;
   readonly rates: readonly RateUse[];
   readonly budgets: readonly BudgetUse[];
@@ -17,31 +24,31 @@ export interface Meter {
 export interface RateUse {
   readonly unit: string;
   readonly periodMs: number;
-  /** It has counted the grants from this time on. */
+  /** The time from which grants have been counted against this rate. */
   readonly fromMs: number;
-  /** When all that was granted would have started, if starts were evenly spaced. */
+  /** The time by which all granted units would have started, if starts were evenly spaced. */
   readonly paceMs: number;
-  /** What has started, by the time at which it returns, earliest first. */
+  /** Started units, grouped by the time at which they stop counting, earliest first. */
   readonly slices: readonly (readonly [returnsAtMs: number, count: number])[];
 }
 
 export interface BudgetUse {
   readonly unit: string;
   readonly per: Budget["per"];
-  /** It has counted the grants from this time on. */
+  /** The time from which grants have been counted against this budget. */
   readonly fromMs: number;
   readonly untilMs: number;
   readonly spent: number;
 }
 
-/** A meter with the limits that it counts for, at one time. */
+/** A level's meter together with its limits and the current time. */
 export interface Reading {
   readonly meter: Meter;
   readonly limits: FlowLimits;
   readonly nowMs: number;
 }
 
-/** What a level lacks for a charge. */
+/** The reason why a charge does not fit a level, and until when. */
 export type Shortage = Omit<Block, "path">;
 
 export const EMPTY_METER: Meter = { pending: [], rates: [], budgets: [], backOff: undefined };
@@ -49,7 +56,7 @@ export const EMPTY_METER: Meter = { pending: [], rates: [], budgets: [], backOff
 const SLICES = 100;
 const BURST_SHARE = 10;
 
-/** Undefined if the charge fits now. Of several shortages, the one that ends last. */
+/** Returns the shortage that ends last, or undefined if the charge fits now. */
 export function findShortage(
   reading: Reading,
   charge: Units,
@@ -73,7 +80,7 @@ export function findShortage(
   return worst;
 }
 
-/** The first budget that has no room for a charge in this period. */
+/** Returns the first budget that cannot cover a charge in the current period. */
 export function findSpentBudget(reading: Reading, charge: Units): Budget | undefined {
   return reading.limits.budgets.find(
     (budget) => useOfBudget(reading, budget).spent + neededOf(charge, budget) > budget.count,
@@ -81,8 +88,9 @@ export function findSpentBudget(reading: Reading, charge: Units): Budget | undef
 }
 
 /**
- * A call that reserves nothing still needs some room, since it may report its use later. One that
- * can neither fit nor be refused needs all of it, and goes into debt.
+ * Returns the free capacity that a charge needs. A call that reserves nothing needs one unit, since
+ * it may report its usage later. A call that can neither fit nor be refused needs the whole
+ * capacity, and goes into debt.
  */
 export function neededOf(charge: Units, { unit, count }: Rate | Budget): number {
   return Math.min(Math.max(1, countOf(charge, unit)), count);
@@ -92,7 +100,9 @@ export function burstOf({ burst, count }: Rate): number {
   return burst ?? Math.max(1, Math.floor(count / BURST_SHARE));
 }
 
-/** Infinite if the charge fits only after further starts have been reported. */
+/**
+ * Returns when a charge fits a rate, or infinity if it fits only after more starts are reported.
+ */
 function fitsAtMs(reading: Reading, rate: Rate, charge: Units): number {
   const { slices, paceMs } = useOfRate(reading, rate);
   const needed = neededOf(charge, rate);
@@ -107,7 +117,7 @@ function fitsAtMs(reading: Reading, rate: Rate, charge: Units): number {
   return Number.POSITIVE_INFINITY;
 }
 
-/** How much of a rate is taken now. */
+/** Returns the units that count against a rate now, both pending and started. */
 export function usedOfRate(reading: Reading, rate: Rate): number {
   let used = countOf(reading.meter.pending, rate.unit);
   for (const [, count] of useOfRate(reading, rate).slices) used += count;
@@ -121,7 +131,7 @@ export function useOfRate({ meter, nowMs }: Reading, { unit, periodMs }: Rate): 
   return { ...use, slices: use.slices.filter(([returnsAtMs]) => returnsAtMs > nowMs) };
 }
 
-/** The present period of a budget. */
+/** Returns the usage of a budget in its current period. */
 export function useOfBudget({ meter, nowMs }: Reading, budget: Budget): BudgetUse {
   const { unit, per } = budget;
   const use = meter.budgets.find((each) => each.unit === unit && each.per === per);
@@ -129,7 +139,7 @@ export function useOfBudget({ meter, nowMs }: Reading, budget: Budget): BudgetUs
   return { unit, per, fromMs: nowMs, untilMs: periodEndMs(budget, nowMs), spent: 0 };
 }
 
-/** Undefined unless the level is backing off. */
+/** Returns the level's back-off, or undefined if it is not backing off. */
 export function backOffOf({ meter: { backOff }, limits, nowMs }: Reading): BackOff | undefined {
   if (backOff === undefined || limits.backOffOn.length === 0) return undefined;
   return isOver(backOff, nowMs) ? undefined : backOff;
@@ -151,7 +161,10 @@ export function withGrant(reading: Reading, charge: Units): Meter {
   };
 }
 
-/** Moves the pace by a count, which may be negative. It is never more than a period ahead. */
+/**
+ * Moves `paceMs` by the time that `count` units take, which may be negative. The result is at most
+ * one period ahead.
+ */
 function paced(use: RateUse, rate: Rate, { count, nowMs }: Amount): RateUse {
   const paceMs = Math.max(use.paceMs, nowMs) + (count * rate.periodMs) / rate.count;
   return { ...use, paceMs: Math.min(paceMs, nowMs + rate.periodMs) };
@@ -162,7 +175,9 @@ interface Amount {
   readonly nowMs: number;
 }
 
-/** A granted charge has started, and returns one period from now. */
+/**
+ * Records that a granted charge has started. It stops counting against rates one period from now.
+ */
 export function withStart(reading: Reading, charge: Units): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) =>
@@ -176,7 +191,7 @@ function taken(use: RateUse, { count, nowMs }: Amount): RateUse {
   const sliceMs = Math.ceil(use.periodMs / SLICES);
   const returnsAtMs = (Math.floor((nowMs + use.periodMs) / sliceMs) + 1) * sliceMs;
   const last = use.slices.at(-1);
-  // The clock of a new leader may be behind.
+  // A new leader's clock may be behind, so the last slice may end later than the computed one.
   const slices =
     last !== undefined && last[0] >= returnsAtMs
       ? use.slices.with(-1, [last[0], bounded(last[1] + count)])
@@ -184,14 +199,14 @@ function taken(use: RateUse, { count, nowMs }: Amount): RateUse {
   return { ...use, slices };
 }
 
-/** A granted charge has never started, and returns at once. */
+/** Refunds a granted charge that has never started. */
 export function withoutGrant(reading: Reading, charge: Units, grantedMs: number): Meter {
   const used = charge.map(([unit]) => [unit, 0] as const);
   const budgets = settledBudgets(reading, { grantedMs, reserved: charge, used });
   return { ...reading.meter, pending: addUnits(reading.meter.pending, charge, -1), budgets };
 }
 
-/** Gives back the share of the pace that a charge has taken, so that the next one need not wait. */
+/** Reverts the pacing delay that a charge has caused, so that the next charge need not wait. */
 export function withoutPace(reading: Reading, charge: Units, grantedMs: number): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
@@ -206,7 +221,7 @@ export function withSettlement(reading: Reading, settlement: Settlement): Meter 
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
-    // A start stays a start, however it was answered.
+    // A call counts against the rate whatever its outcome.
     const count = rate.unit === CALLS ? 0 : differenceOf(settlement, rate.unit);
     if (count > 0) return paced(taken(use, { count, nowMs }), rate, { count, nowMs });
     const earliestMs = settlement.grantedMs + rate.periodMs;
@@ -217,8 +232,8 @@ export function withSettlement(reading: Reading, settlement: Settlement): Meter 
 }
 
 /**
- * Takes a count from the first slices that its start can be in. One before the right slice returns
- * earlier than that, so the level is never counted as emptier than it is.
+ * Refunds `count` units from the earliest slices that can contain the start. If that is too early a
+ * slice, the units stay counted for longer, so the level's usage is never underestimated.
  */
 function returned(use: RateUse, count: number, earliestMs: number): RateUse {
   let left = count;
@@ -230,7 +245,7 @@ function returned(use: RateUse, count: number, earliestMs: number): RateUse {
   return { ...use, slices: slices.filter(([, present]) => present > 0) };
 }
 
-/** Only the period of the grant changes. */
+/** Applies a settlement to the budgets that are still in the period of its grant. */
 function settledBudgets({ meter }: Reading, settlement: Settlement): readonly BudgetUse[] {
   return meter.budgets.map((use) =>
     settlement.grantedMs < use.fromMs
@@ -243,7 +258,7 @@ function differenceOf({ reserved, used }: Settlement, unit: string): number {
   return used.some(([name]) => name === unit) ? countOf(used, unit) - countOf(reserved, unit) : 0;
 }
 
-/** True if a meter counts nothing any more, so that its row can go. */
+/** Returns whether a meter counts nothing any more, so that its row can be deleted. */
 export function isIdle({ pending, rates, budgets, backOff }: Meter, nowMs: number): boolean {
   return (
     pending.length === 0 &&

@@ -1,8 +1,8 @@
 /**
- * What keeps a ticket from its grant. Most obstacles stop all tickets of a level. Two stop only
- * some, which then move to a lane with a tag, so that the others pass them:
- *
- * - A budget lacks the cost of a large ticket, and still has 1 % left. The ticket is *deferred*.
+ * Finds the obstacles that prevent a ticket's grant. Most obstacles stop all tickets of a level.
+ * Two stop only some tickets, which then move to a tagged queue so that the rest can pass:
+ * - A budget cannot cover a large ticket, but still has at least 1 % left. The ticket is
+ *   *deferred*.
  * - Placeholders fill a scope for the new calls that would wait for the same limit next.
  */
 import type { Budget, Units } from "#core/model/index";
@@ -19,10 +19,12 @@ import { headOf } from "./turns.ts";
 
 type Moment = Pick<Turn, "state" | "nowMs">;
 
-/** Budgets are told apart in this many steps, which bounds the deferred lanes of a key. */
+/**
+ * Deferred costs are rounded to this many steps of a budget, which bounds a key's deferred queues.
+ */
 const BUDGET_STEPS = 100;
 
-/** Undefined if the ticket fits. */
+/** Returns the block that keeps a ticket waiting, or undefined if the ticket fits. */
 export function findObstacle(
   turn: Moment,
   ticket: Ticket,
@@ -81,7 +83,7 @@ function findPlaceholderBlock(
   return undefined;
 }
 
-/** The costs from which on the placeholders of deferred calls count, cheapest first. */
+/** Returns the minimum costs for which the placeholders of deferred calls count, cheapest first. */
 function minCostsAt({ state }: Moment, name: string): readonly Units[number][] {
   return state.flow
     .costedPlaceholders(name)
@@ -90,7 +92,7 @@ function minCostsAt({ state }: Moment, name: string): readonly Units[number][] {
     .sort(([, left], [, right]) => left - right);
 }
 
-/** Whether slots and placeholders fill a level for the tickets with a tag. */
+/** Returns whether slots and placeholders together fill a level for the tickets with this tag. */
 function isFilled({ state: { flow } }: Moment, { path, rule }: Level, tag: string): boolean {
   const [common, [unit, cost] = ["", 0]] = splitCost(blockName(path, tag));
   let taken = flow.slotsInUse(path) + flow.slotsInUse(common);
@@ -101,7 +103,7 @@ function isFilled({ state: { flow } }: Moment, { path, rule }: Level, tag: strin
   return rule !== undefined && taken >= rule.concurrency;
 }
 
-/** Whether the block of a tag still holds. Ending it for nothing would touch all its lanes. */
+/** Returns whether a tag's block still applies. Ending it needlessly would touch all its queues. */
 export function stillBlocks(turn: Moment, { path, tag = "", unit, needs }: Block): boolean {
   const level = ruledLevels(turn.state.rules(), path).at(-1) as Level;
   if (needs === undefined) return isFilled(turn, level, tag);
@@ -110,8 +112,9 @@ export function stillBlocks(turn: Moment, { path, tag = "", unit, needs }: Block
 }
 
 /**
- * The lane that goes before a ticket whose turn it is. While a budget is untouched, its oldest
- * deferred ticket goes first, since the first small one could make it wait for another period.
+ * Returns a queue of deferred tickets that must be served before this ticket, if there is one.
+ * While a budget is completely unused, its oldest deferred ticket goes first, since even one small
+ * ticket could make it wait for another period.
  */
 export function findDeferredFirst(
   turn: Moment,
@@ -130,7 +133,8 @@ export function findDeferredFirst(
       continue;
     const first = headOf(state, lane).ticket;
     const block = findObstacle(turn, first, ruledLevels(state.rules(), first.path));
-    // A block of a shared rate also stops the ticket whose turn it is. Other blocks would not.
+    // A block on a shared rate also stops `ticket`, so the deferred ticket stays first. Other
+    // blocks would not stop it.
     const isShared = block?.cause === "rate" && levelsOf(ticket.path).includes(block.path);
     if (block === undefined || isShared) return lane;
   }

@@ -1,4 +1,7 @@
-/** Names the rows that a record will read, since each miss applies the whole record again. */
+/**
+ * Prefetches the rows that a record will read, since each cache miss makes the partition apply the
+ * whole record again.
+ */
 import type { OutboxMessage } from "../../outbox-message.ts";
 import type { PartitionState } from "../../partition-state.ts";
 import { ruledLevels } from "../levels.ts";
@@ -6,14 +9,14 @@ import { type LimitTables, placeName, ticketName } from "../limit-tables.ts";
 import { levelsOf, rootOf } from "../tickets.ts";
 import { pathOfNode } from "./lane-names.ts";
 
-/** The queued tickets and the meters of the next grants of a limit. */
+/** Returns the names of the queued tickets and the meters that a limit's next grants will read. */
 export function comingRows(
   { order, nodes }: Pick<LimitTables, "order" | "nodes">,
   root: string,
   count: number,
 ): { readonly places: readonly string[]; readonly paths: readonly string[] } {
   const lanes = order.comingLanes(root, count);
-  // A grant also reads the ticket behind it.
+  // A grant also reads the next ticket in its queue.
   const depth = Math.ceil(count / lanes.length) + 1;
   const places = lanes.flatMap((name) => {
     const { first = 0, last = 0 } = nodes.get(name)?.lane ?? {};
@@ -23,7 +26,10 @@ export function comingRows(
   return { places, paths: lanes.flatMap((name) => levelsOf(pathOfNode(name))) };
 }
 
-/** The store reads ahead within one limit by itself, but not across many. */
+/**
+ * Prefetches the rows for the next grant of several limits. The store's own prefetching covers only
+ * one limit at a time.
+ */
 export function expectGrants({ limits }: PartitionState, roots: ReadonlySet<string>): void {
   if (roots.size < 2) return;
   const coming = Array.from(roots, (root) => comingRows(limits, root, 1));

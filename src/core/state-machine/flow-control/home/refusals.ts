@@ -1,4 +1,4 @@
-/** When a home refuses a ticket, and in which words. */
+/** Decides when a coordinator refuses a ticket, and builds the error messages. */
 import { CALLS, type InvocationRequest, UNREADABLE_COST, type Units } from "#core/model/index";
 import type { PartitionRule } from "../../command.ts";
 import { send, sendLater } from "../../messages.ts";
@@ -19,10 +19,16 @@ export interface Refusal {
 }
 
 const RETRY_AFTER_MS_MIN = 1_000;
-/** A refusal may let the next call of its key ask, and so on: one record does not follow that. */
+/**
+ * A refusal may unlock a key, whose next call is then refused, and so on. After this many messages
+ * within the partition, a record defers further refusals to the next record.
+ */
 const CHAIN_MAX = 256;
 
-/** Why a ticket is refused instead of waiting; undefined if it is not. */
+/**
+ * Returns the refusal of a new ticket whose cost can never fit, or whose budget is spent and
+ * refuses calls. Returns undefined if the ticket may wait.
+ */
 export function findRefusal(
   turn: Turn,
   ticket: Ticket,
@@ -37,7 +43,9 @@ export function findRefusal(
   return undefined;
 }
 
-/** Says why a call costs more than a whole rate or budget of its scope or limit, if it does. */
+/**
+ * Returns an error message if a call costs more than a whole rate or budget of its scope or limit.
+ */
 export function findExcessiveCost(
   rules: readonly PartitionRule[],
   call: Pick<InvocationRequest, "target" | "limitKey" | "flow">,
@@ -75,7 +83,7 @@ function findSpent(turn: Turn, ticket: Ticket, level: Level): Refusal | undefine
   return { cause: "budget", rule: patternOf(level), message, retryAfterMs };
 }
 
-/** A refusal because too many wait at a level, or one has waited for too long. */
+/** Builds the refusal for a level whose queue is full, or for a ticket that has waited too long. */
 export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level: Level): Refusal {
   const { maxWaiting, maxWaitMs, rates } = level.limits;
   const messages = {

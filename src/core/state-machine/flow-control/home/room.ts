@@ -1,4 +1,4 @@
-/** Whether a ticket fits its levels, and taking and returning their slots and units. */
+/** Checks whether a ticket fits its levels, and takes and frees their slots and units. */
 import type { Turn } from "../../turn.ts";
 import { type Level, ruledLevels } from "../levels.ts";
 import { type Block, blockName, type HomeTicket, ticketName } from "../limit-tables.ts";
@@ -22,7 +22,7 @@ import {
 
 type Report = TicketMessageOf<"report-ticket">;
 
-/** Blocks end at multiples of this, so that one record wakes many of them. */
+/** The end of a block is rounded up to a multiple of this, so that one record ends many blocks. */
 const WAKE_MS = 10;
 
 export function readingOf(
@@ -32,7 +32,9 @@ export function readingOf(
   return { meter: state.limits.meters.get(path) ?? EMPTY_METER, limits, nowMs };
 }
 
-/** The deepest level that has no room for a ticket; undefined if it fits. */
+/**
+ * Returns a block for the deepest level that lacks capacity for a ticket, or undefined if it fits.
+ */
 export function findBlock(
   turn: Pick<Turn, "state" | "nowMs">,
   { slotLevels, charge, mayOverspend }: Ticket,
@@ -54,7 +56,7 @@ export function findBlock(
   return undefined;
 }
 
-/** Takes what a ticket needs, and returns its row. */
+/** Takes the slots and units that a ticket needs, and returns its row as granted. */
 export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): HomeTicket {
   const { limits } = turn.state;
   let pendingLevels = 0;
@@ -71,7 +73,7 @@ export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): 
   return { ticket, place: undefined, sinceMs: turn.nowMs, pendingLevels, probeLevels };
 }
 
-/** Placeholders have a count for each tag, beside that of the level. */
+/** Changes a level's count of slots in use. Placeholders have a separate count for each tag. */
 function countSlot({ state: { flow } }: Turn, ticket: Ticket, level: Level, count: 1 | -1): void {
   const { path, depth } = level;
   if (!hasLevel(ticket.slotLevels, depth)) return;
@@ -81,7 +83,7 @@ function countSlot({ state: { flow } }: Turn, ticket: Ticket, level: Level, coun
 }
 
 /**
- * Counts what a report says, and returns the slots of a ticket that ends.
+ * Applies a ticket's report to the meters, and frees its slots if the ticket ends.
  *
  * @param granted undefined if the ticket has ended before, or was never granted
  */
@@ -113,7 +115,7 @@ function afterStart(turn: Turn, reading: Reading, report: Report, granted: HomeT
   const { charge } = granted.ticket;
   if (report.hasStarted) return withStart(reading, charge);
   const meter = withoutGrant(reading, charge, granted.sinceMs);
-  // An attempt that has not reached its deployment has an outcome, and keeps its share of the pace.
+  // An attempt that failed to reach its deployment has an outcome, and still counts for pacing.
   const isUnused = report.outcome === undefined && hasWaitRule(turn.state);
   return isUnused ? withoutPace({ ...reading, meter }, charge, granted.sinceMs) : meter;
 }

@@ -13,14 +13,14 @@ import { isNewLane, OWN, pathOfNode, readClass, readTag } from "./lane-names.ts"
 interface Entry {
   readonly name: string;
   readonly above: Entry | undefined;
-  /** The level that it stands for in its class; undefined for the top and below the keys. */
+  /** The path of the entry's level. Undefined for the root, and for the nodes from `=` down. */
   readonly path: string | undefined;
-  /** The names of the blocks that pass over it. */
+  /** The names of the blocks that skip this entry. */
   readonly blockNames: readonly string[];
-  /** Undefined while only nodes below it have a row. */
+  /** Undefined while only the entry's descendants have a row. */
   row: TurnNode | undefined;
   childCount: number;
-  /** The children that have a ticket to offer. */
+  /** The children that have a waiting ticket which no block skips. */
   open: IndexedHeap<Entry> | undefined;
   isOpen: boolean;
 }
@@ -31,18 +31,21 @@ interface Due {
 }
 
 /**
- * The rows of nodes and blocks as heaps, so that the next ticket is found in O(log keys). It has an
- * entry for each node, and none for tickets. Rows may be set in any order.
+ * An in-memory index of the fair queueing nodes and blocks, which finds the next ticket in O(log
+ * keys). Each node keeps its eligible children in a heap ordered by virtual time, so following the
+ * first child from the root leads to the next queue.
+ *
+ * The index has an entry for each node, and none for tickets. Rows may be set in any order.
  */
 export class TurnIndex implements TurnOrder {
   readonly #entries = new Map<string, Entry>();
-  /** The entries of a level, one for each class. */
+  /** The entries of each level, one for each class. */
   readonly #byPath = new Map<string, Entry[]>();
-  /** The lanes with a tag, by the name of its block. */
+  /** The tagged queues, by the name of their tag's block. */
   readonly #byTag = new Map<string, Set<Entry>>();
-  /** The names of the blocks of tags, by level. */
+  /** The names of the blocks that skip tagged queues, by level. */
   readonly #tagBlocks = new Map<string, Set<string>>();
-  /** Lanes, oldest first, under each of their `ageKeysOf`. */
+  /** Heaps of queues, oldest first. A queue is listed under each key that `ageKeysOf` returns. */
   readonly #byAge = new Map<string, IndexedHeap<Entry>>();
   readonly #blocked = new Set<string>();
   readonly #dues = new Map<string, Due>();
@@ -123,7 +126,9 @@ export class TurnIndex implements TurnOrder {
     for (const entry of entries ?? []) this.#refresh(entry);
   }
 
-  /** Lets an entry join or leave the heap of its parent, and so on upwards. */
+  /**
+   * Adds an entry to its parent's heap or removes it, and propagates the change to its ancestors.
+   */
   #refresh(from: Entry): void {
     for (let entry = from; entry.above !== undefined; entry = entry.above) {
       const { row, open, blockNames, above } = entry;
@@ -201,7 +206,10 @@ const WITHOUT_ROW = { row: undefined, childCount: 0, open: undefined, isOpen: fa
 
 const DEFERRED = "deferred";
 
-/** A lane of new tickets is listed at each of its levels, and a deferred one at its budget. */
+/**
+ * Returns a queue's keys in `#byAge`. A queue of new tickets is listed at each of its levels, and a
+ * deferred queue at the level of its budget.
+ */
 function ageKeysOf(lane: string): readonly string[] {
   const tag = readTag(lane);
   return [
@@ -230,7 +238,7 @@ function blockNamesOf(path: string, components: readonly string[]): readonly str
   ];
 }
 
-/** The items of a heap from the first on, without touching those that are not asked for. */
+/** Iterates lazily over the items of a heap in sorted order, without changing the heap. */
 function* inOrder(items: readonly Entry[]): Iterable<Entry> {
   if (items.length < 2) return yield* items;
   const next = new IndexedHeap<number>((left, right) =>

@@ -1,7 +1,8 @@
 /**
- * Fair turns. Each node has a virtual time, the sibling with the lowest goes next, and a turn adds
- * the ticket's share divided by the node's weight. A node that was idle begins one such step after
- * the present, so that it neither saves up turns nor gets free ones by coming and going.
+ * Weighted fair queueing of waiting tickets, in a tree of nodes. Each node has a virtual time, and
+ * the sibling with the lowest is served next. Serving a ticket advances the time by the ticket's
+ * share divided by the node's weight. A node that was idle starts one such step after its parent's
+ * current time, so it gains nothing from being idle or from leaving and rejoining.
  */
 import { assertPresent } from "#base/assert";
 import { PRIORITIES } from "#core/model/index";
@@ -20,12 +21,15 @@ import { ALL_LEVELS, levelsOf, type Ticket } from "../tickets.ts";
 import { countOf } from "../units.ts";
 import { isNewLane, laneName, pathOfNode, type TicketClass } from "./lane-names.ts";
 
-/** Each priority has this many times the turns of the next lower one. */
+/** Each priority has this many times the weight of the next lower priority. */
 const PRIORITY_FACTOR = 10;
-/** Invocations that have run go before the new ones of their key, without stopping them. */
+/**
+ * The weight of invocations that have run before. They go ahead of their key's new calls, without
+ * starving those.
+ */
 export const AGAIN_WEIGHT = 1_000;
 
-/** Puts a ticket at the end of its lane, or of the one with a tag. */
+/** Appends a ticket to its queue, or to the tagged queue if `tag` is given. */
 export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: string): QueuePlace {
   const { nodes, queued } = turn.state.limits;
   const levels = ruledLevels(turn.state.rules(), ticket.path);
@@ -49,13 +53,13 @@ export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: strin
   return { lane: name, number };
 }
 
-/** The first ticket of a lane. */
+/** Returns the first ticket of a queue. */
 export function headOf({ limits }: PartitionState, lane: string): QueuePlace & QueuedTicket {
   const number = assertPresent(limits.nodes.get(lane)?.lane, "a lane has a row").first;
   return { lane, number, ...queuedAt(limits, lane, number) };
 }
 
-/** Takes a ticket out of its lane. Only one that is `served` uses up a turn. */
+/** Removes a ticket from its queue. Only a `served` ticket advances the virtual times. */
 export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"): void {
   const { limits } = turn.state;
   const { ticket } = queuedAt(limits, place.lane, place.number);
@@ -71,7 +75,8 @@ export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"
       limits.nodes.set(name, left.waiting === 0 ? undefined : left);
       continue;
     }
-    // A node that a block has passed over gets one turn at once, and not all that it has missed.
+    // A node that a block has skipped is served once right away, but does not catch up on all it
+    // missed.
     const servedAt = Math.max(row.turn, rows[depth - 1]?.present ?? 0);
     const present = Math.max(row.present, rows[depth + 1]?.turn ?? 0);
     limits.nodes.set(name, {
@@ -84,8 +89,9 @@ export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"
 }
 
 /**
- * Moves the nodes whose rates or weights have changed to the present. A step under an old, slow
- * rate would otherwise last for many turns under the new one, and so would one of an old weight.
+ * Resets the virtual time of the nodes whose rates or weights have changed to their parent's
+ * current time. Otherwise a long step under the old rate or weight would delay a node for many
+ * grants.
  */
 export function restartTurns({ state }: Turn, before: readonly PartitionRule[]): void {
   const { nodes } = state.limits;
@@ -102,7 +108,7 @@ export function restartTurns({ state }: Turn, before: readonly PartitionRule[]):
   }
 }
 
-/** The lane without a ticket; undefined if that was its last. */
+/** Unlinks a ticket and returns the updated queue, or undefined if the queue is now empty. */
 function unlink(turn: Turn, { lane: name, number }: QueuePlace): Lane | undefined {
   const { limits } = turn.state;
   const lane = assertPresent(limits.nodes.get(name)?.lane, "a lane has a row");
@@ -136,14 +142,16 @@ function laneOf(
   return { first: number, last: number, sinceMs, dueMs: dueMsOf(turn, name, sinceMs) };
 }
 
-/** When a ticket of a lane has waited too long. */
+/**
+ * Returns when a ticket that arrived at `sinceMs` exceeds its maximum wait, if the queue has one.
+ */
 export function dueMsOf(turn: Turn, lane: string, sinceMs: number): number | undefined {
   if (!isNewLane(lane)) return undefined;
   const waitMs = strictestWait(ruledLevels(turn.state.rules(), pathOfNode(lane)))?.limits.maxWaitMs;
   return waitMs === undefined ? undefined : sinceMs + waitMs;
 }
 
-/** The level with the shortest `maxWaitMs`. */
+/** Returns the level with the shortest `maxWaitMs`. */
 export function strictestWait(levels: readonly Level[]): Level | undefined {
   let strictest: Level | undefined;
   for (const level of levels) {
@@ -153,18 +161,19 @@ export function strictestWait(levels: readonly Level[]): Level | undefined {
   return strictest;
 }
 
-/** Where no level counts units, a resumed invocation takes turns like any other. */
+/** If no level counts units, a resumed invocation queues in the same class as first starts. */
 function needsUnits({ charge }: Ticket, levels: readonly Level[]): boolean {
   return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
 }
 
 export function weightOfClass(each: Omit<TicketClass, "needsUnits">): number {
-  // The other classes finish what has begun, or hold slots while they wait.
+  // Other classes get a higher weight, since they finish started work or hold slots while they
+  // wait.
   const isOrdinary = each.slotLevels === ALL_LEVELS && each.needsBudget;
   return PRIORITY_FACTOR ** (PRIORITIES.max - each.priority + (isOrdinary ? 0 : 1));
 }
 
-/** What a ticket adds to the virtual time of each of its nodes, from the top. */
+/** Returns how far a ticket advances the virtual time of each of its nodes, from the root down. */
 function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
   const { priority, slotLevels } = ticket;
   const needsBudget = needsUnits(ticket, levels) && ticket.mayOverspend !== true;
@@ -175,11 +184,14 @@ function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
     1,
     ticket.kind === "again" || ticket.isYielded === true ? AGAIN_WEIGHT : 1,
   ];
-  // The top and the class compete for the first level, and each key for the levels above it.
+  // The root and the class compete for the first level, and each key for the levels above it.
   return weights.map((weight, depth) => shareOf(ticket, levels, Math.max(1, depth - 1)) / weight);
 }
 
-/** How long the scarcest rate of the first levels needs for a ticket, in ms; 1 without rates. */
+/**
+ * Returns a ticket's share: the time in ms that the slowest rate of the first `levelCount` levels
+ * needs for it, or 1 if they have no rates.
+ */
 function shareOf({ charge }: Ticket, levels: readonly Level[], levelCount: number): number {
   let share = 0;
   for (const { limits, depth } of levels) {
