@@ -1,4 +1,4 @@
-/** Sends the messages of one run of a step: in order, in batches, and each of them once. */
+/** Sends the messages of one run of a step to its draft: in order, in batches, and exactly once. */
 import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
@@ -7,29 +7,35 @@ import { utf8Length } from "#base/utf8";
 
 const BATCH_BYTES_MAX = 64 * 1024;
 const QUEUED_BYTES_MAX = 16 * 1024 * 1024;
-/** A node waits 30 s for a leader before it refuses. */
+/** The request timeout. It exceeds the 30 s that a node waits for a leader before it refuses. */
 const REQUEST_MS_MAX = 35_000;
-/** Appends outlast a restart of some 20 s, so that the model need not be asked again. */
+/**
+ * The retries outlast a restart of about 20 s, so that a step need not repeat, say, a call to an
+ * LLM.
+ */
 const RETRIES = { count: 14, firstMs: 50, maxMs: 2_000 };
 const REASON_CHARACTERS_MAX = 300;
-/** The writer has ended, or its stream is gone or full. A 401 means another cluster's address. */
+/**
+ * Terminal statuses for `begin`: the writer has ended, or its stream is gone or full. A 401 is not
+ * terminal, since it means that the address is another cluster's.
+ */
 const FINAL_FOR_BEGIN = [403, 404, 409, 413];
-/** A message is not allowed, or does not fit. */
+/** Terminal statuses for an append: a message is invalid or too large. */
 const FINAL_FOR_APPEND = [400, 413];
 
-/** Stet would refuse each further run of the step as well. */
+/** A refusal that every further run of the step would get as well. */
 export class FinalRefusal extends Error {}
 
 interface Answer {
-  /** 0 if no answer has come. */
+  /** The HTTP status, or 0 if no response arrived. */
   readonly status: number;
   readonly text: string;
 }
 
 export class DraftWriter {
-  /** Its reason is the first failure. */
+  /** Aborts when the run ends or fails. Its reason is the first failure. */
   readonly signal: AbortSignal;
-  /** Of all messages that were appended. */
+  /** The number of messages appended so far. */
   count = 0;
   readonly #url: string;
   readonly #ending = new AbortController();
@@ -45,7 +51,10 @@ export class DraftWriter {
     this.signal = AbortSignal.any([signal, this.#ending.signal]);
   }
 
-  /** Returns the id of the draft. Nothing is lost yet if this fails, so the step's retry serves. */
+  /**
+   * Begins a draft and returns its id. It does not retry: no work is lost yet, so the step's own
+   * retry is enough.
+   */
   async begin(path: string): Promise<string> {
     const answer = await this.#post(path, "{}");
     const { id, path: own } = membersOf(answer);
@@ -80,7 +89,10 @@ export class DraftWriter {
     this.#ending.abort(new Error("This run of the step has ended, and its draft takes no more"));
   }
 
-  /** One request is under way at a time, and the next takes all that has come meanwhile. */
+  /**
+   * Sends the queue with one request in flight at a time. Each request batches the messages queued
+   * meanwhile.
+   */
   async #sendAll(): Promise<void> {
     try {
       while (this.#queue.length > 0) await this.#sendBatch();
@@ -110,7 +122,10 @@ export class DraftWriter {
     this.#queuedBytes -= bytes;
   }
 
-  /** By the producer's headers, Stet recognises a batch whose answer was lost. */
+  /**
+   * Sends a batch, with retries. The producer headers let Stet deduplicate a batch whose response
+   * was lost.
+   */
   async #deliver(body: string): Promise<Answer> {
     const sequence = `${this.#sequence}`;
     const headers = { "producer-id": "step", "producer-epoch": "0", "producer-seq": sequence };
@@ -144,8 +159,9 @@ export class DraftWriter {
   }
 
   /**
-   * Only Stet's own refusal is final: an operator can mend a wrong address or a proxy. Other
-   * servers' answers are not quoted, since they may repeat the path with its token.
+   * Builds the error for a failed request. Only Stet's own refusal is terminal, since an operator
+   * can fix a wrong address or a proxy. Other servers' responses are not quoted, since they may
+   * echo the path with its token.
    */
   #failureOf(answer: Answer, finalStatuses: readonly number[]): Error {
     const { status, text } = answer;

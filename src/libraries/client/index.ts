@@ -1,4 +1,7 @@
-/** What programs that call handlers or write streams may use of this package, as `stet/client`. */
+/**
+ * `stet/client`: the library for programs that ingest records, and for handlers that write streams
+ * or list objects.
+ */
 
 export type { IngestOptions, IngestRecord, Refusal } from "./ingest.ts";
 export { ingest } from "./ingest.ts";

@@ -2,18 +2,18 @@
 import { messageOf } from "#core/messages/message";
 import type { IngestRecord, Refusal } from "./ingest.ts";
 
-/** The first one of a stream has the producer, all others a record. */
+/** The first request of a stream names the producer. Each further request has a record. */
 export const requestMessage = messageOf<{ producer: string; record: object }>(
   "stet.ingress.v1.IngestRequest",
 );
 
-/** What has become of records. */
+/** Reports the committed offset and the refused records. */
 export const progressMessage = messageOf<{
   committedOffset: number;
   refused: readonly Refusal[];
 }>("stet.ingress.v1.IngestResponse");
 
-/** A record; its input goes as JSON. */
+/** Encodes a record, with its input as JSON. */
 export function encodeRecord({ offset, input, ...call }: IngestRecord): Buffer {
   const { service, handler, key, scope, limitKey, idempotencyKey } = call;
   const target = { service, handler, key, scope };

@@ -1,4 +1,7 @@
-/** Sends many calls in one stream, each with one effect, however often the stream is cut. */
+/**
+ * Sends many one-way calls over one gRPC stream. Each call takes effect exactly once, however often
+ * the stream is interrupted.
+ */
 import {
   Client,
   type ClientDuplexStream,
@@ -15,56 +18,64 @@ import { encodeRecord, progressMessage, requestMessage } from "./ingest-messages
 
 /** A one-way call of a handler: the sender gets no result. */
 export interface IngestRecord {
-  /** Rises from record to record, such as the number of a row: with it the call has one effect. */
+  /**
+   * Must increase from record to record, like a row number. Stet uses it to deduplicate the call.
+   */
   readonly offset: number;
   readonly service: string;
   readonly handler: string;
-  /** The instance of an object or workflow. */
+  /** The key of the virtual object or workflow. */
   readonly key?: string | undefined;
-  /** Sent as JSON. */
+  /** The handler's input, which is sent as JSON. */
   readonly input?: unknown;
   readonly scope?: string | undefined;
   readonly limitKey?: string | undefined;
-  /** Instead of one that is made of the producer and the offset. */
+  /** Replaces the idempotency key that Stet derives from the producer and the offset. */
   readonly idempotencyKey?: string | undefined;
 }
 
-/** Why a record has no effect. After `LIMIT_EXCEEDED`, the same call may succeed later. */
+/** A record that Stet has refused. After `LIMIT_EXCEEDED`, the same call may succeed later. */
 export interface Refusal {
   readonly offset: number;
-  /** As in the list of errors. */
+  /** An error code from the manual's list of errors, such as `INVALID_ARGUMENT`. */
   readonly code: string;
   readonly message: string;
 }
 
-/** What to send, and where. */
+/** The options of `ingest`. */
 export interface IngestOptions {
-  /** Ingress of a node, such as `localhost:8080`; of several, another is taken if one fails. */
+  /**
+   * A node's ingress, such as `localhost:8080`. With several addresses, the client fails over to
+   * the next.
+   */
   readonly to: string | readonly string[];
   /** Names the source of the records: use the same name to send the same records again. */
   readonly producer: string;
-  /** Of a role that may call handlers, for nodes with `ingress.require-token`. */
+  /** The token of a role that may call handlers. Nodes with `ingress.require-token` need it. */
   readonly token?: string | undefined;
-  /** Read no faster than the server takes them. */
+  /** The records to send. The client reads them no faster than the server accepts them. */
   readonly records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>;
-  /** All records up to this one are durable, or refused: where to go on after a restart. */
+  /**
+   * Called when all records up to `offset` are durable or refused. After a restart, continue after
+   * it.
+   */
   readonly onCommitted?: (offset: number) => void;
-  /** Without it, the first record that is refused ends it all. */
+  /** Called for each refused record. Without this callback, the first refusal fails `ingest`. */
   readonly onRefused?: (refusal: Refusal) => void;
-  /** Why a connection has ended, or was not made; the next one follows by itself. */
+  /** Called when a connection fails or cannot be made. The client reconnects automatically. */
   readonly onRetry?: (error: Error) => void;
-  /** Stops it; what was sent may take effect. */
+  /** Aborts the ingestion. Records that were already sent may still take effect. */
   readonly signal?: AbortSignal;
 }
 
 const PATH = "/stet.ingress.v1.Ingress/Ingest";
-/** Records that are sent and not confirmed: as many as the server takes at once. */
+/** The most unconfirmed records in flight, which is as many as the server accepts at a time. */
 const RECORDS_MAX = 1_024;
 const BYTES_MAX = 16 * 1024 * 1024;
 const BACKOFF = { firstMs: 50, maxMs: 5_000 };
-/** A server that has died without a word is left for another one after both together. */
+/** The client detects a silently dead server after the sum of both times, and then fails over. */
 const KEEPALIVE = { "grpc.keepalive_time_ms": 20_000, "grpc.keepalive_timeout_ms": 10_000 };
-/** Another try would end the same way. */
+/** The statuses for which a retry would fail in the same way. */
 const FINAL: readonly number[] = [
   status.INVALID_ARGUMENT,
   status.UNIMPLEMENTED,
@@ -75,9 +86,10 @@ const FINAL: readonly number[] = [
 type Stream = ClientDuplexStream<Buffer, Buffer>;
 
 /**
- * Resolves when all records are durable. Waits for servers that are away, for as long as it takes.
+ * Sends the records, and resolves when all are durable. Retries unavailable servers indefinitely.
  *
- * @throws Error if a record is refused and there is no `onRefused`, or the whole stream is refused
+ * @throws Error if a record is refused and there is no `onRefused`, or if the whole stream is
+ *   refused
  */
 export async function ingest(options: IngestOptions): Promise<void> {
   await loadMessages();
@@ -94,14 +106,18 @@ export async function ingest(options: IngestOptions): Promise<void> {
 
 interface Sent {
   readonly offset: number;
-  /** Undefined once the record is refused, without the server: it waits for those before it. */
+  /**
+   * Undefined if the client itself has refused the record. It then only waits for the earlier
+   * records.
+   */
   message: Buffer | undefined;
 }
 
+/** Runs one `ingest`: `read` fills a window of unconfirmed records, while `connect` sends them. */
 class Sender {
   readonly #options: IngestOptions;
   readonly #failing = new AbortController();
-  /** In order; sent again when a stream is cut. */
+  /** The unconfirmed records in order. They are sent again after a reconnect. */
   readonly #unconfirmed: Sent[] = [];
   #bytes = 0;
   #lastOffset = -1;
@@ -119,7 +135,7 @@ class Sender {
     this.#onConfirmed?.();
   }
 
-  /** Reads the records, while there is room for them. */
+  /** Reads and sends the records, pausing while too many are unconfirmed. */
   async read(): Promise<void> {
     try {
       for await (const record of this.#options.records) {
@@ -167,7 +183,7 @@ class Sender {
     this.#stream?.write(sent.message);
   }
 
-  /** Keeps a stream open until all is confirmed. */
+  /** Keeps a stream open, and reconnects, until all records are confirmed. */
   async connect(): Promise<void> {
     const addresses = [this.#options.to].flat();
     const { signal } = this.#failing;
@@ -186,7 +202,7 @@ class Sender {
     signal.throwIfAborted();
   }
 
-  /** Decides whether another connection can help. */
+  /** Handles a stream's error: fails the ingestion unless reconnecting can help. */
   #judge(error: ServiceError): void {
     try {
       if (FINAL.includes(error.code)) throw error;
@@ -197,7 +213,10 @@ class Sender {
     }
   }
 
-  /** Servers of 0.1 do not say which record is too large; if one is, then the largest. */
+  /**
+   * Refuses the largest unconfirmed record. Servers of version 0.1 do not say which record is too
+   * large, but the largest one must be.
+   */
   #refuseLargest(): void {
     const sizeOf = (sent: Sent | undefined): number => sent?.message?.length ?? 0;
     let largest = this.#unconfirmed[0];
@@ -211,7 +230,9 @@ class Sender {
     this.#settle();
   }
 
-  /** Resolves when the stream has ended, with what has cut it. */
+  /**
+   * Sends the records over one stream. Resolves when the stream ends, with its error if it failed.
+   */
   async #send(address: string): Promise<ServiceError | undefined> {
     const client = new Client(address, credentials.createInsecure(), KEEPALIVE);
     const plain = (message: Buffer): Buffer => message;
@@ -252,7 +273,10 @@ class Sender {
     onRefused(refusal);
   }
 
-  /** Forgets the records up to here, and those behind them that are refused. */
+  /**
+   * Drops the records up to `committedOffset`, and the locally refused records that directly
+   * follow.
+   */
   #settle(committedOffset = -1): void {
     const isOpen = ({ offset, message }: Sent): boolean =>
       message !== undefined && offset > committedOffset;
@@ -274,7 +298,7 @@ class Sender {
   }
 }
 
-/** The code stands as plain text in the details that every refusal has. */
+/** Searches the status details of a refusal, which contain the error code as plain text. */
 function isTooLarge({ metadata }: ServiceError): boolean {
   const [details = ""] = metadata.get("grpc-status-details-bin");
   return details.includes("PAYLOAD_TOO_LARGE");

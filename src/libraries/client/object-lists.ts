@@ -14,28 +14,36 @@ export interface ListCondition {
 }
 
 export interface ListQuery {
-  /** By default, that of the handler. An empty text means the objects without a scope. */
+  /** Defaults to the handler's scope. An empty string selects the objects without a scope. */
   readonly scope?: string | undefined;
-  /** Only handlers can ask for the objects of all scopes. */
+  /** Lists the objects of all scopes. Only handlers may set this. */
   readonly all_scopes?: boolean | undefined;
-  /** By field. A plain value stands for `eq`. */
+  /** Conditions by field name. A plain value is short for `eq`. */
   readonly where?: Readonly<Record<string, ListValue | ListCondition>> | undefined;
-  /** A field or `key`, with `-` before it for a descending order. */
+  /** The field to sort by, or `key`. Prefix it with `-` for descending order. */
   readonly sort?: string | undefined;
   readonly limit?: number | undefined;
-  /** From the page before. */
+  /** The `cursor` of the previous page. */
   readonly cursor?: string | null | undefined;
 }
 
 export interface ListPage<Values = Record<string, ListValue>> {
   readonly objects: { scope: string | null; key: string; values: Values }[];
-  /** Null on the last page. A page before the last may be short, or even empty. */
+  /**
+   * The cursor of the next page, or null on the last page. Earlier pages may be short, or even
+   * empty.
+   */
   readonly cursor: string | null;
   /** The index is still being built. */
   readonly building: boolean;
-  /** False if objects may be missing for that reason, or because their state is not JSON. */
+  /**
+   * False if objects may be missing, because the index is being built or their state is not JSON.
+   */
   readonly complete: boolean;
-  /** One such object, and the field of the condition that Stet could not check. */
+  /**
+   * An example of an object whose state is not JSON, and the field whose condition Stet could not
+   * check.
+   */
   readonly unreadable?: { scope: string | null; key: string; field: string };
 }
 
@@ -58,7 +66,7 @@ export type ListSource =
   | { readonly url: string; readonly headers?: Readonly<Record<string, string>> };
 
 /**
- * A page of the objects of a service that has `stet.index`.
+ * Returns a page of the objects of a service that has `stet.index`.
  *
  * @throws a terminal error in a handler, and elsewhere an Error with the HTTP `status`
  */
@@ -87,7 +95,10 @@ export async function listObjects<Values = Record<string, ListValue>>(
   throw Object.assign(error, { status: response.status });
 }
 
-/** JSON would drop such a filter, and the list would have more than was asked for. */
+/**
+ * Rejects undefined filters. JSON would drop them, and the list would have more objects than
+ * intended.
+ */
 function requireValues({ where }: ListQuery): void {
   const [field] = Object.entries(where ?? {}).find(([, value]) => value === undefined) ?? [];
   if (field !== undefined) throw new TypeError(`The filter for ${field} is undefined`);

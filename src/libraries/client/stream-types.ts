@@ -1,4 +1,7 @@
-/** What handlers see of streams. The SDK's types are described by their shape, not imported. */
+/**
+ * The types of the stream API for handlers. The SDK's types are declared structurally, not
+ * imported.
+ */
 
 interface Serde<T> {
   readonly contentType?: string;
@@ -6,7 +9,7 @@ interface Serde<T> {
   deserialize(bytes: Uint8Array): T;
 }
 
-/** As in the SDK: milliseconds, or parts of a duration. */
+/** A duration as the SDK takes it: milliseconds, or an object with parts. */
 type Duration =
   | number
   | { days?: number; hours?: number; minutes?: number; seconds?: number; milliseconds?: number };
@@ -39,39 +42,48 @@ export interface StreamContext {
 }
 
 export interface StreamOptions {
-  /** Where this process reaches Stet's ingress, or its port for streams. Only `run` needs it. */
+  /**
+   * The URL at which this process reaches Stet's ingress, or its port for streams. Only `run` needs
+   * it.
+   */
   readonly url?: string | undefined;
 }
 
-/** One run of a step writes to this. */
+/** The draft to which one run of a step writes its messages. */
 export interface Draft<Message> {
   /**
-   * Queues a message, which readers get a moment later and in this order.
+   * Queues a message. Readers receive the messages shortly afterwards, in order.
    *
-   * @throws Error if this run has ended, or 16 MiB already wait for Stet
+   * @throws Error if this run has ended, or if 16 MiB are already queued
    */
   readonly append: (message: Message) => void;
-  /** Resolves when Stet has all queued messages. Only sources faster than Stet need it. */
+  /**
+   * Resolves when Stet has all queued messages. Await it only if you produce faster than Stet
+   * accepts.
+   */
   readonly flush: () => Promise<void>;
-  /** Aborts when the result of this run is no longer needed. Give it to the model's request. */
+  /**
+   * Aborts when the result of this run is no longer needed. Pass it to your request, such as to an
+   * LLM.
+   */
   readonly signal: AbortSignal;
 }
 
 export interface StreamedStepOptions extends StepRetries {
-  /** Further members of each reset, such as `{ type: "reset-step" }` for the AI SDK. */
+  /** Extra members for each reset message, such as `{ type: "reset-step" }` for the AI SDK. */
   readonly reset?: Readonly<Record<string, unknown>>;
-  /** If the step is cancelled or fails for good, the messages of its last run stay. */
+  /** Keeps the messages of the step's last run if the step is cancelled or fails terminally. */
   readonly keep?: boolean;
 }
 
-/** Durations are texts such as `90m` or `7d`. */
+/** The settings of a stream. Durations are strings such as `90m` or `7d`. */
 export interface StreamSettings {
-  /** The stream expires when nobody has used it for this long. */
+  /** The stream expires when it has not been used for this long. */
   readonly ttl?: string;
   readonly expires_at?: string;
   /** Stet trims older messages beyond this size. */
   readonly max_bytes?: number;
-  /** The end of this invocation closes the stream, however it ends. */
+  /** Closes the stream when this invocation ends, whatever its outcome. */
   readonly close_with_caller?: boolean;
 }
 
@@ -85,17 +97,21 @@ export interface StreamPage<Message> extends StreamEnd {
 }
 
 export interface SharedStream {
-  /** With the token. Put the public address of Stet before it. */
+  /** The stream's path, including the token. Prefix it with Stet's public address. */
   readonly path: string;
   readonly token: string;
   readonly expires_at: string;
 }
 
-/** A stream, for one handler. What Stet refuses is a terminal error of the SDK. */
+/**
+ * A handler's access to one stream. If Stet refuses an operation, it throws the SDK's terminal
+ * error.
+ */
 export interface HandlerStream<Message> {
   /**
-   * Runs a step whose messages readers get at once. If the step runs again, Stet takes back those
-   * of the earlier run. Its result is recorded as JSON. Await it before you await anything else.
+   * Runs a step whose messages readers receive immediately. If the step runs again, Stet retracts
+   * the messages of the earlier run. The step's result is recorded as JSON. Await it before you
+   * await anything else.
    */
   run<T>(
     name: string,
@@ -108,9 +124,13 @@ export interface HandlerStream<Message> {
   create(settings?: StreamSettings): Promise<StreamEnd>;
   close(): Promise<StreamEnd>;
   delete(): Promise<void>;
-  /** The committed messages after an offset, or from the start. It waits if there are none yet. */
+  /**
+   * Returns the committed messages after an offset, or from the start. Waits if there are none yet.
+   */
   read(offset?: string): Promise<StreamPage<Message>>;
-  /** A path for a browser. By default it may read, for an hour. */
+  /**
+   * Creates a path with a token for a browser. By default, the token allows reading for one hour.
+   */
   share(grant?: {
     readonly access?: "read" | "append";
     readonly expires_in?: string;

@@ -1,4 +1,6 @@
-/** The calls of `stet.streams`, and steps that write drafts. */
+/**
+ * Implements `streamOf`: calls of the built-in service `stet.streams`, and steps that write drafts.
+ */
 import { DraftWriter, FinalRefusal } from "./draft-writer.ts";
 import type {
   Draft,
@@ -8,7 +10,7 @@ import type {
   StreamOptions,
 } from "./stream-types.ts";
 
-/** What the journal has of a streamed step. */
+/** The journaled result of a streamed step. */
 type Written<T> =
   | { readonly result: T; readonly draft: string; readonly messages: number }
   | { readonly refusal: string; readonly hasBegun: boolean };
@@ -24,10 +26,13 @@ export const JSON_SERDE = {
 /** No stream has this offset, so a read from it changes nothing and never waits. */
 const NO_OFFSET = "9000000000000000_0000000000000000";
 
-/** The name of the streamed step that an attempt runs. */
+/** The name of the streamed step that each context is running. */
 const running = new WeakMap<StreamContext, string>();
 
-/** The stream of a name, such as `chat/7`, or `@acme/chat/7` in a scope. */
+/**
+ * Returns a handler's access to the stream with a name such as `chat/7`, or `@acme/chat/7` in a
+ * scope.
+ */
 export function streamOf<Message = unknown>(
   context: StreamContext,
   name: string,
@@ -66,7 +71,10 @@ interface Step<Message, T> {
   action(draft: Draft<Message>): Promise<T>;
 }
 
-/** The SDK fails an attempt that awaits twice at a time, and its error does not say why. */
+/**
+ * Runs a streamed step, and rejects a second concurrent step. The SDK would fail such an attempt
+ * with an error that does not say why.
+ */
 async function runAlone<Message, T>(
   step: Step<Message, T>,
   options: StreamedStepOptions,
@@ -92,12 +100,13 @@ async function runStep<Message, T>(
   const { context, call, name } = step;
   const { begin } = await call<{ begin: string }>("open", { reset, keep }).catch(
     async (error: Error) => {
-      // A cancelled call still opens its writer. After a refusal, the open writer is another one.
+      // A cancelled call still opens its writer. After a refusal, any open writer is not this
+      // step's.
       if (isCancelled(error)) await call("abandon");
       throw error;
     },
   );
-  // The SDK does not stop a step that is cancelled, and the handler may go on for long.
+  // The SDK does not abort a cancelled step, and the handler may keep running for a long time.
   const ending = new AbortController();
   const signal = AbortSignal.any([ending.signal, context.request().attemptCompletedSignal]);
   let written: Written<T>;
@@ -121,8 +130,9 @@ async function runStep<Message, T>(
 }
 
 /**
- * A restart from a prefix opens its writer again, and runs the step without waiting for that.
- * The stream answers any later call only after it has heard of the writer.
+ * Waits until the stream has processed the opening of the writer. A restart from a prefix reopens
+ * its writer, and runs the step without waiting for that. The stream responds to any later call
+ * only afterwards.
  */
 async function untilWriterIsKnown(call: Call): Promise<void> {
   await call("read", { offset: NO_OFFSET }).catch((error: Error) => {
@@ -144,12 +154,12 @@ async function writeDraft<Message, T>(
   try {
     draft = await writer.begin(begin);
     const result = await action(writer);
-    // This also fails if the action has answered an abort with half a result.
+    // This also throws if the action has swallowed an abort and returned a partial result.
     await writer.flush();
     return { result, draft, messages: writer.count };
   } catch (error) {
     const cause: unknown = writer.signal.aborted ? writer.signal.reason : error;
-    // Another run would pay the model again, and get the same refusal.
+    // Record a final refusal as the result. A retry would repeat costly work, and be refused again.
     if (!(cause instanceof FinalRefusal)) throw cause;
     return { refusal: cause.message, hasBegun: draft !== undefined };
   } finally {
@@ -157,7 +167,10 @@ async function writeDraft<Message, T>(
   }
 }
 
-/** The SDK knows terminal errors by their class. It makes one when a step has no retry left. */
+/**
+ * Throws a terminal error. The SDK recognises those by their class, which is not imported here, but
+ * creates one when a step has no retries left.
+ */
 function failForGood(context: StreamContext, name: string, message: string): Promise<never> {
   const fail = () => Promise.reject(new Error(message));
   return context.run<never>(`${name}: refused`, fail, { maxRetryAttempts: 1 });

@@ -6,15 +6,15 @@ import { createTransport, deploymentPath, fetchOnce, targetOf } from "#runtime/i
 export interface AdminOptions {
   /** URL of the admin API. */
   readonly admin: string;
-  /** For an admin API that asks for one. */
+  /** The bearer token, if the admin API requires one. */
   readonly token?: string | undefined;
-  /** Whether a proxy leads to the admin API; none does if left out. */
+  /** The rules that select a proxy for the admin API. Without them, the connection is direct. */
   readonly proxies?: ProxyRules | undefined;
   readonly signal: AbortSignal;
 }
 
 export type AdminFailure =
-  /** A retry gets the same answer. */
+  /** The admin API has refused the request, and a retry would get the same response. */
   | {
       readonly kind: "refused";
       readonly reason: string;
@@ -26,9 +26,9 @@ export type AdminFailure =
 
 interface AdminRequest<Body> {
   readonly path: string;
-  /** With it, the request is a POST. */
+  /** The request's body. If it is given, the request is a POST. */
   readonly json?: object;
-  /** The list that the answer has. Without it, something else has answered. */
+  /** The name of an array that the response must have. Otherwise the server is not an admin API. */
   readonly list: keyof Body & string;
 }
 
@@ -40,7 +40,7 @@ interface RawRequest {
 
 const ERROR_HEADER = "stet-error";
 const FIRST_SERVER_ERROR = 500;
-/** Through a proxy; a node asks the handlers meanwhile what they serve. */
+/** The timeout of a request through a proxy. It includes the node's discovery of the handlers. */
 const ANSWER_MS_MAX = 60_000;
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -78,7 +78,7 @@ export async function requestAdmin<Body>(
     return { kind: "unreachable", reason };
   }
   const code = response.headers.get(ERROR_HEADER) ?? undefined;
-  // A node refuses an invalid body in plain text. The page of a proxy is not worth printing.
+  // A node refuses an invalid body in plain text. A proxy's error page is not worth printing.
   const reason = body.message ?? (code && text ? text : `${status} ${response.statusText}`);
   if (status >= FIRST_SERVER_ERROR) return { kind: "failed", reason };
   return { kind: "refused", reason, status, code };
@@ -92,7 +92,11 @@ function parseObject(text: string): object {
   }
 }
 
-/** @throws Error also if the proxy answers itself, which may refuse all connections to this port */
+/**
+ * Sends a request through an HTTP proxy.
+ *
+ * @throws Error also if the proxy itself responds, since it may refuse all connections to this port
+ */
 async function fetchThroughProxy(
   admin: string,
   request: RawRequest & { readonly path: string },

@@ -3,37 +3,46 @@ import { type PartHead, REQUEST_BYTES_MAX } from "#runtime/invoker/index";
 import type { DialInStream } from "./offered-streams.ts";
 import type { OpenPiece } from "./piece-opener.ts";
 
-/** Added to the length of each part for what frames it. */
+/** The bytes of framing that are added to the length of each part. */
 const FRAME_BYTES = 16;
-/** What waits for the next piece to open, before the handlers are held up. */
+/** The most bytes to buffer while the next piece opens, before backpressure pauses the handlers. */
 const WAITING_BYTES_MAX = 256 * 1024;
-/** While a piece is open, the node does not answer signs of life on the stream. */
+/**
+ * A piece ends after this long, since the node does not echo the stream's heartbeats while it is
+ * open.
+ */
 const PIECE_MS_MAX = 5_000;
 
 /**
- * Sends the response of the handlers to the node. The stream is one request to a proxy, and many
- * bound requests to 1 MiB, so that the rest of a longer response follows in pieces, each a request
- * of its own. Where the node takes none, or is not found by them, all goes over the stream.
+ * Sends a handler's response to the node over a dial-in stream. To a proxy, that stream is one
+ * request, and many proxies limit requests to 1 MiB. The rest of a longer response therefore
+ * follows in *pieces*, each a separate request. If the node accepts no pieces, or they cannot reach
+ * it, everything goes over the stream.
  */
 export class AnswerSender {
-  /** Called when more is wanted, after `send` has returned false. */
+  /** Called when the sender can accept data again, after `send` has returned false. */
   onDrain: () => void = () => undefined;
   readonly #stream: DialInStream;
   readonly #openPiece: (signal: AbortSignal) => Promise<OpenPiece | undefined>;
   readonly #over = new AbortController();
-  /** Where data goes: the stream, or a piece. */
+  /** The request that currently carries the data: the stream or a piece. */
   #request: DialInStream;
   #roomBytes = REQUEST_BYTES_MAX;
   #takesPieces = false;
   #pieceEnd: NodeJS.Timeout | undefined;
-  /** Resolves when the node has read the last piece: it is not to hold several. */
+  /**
+   * Resolves when the node has read the last piece. The node must not have to buffer several
+   * pieces.
+   */
   #isRead: Promise<void> | undefined;
   #isOpening = false;
   readonly #waiting = new ByteGatherer();
   #needsDrain = false;
   #isEnding = false;
 
-  /** @param openPiece resolves with `undefined` if the node is not found */
+  /**
+   * @param openPiece opens a piece; resolves with `undefined` if it cannot reach the stream's node
+   */
   constructor(
     stream: DialInStream,
     openPiece: (signal: AbortSignal) => Promise<OpenPiece | undefined>,
@@ -50,7 +59,10 @@ export class AnswerSender {
     this.#stream.write({ head });
   }
 
-  /** Returns false once it has enough; `onDrain` is called when it wants more. */
+  /**
+   * Sends or buffers data. Returns false to signal backpressure, which lasts until `onDrain` is
+   * called.
+   */
   send(data: Uint8Array): boolean {
     const isFull = this.#takesPieces && data.length + FRAME_BYTES > this.#roomBytes;
     if (!isFull && !this.#isOpening) return this.#write(data);
@@ -60,7 +72,7 @@ export class AnswerSender {
     return !this.#needsDrain;
   }
 
-  /** The response is complete. */
+  /** Completes the response once all buffered data is sent. */
   end(): void {
     this.#isEnding = true;
     if (this.#isOpening || this.#over.signal.aborted) return;
@@ -69,7 +81,7 @@ export class AnswerSender {
     this.#stream.end();
   }
 
-  /** Ends without the rest of the response. */
+  /** Ends the stream without the rest of the response. */
   abort(): void {
     clearTimeout(this.#pieceEnd);
     this.#over.abort();
@@ -83,7 +95,7 @@ export class AnswerSender {
     return false;
   }
 
-  /** Opens the next piece, and sends what has waited for it. */
+  /** Opens pieces until all buffered data is sent. */
   async #goOn(): Promise<void> {
     const { signal } = this.#over;
     this.#isOpening = true;
@@ -117,7 +129,7 @@ export class AnswerSender {
     clearTimeout(this.#pieceEnd);
     const request = this.#request;
     if (request === this.#stream) return;
-    // Once it is ended, it does not tell any more that it has room.
+    // An ended request emits no `drain` event, so wait for `finish` instead.
     if (request.writableNeedDrain) request.once("finish", () => this.onDrain());
     request.write({ isEnd: true });
     request.end();

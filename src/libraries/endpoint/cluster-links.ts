@@ -1,4 +1,4 @@
-/** Keeps handlers connected to every node of a cluster, whichever nodes come and go. */
+/** Keeps handlers connected to every node of a cluster, as nodes join and leave. */
 
 import { backoffMs } from "#async/backoff";
 import type { KnownNode } from "#runtime/invoker/index";
@@ -8,8 +8,11 @@ import { NodeLink } from "./node-link.ts";
 import { type NodeWay, wayAdvertisedAs } from "./node-way.ts";
 
 /**
- * Why there is a link: its address was given, a node has told it, another connection through a load
- * balancer may lead to a node that nothing else does, or all streams of the others are taken.
+ * The reason for a link:
+ * - `given`: the user configured its address.
+ * - `told`: a node advertised its address.
+ * - `search`: it is another connection through a load balancer, which may reach a missing node.
+ * - `room`: it adds capacity, since all streams of the other links are busy.
  */
 type Purpose = "given" | "told" | "search" | "room";
 
@@ -18,40 +21,52 @@ interface Held {
   readonly purpose: Purpose;
   /** The name of the link in messages. */
   label: string;
-  /** The address that a node has told. */
+  /** The ingress address that the node advertises. */
   readonly ingress?: string;
   wasConnected: boolean;
-  /** When it last had something to do. */
+  /** The last time that the link was busy. */
   usedAtMs: number;
 }
 
-/** A node that runs. */
+/** A running node of a cluster. */
 interface Member extends KnownNode {
   readonly cluster: string;
 }
 
 const LOOK_MS = 1_000;
-/** The user is warned of a node that has not been reached by then. */
+/** The user is warned about a node that has not been reached for this long. */
 const PATIENCE_MS = 10_000;
-/** The same for a node that is starting, or while the quick searches go on. */
+/** The longer warning delay for a node that is starting, or while quick searches remain. */
 const LONG_PATIENCE_MS = 60_000;
-/** Nodes that have just started tell their address soon. */
+/**
+ * The delay before searching for a node, since a newly started node soon advertises its address.
+ */
 const SEARCH_AFTER_MS = 2_000;
 /**
- * Searches without a delay, for each node of the cluster. A load balancer that chooses at random
- * misses one node that often in less than one case of 3,000.
+ * The number of searches without backoff, for each node of the cluster. A random load balancer
+ * misses a given node that often in less than one case of 3,000.
  */
 const QUICK_SEARCHES_PER_NODE = 8;
 const SEARCH_BACKOFF = { firstMs: 500, maxMs: 60_000 };
 const ROOM_LINKS_MAX = 32;
 const ROOM_KEPT_MS = 30_000;
 
-/** Links to the addresses that were given, and to whatever nodes these know of. */
+/**
+ * Maintains links to the configured addresses, and to all nodes that those nodes report.
+ *
+ * A node can pass requests only to handlers that have dialled in to it, so every node needs a link.
+ * Each second, this class compares the reported nodes with the reached ones. It connects to a
+ * missing node's advertised address. If that fails, it opens further connections to the working
+ * addresses, since a load balancer may route one to the missing node. It closes redundant links.
+ */
 export class ClusterLinks {
   readonly #options: LinkOptions;
   readonly #handlers: LocalHandlers;
   readonly #held = new Map<NodeLink, Held>();
-  /** Nodes that nothing leads to, with the address that they tell, since when. */
+  /**
+   * The time since which each node has been unreached, keyed by the node and its advertised
+   * address.
+   */
   readonly #missing = new Map<string, number>();
   readonly #looks: NodeJS.Timeout;
   #quickSearchesLeft = 0;
@@ -68,17 +83,20 @@ export class ClusterLinks {
     this.#looks = setInterval(() => this.#look(), LOOK_MS);
   }
 
-  /** True once a node is reached. */
+  /** True while at least one node is reached. */
   get isConnected(): boolean {
     return this.#links().some(({ known }) => known !== undefined);
   }
 
-  /** True once it is known of each given address whether it leads to a node. */
+  /** True once every configured address has either reached a node or failed. */
   get isSettled(): boolean {
     return this.#of("given").every(({ link }) => link.isSettled);
   }
 
-  /** Sets where to find nodes. What leads nowhere any more is left once it does not answer. */
+  /**
+   * Sets the configured addresses. A link to a removed address is dropped once it has no
+   * connection.
+   */
   setGiven(ways: readonly NodeWay[]): void {
     const labels = new Set(ways.map(({ label }) => label));
     for (const { link, label } of this.#of("given")) {
@@ -131,7 +149,7 @@ export class ClusterLinks {
     this.#look();
   }
 
-  // --- who is there, and who leads there ---------------------------------------------------------
+  // --- reconciling links with the cluster's members ----------------------------------------------
 
   #look(): void {
     if (!this.isConnected || !this.isSettled || !this.#handlers.areThere) return;
@@ -151,7 +169,7 @@ export class ClusterLinks {
     this.#makeRoom();
   }
 
-  /** Each node tells whom it sees: together they know of all. */
+  /** Returns the union of the nodes that the reached nodes report. */
   #members(): ReadonlyMap<string, Member> {
     const members = new Map<string, Member>();
     for (const { known } of this.#links()) {
@@ -165,7 +183,11 @@ export class ClusterLinks {
     return members;
   }
 
-  /** @param ignored links that do not count, beside those that only make room */
+  /**
+   * Returns the keys of the nodes that links reach. Links that only add capacity do not count.
+   *
+   * @param isIgnored selects further links that do not count
+   */
   #reached(isIgnored: (held: Held) => boolean = () => false): ReadonlySet<string> {
     const held = [...this.#held.values()].filter(
       (each) => each.purpose !== "room" && !isIgnored(each),
@@ -173,7 +195,7 @@ export class ClusterLinks {
     return new Set(held.flatMap(({ link }) => keysOf(link)));
   }
 
-  /** Closes links that are unused, lead nowhere, or lead to a node that another link reaches. */
+  /** Closes links that are unused, that reach no node, or whose node another link reaches. */
   #leave(members: ReadonlyMap<string, Member>): void {
     const addresses = new Set([...members.values()].map(({ ingress }) => ingress));
     const now = performance.now();
@@ -186,7 +208,7 @@ export class ClusterLinks {
         continue;
       }
       const isLost = link.known === undefined && (purpose === "search" || !addresses.has(ingress));
-      // Of two that lead to one node, the one that was searched for goes.
+      // If two links reach the same node, close the link that a search has found.
       const others = this.#reached(
         (each) => each === held || (purpose === "told" && each.purpose === "search"),
       );
@@ -198,7 +220,9 @@ export class ClusterLinks {
     }
   }
 
-  /** Connects to the address that a node tells; if that leads nowhere, through the others. */
+  /**
+   * Connects to a node's advertised address. If that fails, searches through the working addresses.
+   */
   #reach({ nodeId, ingress, cluster }: Member, maySearch: boolean): void {
     const told = this.#of("told").find((held) => held.ingress === ingress);
     const way = wayAdvertisedAs(ingress, this.#options.proxies);
@@ -210,14 +234,20 @@ export class ClusterLinks {
     }
   }
 
-  /** What was told must not lead to another machine of the same name, nor out of TLS. */
+  /**
+   * Returns whether an advertised address is safe to use. It may be a loopback address, or lack
+   * TLS, only if a configured address does too.
+   */
   #mayFollow({ isLocal, tlsHost }: NodeWay): boolean {
     const given = this.#of("given").map(({ link }) => link.way);
     if (isLocal && !given.some((way) => way.isLocal)) return false;
     return tlsHost !== undefined || given.some((way) => way.tlsHost === undefined);
   }
 
-  /** A load balancer leads each connection to another node, as a rule. */
+  /**
+   * Opens another connection to a working address. A load balancer usually routes it to another
+   * node.
+   */
   #search(cluster: string): void {
     const now = performance.now();
     const isSearching = this.#of("search").some(({ link }) => !link.isSettled);
@@ -233,13 +263,13 @@ export class ClusterLinks {
 
   #noteFound(held: Held): void {
     const { link } = held;
-    // Another node that is missing may soon be behind the same load balancer.
+    // Reset the backoff, since another missing node may soon be behind the same load balancer.
     this.#searchRetries = 0;
     held.label = `N${link.nodeIds.join(", N")} through ${link.way.label}`;
     this.#options.onChange(held.label, undefined);
   }
 
-  /** One more connection for each address whose streams are all taken. */
+  /** Opens one more connection to each address whose streams are all busy. */
   #makeRoom(): void {
     const rooms = this.#of("room");
     if (rooms.length >= ROOM_LINKS_MAX || rooms.some(({ link }) => !link.isSettled)) return;

@@ -26,19 +26,22 @@ import {
 export interface RegistrarOptions extends AdminOptions {
   readonly name: string;
   readonly isForced: boolean;
-  /** The gradual release that a new name starts, as the admin API takes it. */
+  /** The gradual release that a new name starts, in the format of the admin API. */
   readonly release: object | undefined;
   readonly isBreakingAllowed: boolean;
   readonly print: (line: string) => void;
-  /** Prints what people should do something about. */
+  /** Prints a warning that the user should act on. */
   readonly warn: (line: string) => void;
 }
 
 type Handlers = Pick<LocalHandlers, "areThere" | "served" | "onChange">;
 
-/** Pause before a registration is tried again. */
+/** The delay before a registration is retried. */
 const AGAIN_MS = 2_000;
-/** Processes of one name that may answer in place of this one. */
+/**
+ * The most registration attempts while other processes with this name respond instead of this
+ * process.
+ */
 const OTHERS_MAX = 20;
 const OTHERS_DIFFER: AdminFailure = {
   kind: "failed",
@@ -46,14 +49,18 @@ const OTHERS_DIFFER: AdminFailure = {
 };
 
 /**
- * A supervisor restarts a process with the same options, so these only say how a new name begins.
- * For a known name, its role in the registry decides.
+ * Registers the deployment, and registers it again when its handlers change. A supervisor restarts
+ * a process with the same options, so the options apply only to a new name. For a known name, its
+ * role in the registry decides what happens.
  */
 export class ConnectRegistrar {
   readonly #options: RegistrarOptions;
   readonly #target: RoleOptions;
   readonly #handlers: Handlers;
-  /** The handlers that need no registration, as JSON; undefined if a release has delayed one. */
+  /**
+   * The set of handlers, as JSON, that needs no further registration. Undefined if a gradual
+   * release has delayed their registration.
+   */
   #settled: string | undefined;
   #isBusy = false;
 
@@ -66,22 +73,26 @@ export class ConnectRegistrar {
   }
 
   /**
-   * Resolves with the reason if the name cannot take a share. A canary asks before it dials in:
-   * under the name of the old side, it would get that side's calls from its first connection on.
+   * Resolves with a reason if this name cannot be used for a canary. A canary checks before it
+   * dials in, since under the old side's name it would get that side's calls as soon as it
+   * connected.
    */
   async checkName(): Promise<string | undefined> {
     const role = await this.#retry(() => findRole(this.#target, this.#handlers.served));
     return "reason" in role ? role.reason : this.#findNameProblem(role);
   }
 
-  /** Resolves with the reason if it was refused. Otherwise it goes on to register each change. */
+  /**
+   * Registers the deployment, and later each change. Resolves with the reason if the first is
+   * refused.
+   */
   async start(): Promise<string | undefined> {
     const { name, admin, warn, signal } = this.#options;
     const failure = await this.#retry(() => this.#registerFirst());
     if (signal.aborted) return undefined;
     if (failure?.kind === "refused") return failure.reason;
     if (failure !== undefined) {
-      // Handlers behind a firewall may reach the ingress alone.
+      // Handlers behind a firewall may be able to reach only the ingress.
       warn(
         `The admin API at ${admin} does not answer (${failure.reason}): say where it is with ` +
           `--admin, or register dial-in://${name} there, unless it is registered already`,
@@ -92,7 +103,10 @@ export class ConnectRegistrar {
     return undefined;
   }
 
-  /** With a share, it also waits for an admin API that is unreachable. */
+  /**
+   * Retries an attempt after server errors. A canary also retries while the admin API is
+   * unreachable.
+   */
   async #retry<Result extends ReleaseRole | undefined>(
     attempt: () => Promise<Result | AdminFailure>,
   ): Promise<Result | AdminFailure> {
@@ -140,7 +154,7 @@ export class ConnectRegistrar {
       );
       return undefined;
     }
-    // Of several processes that start a release at once, only the first changes anything.
+    // If several processes start a release concurrently, only the first changes anything.
     const result =
       release === undefined
         ? await register(this.#target, isForced, { breaking: isBreakingAllowed })
@@ -156,7 +170,7 @@ export class ConnectRegistrar {
     return await this.#completeFirst(result);
   }
 
-  /** Makes a registration without a share match the handlers that are here. */
+  /** Completes a first registration without a share, so that it matches the local handlers. */
   async #completeFirst(result: Registered): Promise<AdminFailure | undefined> {
     const { name, print, warn } = this.#options;
     const { missing, added } = compareHandlers(result.services, this.#handlers.served);
@@ -205,18 +219,19 @@ export class ConnectRegistrar {
     if (isSide(role) && this.#differs(role.services)) this.#settled = undefined;
   }
 
-  /** Registers anew whenever the handlers have been replaced by others. */
+  /** Registers the deployment again whenever the local handlers have changed. */
   async #registerChange(): Promise<void> {
     const { signal } = this.#options;
     if (this.#isBusy) return;
     this.#isBusy = true;
-    // They may change again meanwhile, the cluster may be away, or a release may be running.
+    // Loop, since the handlers may change again, the cluster may be down, or a release may be
+    // running.
     while (!signal.aborted && this.#handlers.areThere && this.#handlers.served !== undefined) {
       const served = this.#servedText();
       if (served === this.#settled) break;
       const result = await this.#registerOwn();
       if (signal.aborted) break;
-      // The process has begun with other handlers, and the registered ones are back.
+      // The process started with different handlers, and now serves the registered handlers again.
       const isBack =
         this.#settled === undefined && isSide(result) && !this.#differs(result.services);
       if (!isBack) this.#reportChange(result);
@@ -251,8 +266,8 @@ export class ConnectRegistrar {
   }
 
   /**
-   * Registers the handlers that are here. A node asks any process of the name what it has, each in
-   * its turn: if another one has answered, and has other handlers, it is asked again.
+   * Registers the local handlers. The node's discovery goes to the processes of this name in
+   * rotation, so this retries if another process with different handlers has responded.
    */
   async #registerOwn(): Promise<RegistrationResult | FixedRole> {
     const role = await findRole(this.#target, this.#handlers.served);

@@ -1,4 +1,4 @@
-/** `stet connect`: dials in, keeps the deployment registered, and says what happens. */
+/** `stet connect`: dials in, keeps the deployment registered, and prints its progress. */
 import type { ProxyRules } from "#platform/outbound/index";
 import { ConnectRegistrar, type RegistrarOptions } from "./connect-registrar.ts";
 import { type DialIn, dialIn } from "./dial-in.ts";
@@ -9,11 +9,11 @@ export interface ConnectOptions extends RegistrarOptions {
   readonly usesHttp1: boolean;
   readonly nodes: readonly string[];
   readonly secret: string | undefined;
-  /** How nodes and their admin API are reached. */
+  /** The proxy rules for the nodes and their admin API. */
   readonly proxies: ProxyRules;
 }
 
-/** Resolves with the exit code when it was stopped, or the registration was refused. */
+/** Runs until it is stopped or the registration is refused, and resolves with the exit code. */
 export async function connectHandlers(options: ConnectOptions): Promise<number> {
   const { endpoint, name, signal, print } = options;
   const say = sayOnce(options);
@@ -49,7 +49,7 @@ export async function connectHandlers(options: ConnectOptions): Promise<number> 
   }
 }
 
-/** Says what is new: a node that is away is tried again and again. */
+/** Returns callbacks that print only changes, since an unreachable node is retried continuously. */
 function sayOnce({ print, warn }: ConnectOptions) {
   const said = new Map<string, string>();
   const warned = new Set<string>();

@@ -1,6 +1,6 @@
 /**
- * Lets handlers that no node can reach serve a cluster: opens streams towards the nodes, and passes
- * each request that comes back to the handlers beside this process.
+ * Dial-in lets handlers serve a cluster whose nodes cannot connect to them. This process opens
+ * streams to the nodes, and forwards each request that arrives on a stream to the local handlers.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterLinks } from "./cluster-links.ts";
@@ -10,24 +10,27 @@ import { findWays } from "./node-way.ts";
 
 export interface DialInOptions extends LinkOptions {
   readonly handlers: LocalHandlers;
-  /** Ingress of some nodes, as URLs; a name may stand for many. */
+  /** The ingress URLs of one or more nodes. A host name may resolve to several nodes. */
   readonly nodes: readonly string[];
 }
 
-/** Handlers that take requests. */
+/** A running dial-in connection to a cluster. */
 export interface DialIn {
-  /** Resolves when every node was reached, or one of them and the others take their time. */
+  /**
+   * Resolves once one node is reached, and every other address is reached, has failed or has timed
+   * out.
+   */
   readonly connected: Promise<void>;
   close(): void;
 }
 
-/** How long nodes that may be down are waited for. */
+/** The time that `connected` waits for the remaining nodes, which may be down. */
 const OTHERS_MS = 3_000;
 const POLL_MS = 50;
-/** How often names are looked up again: nodes come and go. */
+/** The interval of DNS lookups, which find added and removed nodes. */
 const LOOK_UP_MS = 5_000;
 
-/** Starts to serve; goes on until it is closed. */
+/** Dials in to the nodes, and serves their requests until it is closed. */
 export function dialIn(options: DialInOptions): DialIn {
   const { handlers } = options;
   const links = new ClusterLinks(options, handlers);

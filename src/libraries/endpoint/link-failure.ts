@@ -1,9 +1,9 @@
 import { status } from "@grpc/grpc-js";
 import type { NodeWay } from "./node-way.ts";
 
-/** What people are told when a node cannot be reached, or does not take the handlers. */
+/** Explains to the user why a node cannot be reached, or does not accept the handlers. */
 export function describeFailure(code: status, details: string, { tlsHost }: NodeWay): string {
-  // What the library puts around the reason.
+  // Strip the text that the gRPC library puts around the reason.
   const reason = details
     .replace(/\. Resolution note:.*$/s, "")
     .replace(/^No connection established\. Last error: (?:Error: )?/, "");

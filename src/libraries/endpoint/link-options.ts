@@ -1,17 +1,20 @@
 import type { ProxyRules } from "#platform/outbound/index";
 
 export interface LinkOptions {
-  /** Where the handlers are, such as http://localhost:9080. */
+  /** The URL of the local handlers, such as http://localhost:9080. */
   readonly endpoint: string;
-  /** Under which the deployment is registered. */
+  /** The name under which the deployment is registered. */
   readonly name: string;
   readonly secret: string | undefined;
-  /** Which nodes are reached through a proxy. */
+  /** The rules that select a proxy for each node. */
   readonly proxies: ProxyRules;
-  /** Hears of nodes, and of the handlers, that are reached or not, by their addresses. */
+  /**
+   * Called with the address of a node or of the handlers, and with the problem if it is
+   * unreachable.
+   */
   readonly onChange: (node: string, problem: string | undefined) => void;
-  /** Hears of nodes that the cluster has no more, or that are down. */
+  /** Called for a node that is down, or has left the cluster. */
   readonly onLeft: (node: string) => void;
-  /** Hears what else people should know; the same may come again and again. */
+  /** Called with other warnings for the user. The same warning may be repeated often. */
   readonly onWarning: (text: string) => void;
 }

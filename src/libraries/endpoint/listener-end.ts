@@ -1,11 +1,14 @@
 import { connect } from "node:net";
 
-/** Servers that hang up on silent clients must not be asked again and again. */
+/**
+ * The minimum time until the callback, so that a server that closes idle connections is not polled
+ * in a tight loop.
+ */
 const SILENCE_MS_MIN = 1_000;
 
 /**
- * Calls back once, when the process that listens at a URL ends: a connection that says nothing ends
- * with it. Returns what stops that.
+ * Calls `onEnd` once, when the process that listens at a URL exits. It detects that by holding an
+ * idle connection, which closes with the process. Returns a function that stops watching.
  */
 export function noticeEnd(url: string, onEnd: () => void): () => void {
   const { hostname, port, protocol } = new URL(url);

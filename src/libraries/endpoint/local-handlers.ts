@@ -1,4 +1,4 @@
-/** The handlers beside this process: whether they answer, and what they serve. */
+/** Monitors the local handlers: whether they respond, and which handlers they serve. */
 
 import { DISCOVERY_ACCEPT, DISCOVERY_PATH, parseManifest } from "#core/service-protocol/index";
 import type { Transport } from "#runtime/invoker/index";
@@ -6,16 +6,16 @@ import { createTransport, deploymentPath, fetchOnce } from "#runtime/invoker/ind
 import type { LinkOptions } from "./link-options.ts";
 import { noticeEnd } from "./listener-end.ts";
 
-/** A handler as `Service.handler`, with everything that is registered of it. */
+/** Maps each `Service.handler` to its part of the manifest, as JSON. */
 export type ServedHandlers = ReadonlyMap<string, string>;
 
-/** Pauses between two looks, while they answer and while they do not. */
+/** The intervals between probes while the handlers respond, and while they do not. */
 const LOOK_MS = 3_000;
 const LOOK_AWAY_MS = 300;
 const ANSWER_MS_MAX = 10_000;
 const MANIFEST_BYTES_MAX = 16 * 1024 * 1024;
 
-/** What a look can end with. */
+/** The error of a failed probe. */
 interface Problem {
   readonly message: string;
   readonly code?: string;
@@ -23,11 +23,14 @@ interface Problem {
 }
 
 export interface HandlersOptions extends Pick<LinkOptions, "endpoint" | "onChange"> {
-  /** For handlers that do not speak HTTP/2. */
+  /** Uses HTTP/1.1, for handlers that do not support HTTP/2. */
   readonly usesHttp1: boolean;
 }
 
-/** Looks again and again: handlers start later than this process, restart and change. */
+/**
+ * Polls the discovery endpoint of the local handlers, since they may start later than this process,
+ * restart or change.
+ */
 export class LocalHandlers {
   readonly transport: Transport;
   readonly #options: HandlersOptions;
@@ -51,22 +54,29 @@ export class LocalHandlers {
     return this.#areThere;
   }
 
-  /** What they serve; undefined if they do not tell, as when they want signed requests. */
+  /**
+   * The served handlers. Undefined if discovery is refused, for example because it must be signed.
+   */
   get served(): ServedHandlers | undefined {
     return this.#served;
   }
 
-  /** Name and version of the SDK that answered last, such as `restate-sdk-python/1.3.0`. */
+  /** The name and version of the SDK that responded last, such as `restate-sdk-python/1.3.0`. */
   get sdk(): string | undefined {
     return this.#sdk;
   }
 
-  /** Calls back when they come, go or change. */
+  /**
+   * Adds a listener that is called when the handlers become available or unavailable, or change.
+   */
   onChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
 
-  /** Must be called when a request could not be handed to them. */
+  /**
+   * Marks the handlers as unavailable. Must be called when a request could not be delivered to
+   * them.
+   */
   noteAway(problem: string): void {
     this.#set(false, this.#served, problem);
     void this.#look();
@@ -96,7 +106,8 @@ export class LocalHandlers {
       this.#set(true, parsed?.ok === true ? listHandlers(parsed.manifest) : undefined);
     } catch (error) {
       const { code, message, retrySafe } = error as Problem;
-      // A server that is merely slow is there; one with another protocol has taken its place.
+      // A slow server still counts as available. After a protocol error, a different server has the
+      // port.
       const isOther = code === "CONNECT_FAILED" || code === "PROTOCOL_ERROR";
       const isAway = retrySafe === true || isOther || !this.#areThere;
       if (isAway) this.#set(false, this.#served, message);
@@ -107,7 +118,9 @@ export class LocalHandlers {
     this.#timer = setTimeout(() => void this.#look(), pauseMs);
   }
 
-  /** Handlers that restart are back at once, and may be others. */
+  /**
+   * Probes as soon as the handlers' process exits. A quick restart may bring different handlers.
+   */
   #awaitEnd(): void {
     this.#forgetEnd ??= noticeEnd(this.#options.endpoint, () => {
       this.#forgetEnd = undefined;
@@ -128,7 +141,9 @@ export class LocalHandlers {
 
 type Manifest = Extract<ReturnType<typeof parseManifest>, { readonly ok: true }>["manifest"];
 
-/** Some SDKs tell them in another order each time. */
+/**
+ * Lists the handlers sorted by name, since some SDKs report them in a different order each time.
+ */
 function listHandlers({ services, ...endpoint }: Manifest): ServedHandlers {
   return new Map(
     services

@@ -13,7 +13,7 @@ import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import type { DialInStream } from "./offered-streams.ts";
 
-/** One request of the node, passed on to the handlers. */
+/** Forwards one request of a node to the local handlers. */
 export class LocalRequest {
   readonly #stream: DialInStream;
   readonly #answer: AnswerSender;
@@ -42,20 +42,26 @@ export class LocalRequest {
     if (isEnd === true) this.#request?.end();
   }
 
-  /** The node wants nothing more. */
+  /** Aborts the request, since the node has ended the stream. */
   end(): void {
     this.#request?.reset();
     this.#answer.abort();
   }
 
-  /** Processes of one name may have different handlers, while one after the other is replaced. */
+  /**
+   * Returns whether the local handlers serve a path. During a rolling update, processes with the
+   * same name may have different handlers.
+   */
   #isServed(path = ""): boolean {
     const { served } = this.#handlers;
     const [, service, handler] = /^\/invoke\/([^/]+)\/([^/]+)$/.exec(path) ?? [];
     return served === undefined || handler === undefined || served.has(`${service}.${handler}`);
   }
 
-  /** An end without a beginning: the node gives the request to others. */
+  /**
+   * Declines the request by ending the response without a head. The node then tries another
+   * process.
+   */
   #passOn(): void {
     this.#answer.end();
   }

@@ -1,17 +1,19 @@
-/** Connections to a node, over TLS or through a proxy where its way says so. */
+/** Creates gRPC clients for a node, with TLS or through a proxy as its route requires. */
 import { createSecureContext } from "node:tls";
 import { type ChannelCredentials, type ChannelOptions, Client, credentials } from "@grpc/grpc-js";
 import type { NodeWay } from "./node-way.ts";
 
-/** The delays before the endpoint tries a node again. */
+/** The backoff between attempts to reconnect to a node. */
 export const RECONNECT_BACKOFF = { firstMs: 100, maxMs: 5_000 };
 
-/** Trusts whom the rest of the process does; variables of the library's own do not count. */
+/**
+ * Trusts the same authorities as the rest of the process, and ignores the gRPC library's variables.
+ */
 function createTlsCredentials(): ChannelCredentials {
   return credentials.createFromSecureContext(createSecureContext());
 }
 
-/** Opens a connection of its own, once it is used. */
+/** Creates a client with a separate connection, which opens on first use. */
 export function createClient(
   { target, tlsHost, proxy }: NodeWay,
   options: ChannelOptions = {},
@@ -20,10 +22,10 @@ export function createClient(
   return new Client(proxy === undefined ? target : addressOf(proxy), security, {
     "grpc.default_authority": tlsHost ?? target,
     ...(tlsHost === undefined ? {} : { "grpc.ssl_target_name_override": tlsHost }),
-    // The library's own rules would look this machine up through the proxy, too.
+    // The gRPC library's own proxy rules would send connections to localhost through the proxy too.
     "grpc.enable_http_proxy": 0,
     ...(proxy === undefined ? {} : tunnelOptions(target, proxy)),
-    // Each link is a connection of its own: behind a load balancer they lead to different nodes.
+    // Links must not share a connection, since a load balancer may route each to a different node.
     "grpc.use_local_subchannel_pool": 1,
     "grpc.keepalive_time_ms": 20_000,
     "grpc.keepalive_timeout_ms": 10_000,
@@ -39,7 +41,7 @@ function addressOf({ hostname, port }: URL): string {
   return `${hostname}:${port || "80"}`;
 }
 
-/** What the library sets itself when it finds a proxy in the environment. */
+/** Returns the options that the gRPC library would set if it found a proxy in the environment. */
 function tunnelOptions(target: string, { username, password }: URL): ChannelOptions {
   const credentials = [username, password].map(decodeURIComponent).join(":");
   return {

@@ -17,22 +17,25 @@ import { OfferedStreams } from "./offered-streams.ts";
 import { PieceOpener } from "./piece-opener.ts";
 
 const PATH = "/stet.deployment.v1.DialIn/Follow";
-/** A server that accepts the connection and says nothing is no node that works. */
+/** A server that accepts the connection and sends nothing for this long is not a working node. */
 const FIRST_ANSWER_MS = 10_000;
-/** Nodes repeat themselves every 20 seconds. */
+/** The timeout between updates. Nodes send an update at least every 20 seconds. */
 const SILENCE_MS = 50_000;
 
-/** Nodes share requests out among the processes of a name. */
+/** Identifies this process. Nodes balance requests among the processes that have the same name. */
 const PROCESS = randomUUID();
 
 export interface LinkKeeper {
-  /** Must a cluster be this one? Undefined if any will do. */
+  /** The cluster that the node must belong to, or undefined to accept any cluster. */
   readonly cluster?: string | undefined;
-  /** Something has changed: whom it reaches, what it knows, whether it works. */
+  /** Called when the link's reached nodes, its list of members or its health change. */
   onChange(link: NodeLink): void;
 }
 
-/** Follows what the node tells of the cluster, and takes requests while it does. */
+/**
+ * Subscribes to a node's list of cluster members, and accepts requests while that subscription
+ * works.
+ */
 export class NodeLink {
   readonly way: NodeWay;
   readonly #keeper: LinkKeeper;
@@ -66,17 +69,17 @@ export class NodeLink {
     void this.#run();
   }
 
-  /** What the node tells; undefined while it is not reached. */
+  /** The node's latest list of cluster members, or undefined while the node is not reached. */
   get known(): KnownNodes | undefined {
     return this.#known;
   }
 
-  /** Why it is not reached. */
+  /** The reason why the node is not reached. */
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** True once it is known where it leads, or that it does not. */
+  /** True once the link has found out which node it reaches, or has failed. */
   get isSettled(): boolean {
     if (this.#problem !== undefined) return true;
     return this.#known !== undefined && (this.#streams.isSettled || !this.#isOffering);
@@ -90,27 +93,29 @@ export class NodeLink {
     return this.#streams.isBusy;
   }
 
-  /** Nodes that can hand requests over here. */
+  /** The nodes that can send requests over this link. */
   get nodeIds(): readonly number[] {
     if (this.#known === undefined) return [];
     const nodeIds = [...this.#streams.nodeIds];
     return nodeIds.length > 0 ? nodeIds : [this.#known.nodeId];
   }
 
-  /** Whether to take requests: not while no handlers are there. */
+  /**
+   * Starts or stops accepting requests. The link accepts none while the handlers are unavailable.
+   */
   offer(isOffering: boolean): void {
     this.#isOffering = isOffering;
     if (!isOffering) this.#streams.stop();
     else if (this.#known !== undefined) this.#streams.start();
   }
 
-  /** Takes no more requests; the connection ends with the last one that is under way. */
+  /** Stops accepting requests. The connection closes when the last request in flight ends. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#streams.stop();
     this.#following?.cancel();
-    // Calls that have begun go on.
+    // Closing the client lets the calls in flight continue.
     this.#client.close();
   }
 
@@ -120,7 +125,7 @@ export class NodeLink {
     while (!this.#isClosed) {
       const { hasAnswered, problem } = await this.#follow();
       if (this.#isClosed) return;
-      // Proxies end healthy streams at times, so a node that has answered does not count as lost.
+      // Proxies sometimes end healthy streams, so a node that has responded does not count as lost.
       if (hasAnswered) retries = 0;
       else this.#lose(problem);
       await sleep(systemScheduler, backoffMs(RECONNECT_BACKOFF, retries++));

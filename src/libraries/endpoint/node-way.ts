@@ -1,26 +1,26 @@
-/** Ways to the ingress of nodes: what their names stand for. */
+/** Resolves the URLs of nodes to the routes by which their ingress is reached. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { isLoopback } from "#base/loopback";
 import type { ProxyRules } from "#platform/outbound/index";
 
-/** One way to a node, or to a load balancer in front of several. */
+/** A route to a node, or to a load balancer in front of several nodes. */
 export interface NodeWay {
-  /** Address and port, as one connects to them. */
+  /** The address and port to connect to. */
   readonly target: string;
-  /** Host that the certificate has to be for; undefined without TLS. */
+  /** The host name that the certificate must match, or undefined without TLS. */
   readonly tlsHost: string | undefined;
-  /** HTTP proxy that leads there. */
+  /** The HTTP proxy to connect through. */
   readonly proxy: URL | undefined;
-  /** For people; no two ways have the same. */
+  /** The route's unique name in messages to the user. */
   readonly label: string;
-  /** Whether it ends on this machine. */
+  /** Whether the address is a loopback address. */
   readonly isLocal: boolean;
 }
 
 /**
- * What a name stands for now. One that cannot be looked up is told of, and leads nowhere. Where
- * there is a proxy, often only the proxy can look names up, so it gets the name.
+ * Resolves a URL to its current routes. If the lookup fails, calls `onProblem` and returns none.
+ * Behind a proxy the name is not resolved, since often only the proxy can look it up.
  *
  * @param url such as http://node-1:8080
  */
@@ -63,7 +63,9 @@ async function lookUp(name: string): Promise<readonly string[]> {
   return (first.length > 0 ? first : all).map(({ address }) => address);
 }
 
-/** The way to the address that a node advertises; undefined if it is no URL of HTTP. */
+/**
+ * Returns the route to an address that a node advertises, or undefined if it is not an HTTP(S) URL.
+ */
 export function wayAdvertisedAs(url: string, proxies: ProxyRules): NodeWay | undefined {
   if (!URL.canParse(url)) return undefined;
   const { protocol, hostname, host, port } = new URL(url);

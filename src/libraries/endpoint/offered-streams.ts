@@ -1,4 +1,4 @@
-/** Streams over one connection that wait for requests of nodes. */
+/** A pool of streams on one connection, each of which waits for a request from a node. */
 import { randomUUID } from "node:crypto";
 import type { Client, ClientDuplexStream, Metadata } from "@grpc/grpc-js";
 import { backoffMs } from "#async/backoff";
@@ -6,25 +6,31 @@ import { type Part, partMessage } from "#runtime/invoker/index";
 
 export type DialInStream = ClientDuplexStream<Part, Part>;
 
-/** Takes what comes over a stream. */
+/** Consumes the parts that arrive on a stream. */
 export interface StreamTaker {
   take(part: Part): void;
-  /** The node wants nothing more. */
+  /** Called when the stream has ended. */
   end(): void;
 }
 
-/** Streams that wait for a request, per node; more where they have been too few lately. */
+/**
+ * The idle streams to keep for each node. The number grows up to the maximum after a recent
+ * shortage.
+ */
 const IDLE_STREAMS = 16;
 const IDLE_STREAMS_MAX = 128;
 const LATELY_MS = 30_000;
-/** The same where one connection leads to many. */
+/** The fewest idle streams for each node, when one connection reaches many nodes. */
 const IDLE_STREAMS_MIN = 4;
-/** Fewer than a node allows on one connection, unless it is configured otherwise. */
+/** The most streams on one connection. It is below a node's default limit. */
 const STREAMS_MAX = 180;
-/** Streams that do not open for so long have no room: the node, or a proxy, allows fewer. */
+/**
+ * If no stream opens for this long, the connection is full: the node or a proxy allows fewer
+ * streams.
+ */
 const OPENING_MS_MAX = 300;
 const BACKOFF = { firstMs: 50, maxMs: 5_000 };
-/** Proxies cut off streams on which nothing moves; the shortest usual time is 30 seconds. */
+/** The heartbeat interval. Proxies close idle streams, at the earliest usually after 30 seconds. */
 const BEAT_MS = 20_000;
 const PATH = "/stet.deployment.v1.DialIn/Serve";
 
@@ -34,8 +40,9 @@ interface Place {
 }
 
 /**
- * Keeps some streams waiting at each node that the connection leads to: at one, or behind a load
- * balancer at any. Such a one chooses the node of each stream, so that some are opened in vain.
+ * Keeps a pool of idle streams open at each node that a connection reaches. Each stream carries one
+ * request, and is replaced when a node uses it. A load balancer may choose a different node for
+ * each stream, so some streams reach a node that has enough already, and are cancelled.
  */
 export class OfferedStreams {
   readonly #client: Client;
@@ -48,9 +55,9 @@ export class OfferedStreams {
   #openingCount = 0;
   #isOffering = false;
   #isSettled = false;
-  /** Since when no stream waits for a request, while some are to be opened. */
+  /** The time since which no idle stream has been left, or undefined if there is one. */
   #shortSinceMs: number | undefined;
-  /** Streams to keep waiting at a node, since a burst has taken all. */
+  /** The target number of idle streams at a node. It doubles when a burst uses them all. */
   #reserve = IDLE_STREAMS;
   #reservedAtMs = 0;
   #retries = 0;
@@ -73,17 +80,17 @@ export class OfferedStreams {
     return this.#places.keys();
   }
 
-  /** True once it is known where the first stream has led. */
+  /** True once the first stream has reached a node or has failed. */
   get isSettled(): boolean {
     return this.#isSettled;
   }
 
-  /** True while requests are under way. */
+  /** True while requests are in flight. */
   get isBusy(): boolean {
     return this.#busy.size > 0;
   }
 
-  /** True if the connection has no room for more. */
+  /** True if the connection has no capacity for more streams. */
   get isFull(): boolean {
     if (this.#busy.size + IDLE_STREAMS_MIN > STREAMS_MAX) return true;
     const sinceMs = this.#shortSinceMs;
@@ -95,7 +102,7 @@ export class OfferedStreams {
     this.#fill();
   }
 
-  /** Takes no more requests; those under way go on. */
+  /** Stops accepting requests. Requests in flight continue. */
   stop(): void {
     this.#isOffering = false;
     this.#shortSinceMs = undefined;
@@ -104,7 +111,7 @@ export class OfferedStreams {
     for (const stream of this.#idle) stream.cancel();
   }
 
-  /** Sends an empty part over each stream, which the node sends back. */
+  /** Sends a heartbeat on each stream: an empty part, which the node echoes. */
   #beat(): void {
     for (const stream of [...this.#idle, ...this.#busy]) {
       if (!stream.writableEnded && !stream.writableNeedDrain) stream.write({});
@@ -171,7 +178,7 @@ export class OfferedStreams {
     });
   }
 
-  /** A stream has come to a node; it is given back if that one has enough. */
+  /** Adds a stream that has reached a node to the pool, or cancels it if that node has enough. */
   #seat(stream: DialInStream, nodeId: number): void {
     const place = this.#places.get(nodeId) ?? { idleCount: 0, busyCount: 0 };
     this.#places.set(nodeId, place);
@@ -198,7 +205,9 @@ export class OfferedStreams {
     this.#fill();
   }
 
-  /** A new stream takes a round trip, in which requests wait. */
+  /**
+   * Doubles the reserve, since requests have to wait for the round trip that opens a new stream.
+   */
   #noteShortage(): void {
     const now = performance.now();
     this.#shortSinceMs ??= now;
@@ -217,13 +226,14 @@ export class OfferedStreams {
     if (place === undefined) return;
     if (isBusy) place.busyCount -= 1;
     else place.idleCount -= 1;
-    // It has stopped, or the load balancer leads elsewhere.
+    // If a node's last stream ends while idle, the node has stopped or the load balancer routes
+    // elsewhere.
     if (isBusy || place.idleCount + place.busyCount > 0) return;
     this.#places.delete(nodeId);
     this.#onChange();
   }
 
-  /** Tries again later; many streams end together. */
+  /** Refills the pool after a backoff. One timer serves all streams that end together. */
   #rest(): void {
     this.#noteSettled();
     if (!this.#isOffering || this.#pause !== undefined) return;
@@ -241,7 +251,7 @@ export class OfferedStreams {
   }
 }
 
-/** The node has sent a sign of life back. */
+/** Returns whether a part is the node's echo of a heartbeat. */
 function isEmpty({ head, data, isEnd }: Part): boolean {
   return head === undefined && data === undefined && isEnd === undefined;
 }

@@ -7,28 +7,30 @@ import { createClient } from "./node-client.ts";
 import type { NodeWay } from "./node-way.ts";
 import type { DialInStream } from "./offered-streams.ts";
 
-/** A request for a piece of a response, which the node of that response has taken. */
+/** A request that carries one piece of a response, and that the stream's node has accepted. */
 export interface OpenPiece {
   readonly number: number;
   readonly request: DialInStream;
-  /** Resolves when the node has read all of it, or wants no more. */
+  /** Resolves when the node has read the whole piece, or has cancelled it. */
   readonly isRead: Promise<void>;
 }
 
 const PATH = "/stet.deployment.v1.DialIn/Continue";
-/** Load balancers lead some requests, or whole connections, to other nodes than the stream's. */
+/** Load balancers route some requests, or whole connections, to a node other than the stream's. */
 const TRIES_MAX = 20;
 const TRIES_PER_CONNECTION = 4;
-/** Proxies may have no room for a request; after two such tries, the stream has to do. */
+/**
+ * A proxy may have no capacity for a request. After two such timeouts, the stream is used instead.
+ */
 const TRY_MS_MAX = 5_000;
 const TRYING_MS_MAX = 10_000;
 const BACKOFF = { firstMs: 2, maxMs: 500 };
-/** Without a request for so long, the connection ends. */
+/** The connection closes after this long without a request. */
 const IDLE_MS = 10_000;
 
 /**
- * Opens requests for pieces of responses, at the nodes where their streams are. The connection is
- * another one than that of the streams, which may have taken all the room there.
+ * Opens the requests that carry pieces of responses, each at the node that has the response's
+ * stream. It uses a separate connection, since the streams may have used up the capacity of theirs.
  */
 export class PieceOpener {
   readonly #way: NodeWay;
@@ -42,9 +44,9 @@ export class PieceOpener {
   }
 
   /**
-   * Resolves with `undefined` if the node of the stream is not found.
+   * Opens a piece. Resolves with `undefined` if no try reaches the stream's node.
    *
-   * @param signal cancels the request, also later
+   * @param signal cancels the request, even after it has opened
    */
   async open(stream: string, signal: AbortSignal): Promise<OpenPiece | undefined> {
     const untilMs = performance.now() + TRYING_MS_MAX;

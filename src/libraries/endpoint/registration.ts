@@ -1,4 +1,6 @@
-/** Tells a cluster what handlers serve. */
+/**
+ * Registers a deployment through the admin API, and compares it with the handlers that are served.
+ */
 
 import { printReports, type ServiceReport } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
@@ -6,9 +8,9 @@ import { type AdminFailure, type AdminOptions, requestAdmin } from "./admin-requ
 import type { ServedHandlers } from "./local-handlers.ts";
 
 export interface RegistrationOptions extends AdminOptions {
-  /** Address of the handlers, as the nodes call them. */
+  /** The address at which the nodes call the handlers. */
   readonly uri: string;
-  /** For nodes that call them; those that have dialled in are spoken to by themselves. */
+  /** Makes nodes call the handlers with HTTP/1.1. It does not apply to handlers that dial in. */
   readonly usesHttp1?: boolean;
 }
 
@@ -16,7 +18,7 @@ export interface Registered {
   readonly kind: "registered";
   readonly isNew: boolean;
   readonly services: readonly Service[];
-  /** Only if it was registered with a share. */
+  /** The gradual release, if the deployment was registered with a share. */
   readonly release?: ReleaseReply | undefined;
 }
 
@@ -34,8 +36,10 @@ export interface Service extends ServiceReport {
 const CREATED = 201;
 
 /**
- * @param isForced whether to take the place of what has the name
- * @param fields further ones of `POST /deployments`
+ * Registers a deployment.
+ *
+ * @param isForced whether to replace a deployment that is already registered at this address
+ * @param fields further fields of `POST /deployments`
  */
 export async function register(
   options: RegistrationOptions,
@@ -52,7 +56,7 @@ export async function register(
   return { kind: "registered", isNew: answer.status === CREATED || isForced, services, release };
 }
 
-/** What is registered at an address, with the newest revisions only; empty if nothing is. */
+/** Returns the services whose newest revision is registered at an address, if there are any. */
 export async function findRegistered({
   admin,
   uri,
@@ -73,7 +77,10 @@ export async function findRegistered({
   return services.filter((service) => isThere.some(({ id }) => id === service.deployment_id));
 }
 
-/** How registered handlers differ from those that are served, if these are known; by names. */
+/**
+ * Compares the names of registered and served handlers. Finds no difference if `served` is
+ * undefined.
+ */
 export function compareHandlers(
   services: readonly Service[],
   served: ServedHandlers | undefined,
@@ -88,7 +95,7 @@ export function compareHandlers(
   };
 }
 
-/** Says what the metadata of registered services does, and warns of what has no effect. */
+/** Prints the effects of the services' metadata, and warns about metadata that has no effect. */
 export function tellOfMetadata(
   services: readonly Service[],
   { print, warn }: Readonly<Record<"print" | "warn", (line: string) => void>>,
@@ -98,7 +105,7 @@ export function tellOfMetadata(
   for (const line of warnings) warn(line);
 }
 
-/** `Greeter (revision 2), Counter (revision 1)` */
+/** Formats services as in `Greeter (revision 2), Counter (revision 1)`. */
 export function listServices(services: readonly Service[]): string {
   return services.map(({ name, revision }) => `${name} (revision ${revision})`).join(", ");
 }

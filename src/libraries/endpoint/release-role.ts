@@ -1,6 +1,6 @@
 /**
- * Finds the part that a deployment has in gradual releases. `stet connect` asks before each
- * registration, because a registration without a share ends a release and takes all new calls.
+ * Finds a deployment's role in gradual releases. `stet connect` checks it before each registration,
+ * because a registration without a share ends a release and takes all new calls.
  */
 import type { DeploymentList, ServiceList } from "#core/api-types/registry";
 import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
@@ -14,29 +14,31 @@ interface Side {
   readonly services: readonly Service[];
 }
 
-/** A role in which the process serves, and must leave the registration as it is. */
+/** A role in which the process serves requests, but must not change the registration. */
 export type FixedRole =
   | ({ readonly kind: "canary" } & Side)
   | ({ readonly kind: "old-side"; readonly wasPromoted: boolean } & Side)
-  /** Its release has ended without a promotion. */
+  /** The deployment's release has ended without a promotion. */
   | { readonly kind: "rolled-back" }
-  /** It was a side of a promoted release, and another deployment has its services now. */
+  /**
+   * The deployment was a side of a promoted release, and another deployment now has its services.
+   */
   | { readonly kind: "replaced"; readonly wasPromoted: boolean; readonly by: string };
 
 export type ReleaseRole =
   | FixedRole
-  /** `running`: the releases of its services. */
+  /** `running` lists the running releases of the deployment's services. */
   | { readonly kind: "unregistered"; readonly running: readonly ReleaseReply[] }
-  /** `plain`: it was registered without a share. */
+  /** `plain` means that the deployment was registered without a share. */
   | { readonly kind: "promoted" | "plain"; readonly services: readonly Service[] };
 
-/** Marks a deployment that began with a share, since the nodes forget old releases. */
+/** Marks a deployment that began as a canary, since the nodes do not keep old releases. */
 export const CANARY_METADATA = { started_as: "canary" } as const;
 
 const NOT_FOUND = 404;
 
 export interface RoleOptions extends RegistrationOptions {
-  /** Whether the process asks for a share. */
+  /** Whether the process was started with a share. */
   readonly isGradual: boolean;
 }
 
@@ -64,7 +66,7 @@ export async function findRole(
     const hasFailed = state === "rolled-back" || state === "superseded";
     return hasFailed ? { kind: "rolled-back" } : { kind: "unregistered", running };
   }
-  // The node refuses this dry run after a rollback, also if it has forgotten the release.
+  // The node refuses this dry run after a rollback, even if it no longer lists the release.
   const known = await register(options, false, { dry_run: true, release: {} });
   if (known.kind === "refused" && known.code === "RELEASE_ENDED") return { kind: "rolled-back" };
   if (known.kind !== "registered") return known;
@@ -92,18 +94,18 @@ export function isSide(role: { readonly kind: string }): role is Extract<FixedRo
   return role.kind === "canary" || role.kind === "old-side";
 }
 
-/** Newest first. */
+/** Returns the releases, newest first. */
 async function readReleases(options: RoleOptions): Promise<readonly ReleaseReply[] | AdminFailure> {
   const path = "/stet/releases";
   const answer = await requestAdmin<ReleaseList>(options, { path, list: "releases" });
   if (answer.kind === "answered") return answer.body.releases;
   if (answer.kind !== "refused" || answer.status !== NOT_FOUND) return answer;
-  // Nodes from before gradual releases lack the route, and would ignore a share.
+  // Nodes older than gradual releases lack this route, and would ignore a share.
   const reason = "It knows no gradual releases. Check --admin, or upgrade the nodes";
   return options.isGradual ? { kind: "refused", reason } : [];
 }
 
-/** The id of another deployment that takes the calls of one of these services. */
+/** Returns the id of another deployment that takes the calls of one of the named services. */
 async function findSuccessor(
   options: RegistrationOptions,
   id: string,
@@ -117,7 +119,7 @@ async function findSuccessor(
   return lost?.deployment_id;
 }
 
-/** Says which calls the process gets. */
+/** Explains to the user which calls the process gets in its role. */
 export function describeRole(role: FixedRole, name: string): string {
   switch (role.kind) {
     case "canary": {
@@ -146,7 +148,7 @@ export function describeRole(role: FixedRole, name: string): string {
   }
 }
 
-/** Says why other handlers are not registered, and what to do. */
+/** Explains to the user why changed handlers are not registered, and what to do about it. */
 export function describeRemedy(role: FixedRole, name: string): string {
   if (!isSide(role)) return describeRole(role, name);
   const id = role.release.deployment_id;

@@ -13,23 +13,23 @@ import {
 } from "@grpc/grpc-js";
 import { loadMessages, messageOf } from "#core/messages/message";
 
-/** What `createEndpointHandler` of `@restatedev/restate-sdk/fetch` returns. */
+/** The handler that `createEndpointHandler` of `@restatedev/restate-sdk/fetch` returns. */
 export type FetchHandler = (request: Request) => Promise<Response>;
 
-/** Where to serve. */
+/** The options of `serveGrpc`. */
 export interface ServeOptions {
-  /** 0 picks one. */
+  /** The port to listen on. With 0, the system picks a free port. */
   readonly port: number;
-  /** Address to listen on; all of this machine if left out. */
+  /** The address to listen on. Defaults to all IPv4 addresses of this machine. */
   readonly host?: string;
-  /** Speaks TLS with this key and certificate, both in PEM; in the clear without. */
+  /** Enables TLS with this key and certificate, both in PEM format. The default is plaintext. */
   readonly tls?: { readonly key: string; readonly certificate: string };
 }
 
-/** An endpoint that is served. */
+/** A running gRPC endpoint. */
 export interface ServedEndpoint {
   readonly port: number;
-  /** Lets what runs end, and takes no more. */
+  /** Stops accepting requests, and resolves when the running ones have ended. */
   close(): Promise<void>;
 }
 
@@ -38,16 +38,16 @@ type Exchange = ServerDuplexStream<Uint8Array, Uint8Array>;
 const piece = messageOf<{ data: Uint8Array }>("stet.deployment.v1.Piece");
 const NO_BYTES = new Uint8Array(0);
 const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
-/** Metadata of gRPC itself. */
+/** Matches the metadata that belongs to the transport, and is not passed on as headers. */
 const TRANSPORT_NAME = /^(grpc-.*|content-type|te|stet-method|stet-path)$/;
 const RENAMED = /^stet-(content-type|accept)$/;
-/** A path alone is no URL. */
+/** A dummy origin, since a `Request` needs a full URL. */
 const BASE = "http://deployment";
 
 /**
- * Serves handlers; resolves once it listens.
+ * Serves handlers over gRPC, and resolves once the server is listening.
  *
- * @param handler made with `bidirectional: true`, or handlers suspend at each wait
+ * @param handler create it with `bidirectional: true`, or handlers suspend at each wait
  */
 export async function serveGrpc(
   handler: FetchHandler,
@@ -97,8 +97,8 @@ function credentialsOf(tls: ServeOptions["tls"]): ServerCredentials {
 }
 
 /**
- * The signal of a request says nothing any more once the request itself is collected as garbage,
- * which happens to handlers that keep the signal alone.
+ * Keeps each request alive. A request's signal stops firing once the request is garbage-collected,
+ * which would happen when a handler keeps only the signal.
  */
 const requests = new WeakMap<Exchange, Request>();
 

@@ -1,3 +1,3 @@
-/** What pages may use of this package, as `stet/page`. It needs nothing of Node. */
+/** `stet/page`: the library for web pages that show a stream. It does not depend on Node. */
 
 export { applyResets, isReset, type Reset } from "./resets.ts";

@@ -1,6 +1,9 @@
-/** Removes what failed runs of a step have written. */
+/** Applies resets, which remove the messages that failed runs of a step have written. */
 
-/** Tells readers to forget the last messages. It also has the members that the step has chosen. */
+/**
+ * A message that tells readers to drop the last `drop` messages. It also has the members from the
+ * step's `reset` option.
+ */
 export interface Reset {
   readonly stet: "reset";
   readonly drop: number;
@@ -11,8 +14,9 @@ export function isReset(message: unknown): message is Reset {
 }
 
 /**
- * Returns the messages that remain when new ones follow those of an earlier call. It changes
- * neither list. A reader that began in the middle of a draft loses all that it has of it.
+ * Appends the received messages to the result of an earlier call, and applies the resets among
+ * them. Returns a new list, and changes neither argument. A reader that began in the middle of a
+ * discarded draft drops all that it has of that draft.
  */
 export function applyResets<Message>(
   before: readonly Message[],

@@ -2,11 +2,16 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 
 const GATE = Symbol("answer gate");
-/** A step that writes its draft is not the test, and needs its answers to get as far again. */
+/**
+ * Matches the requests with which a step writes its draft. They are never held, since the step
+ * needs the responses to get past the interruption.
+ */
 const STEP_REQUEST = /^POST \/stet\.streams\/\S*[?&]token=/;
 const LINE_BYTES_MAX = 2_048;
 
-/** Options that put a gate before a test server. It is no part of what tests are offered. */
+/**
+ * Returns options that put a gate in front of a test server. This is not part of the public API.
+ */
 export function withGate(gate: AnswerGate | undefined): object {
   return { [GATE]: gate };
 }
@@ -16,22 +21,22 @@ export function gateOf(options: object): AnswerGate | undefined {
 }
 
 /**
- * Stands before the ports of a test server, counts what a test asks, and can hold the answers back.
- * It passes bytes on, so it serves every client and protocol.
+ * A TCP proxy in front of a test server's ports, which counts the test's requests and can hold back
+ * the responses. It forwards raw bytes, so it works with every client and protocol.
  */
 export class AnswerGate {
   readonly #servers: Server[] = [];
   readonly #onRequest: ((count: number) => void) | undefined;
-  /** How often the test has turned to the server, and when for the last time. */
+  /** The number of requests that the test has sent, and the time of the last one. */
   lastRequest = { count: 0, atMs: performance.now() };
-  /** What is to be passed on later; undefined while nothing is held back. */
+  /** The held writes to clients, or undefined while the gate is open. */
   #held: (() => void)[] | undefined;
 
   constructor(onRequest?: (count: number) => void) {
     this.#onRequest = onRequest;
   }
 
-  /** Whether an answer waits. */
+  /** Whether a response is being held back. */
   get isHolding(): boolean {
     return this.#held !== undefined && this.#held.length > 0;
   }
@@ -51,7 +56,7 @@ export class AnswerGate {
     for (const pass of held) pass();
   }
 
-  /** @returns the port that leads to that of the node */
+  /** Starts a proxy for a port of the node, and returns the proxy's port. */
   async standBefore(
     nodePort: number,
     place: { readonly host: string; readonly port: number },
@@ -64,7 +69,7 @@ export class AnswerGate {
     return (server.address() as AddressInfo).port;
   }
 
-  /** Connections end when the node ends them. */
+  /** Stops listening. Open connections end when the node closes them. */
   closePorts(): void {
     this.release();
     for (const server of this.#servers.splice(0)) server.close();
@@ -86,7 +91,7 @@ export class AnswerGate {
     });
     node.on("close", () => this.#pass(() => client.end()));
     client.on("close", () => node.destroy());
-    // An error closes its socket, and so the other one.
+    // Ignore errors: each closes its socket, which in turn closes the other socket.
     for (const socket of [client, node]) socket.unref().on("error", () => undefined);
   }
 

@@ -1,32 +1,32 @@
-/** What tests are given and say; nothing here leads into the server. */
+/** The public types of `stet/testing`. This file imports nothing from the server. */
 import type { createEndpointHandler } from "@restatedev/restate-sdk";
 
-/** What the SDK is told of services. */
+/** The options of the SDK's endpoint. */
 export type EndpointOptions = Parameters<typeof createEndpointHandler>[0];
 
-/** Settings by their names in the environment, such as `STET_LOG_FILTER`. */
+/** Server settings by the names of their environment variables, such as `STET_LOG_FILTER`. */
 export type TestSettings = Readonly<Record<string, string>>;
 
-/** Ports of this machine; free ones where they are left out. */
+/** The local ports to listen on. A free port is chosen for each one that is omitted. */
 export interface TestPortNumbers {
   readonly ingress?: number;
   readonly admin?: number;
 }
 
-/** What a `RestateContainer` has been told. */
+/** The configuration that a `RestateContainer` has collected. */
 export interface ContainerSetup {
   readonly settings: TestSettings;
-  /** Where the server's log goes, if the suite reads it. */
+  /** The destination of the server's log, if the suite reads it. */
   readonly log: { write(line: string): unknown } | undefined;
 }
 
-/** The limits of a rule, with the names that they have in a file of rules. */
+/** The limits of a flow-control rule, with the same names as in a rules file. */
 export interface TestRule {
   readonly concurrency?: number;
-  /** Such as `500/1m` or `200000tokens/1m`. */
+  /** Rate limits, such as `500/1m` or `200000tokens/1m`. */
   readonly rates?: readonly string[];
   readonly burst?: readonly string[];
-  /** Such as `5000000tokens/1d`. */
+  /** Budgets, such as `5000000tokens/1d`. */
   readonly budgets?: readonly string[];
   readonly time_zone?: string;
   readonly weight?: number;
@@ -44,33 +44,43 @@ export type TestRules = Readonly<Record<string, TestRule>>;
 export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
   /** Services, objects and workflows of the SDK, which run in this process. */
   readonly services?: EndpointOptions["services"];
-  /** Addresses of services that run elsewhere. */
+  /** The addresses of services that run in other processes. */
   readonly deployments?: readonly string[];
-  /** Runs a handler anew after each wait, from its journal: what is not deterministic fails. */
+  /** Replays a handler from its journal after each wait, so that nondeterministic code fails. */
   readonly alwaysReplay?: boolean;
-  /** The first failure of a handler is the result of its call. */
+  /** Makes the first failure of a handler the result of its call. */
   readonly disableRetries?: boolean;
-  /** Decides which messages of handlers are lost or late; `everyCrash` tries all of them. */
+  /**
+   * Decides for each message of a handler whether it arrives, is late or is lost. See also
+   * `everyCrash`.
+   */
   readonly fates?: Fates;
   /**
-   * A handler that is silent for this long, in real time, counts as hanging, and time passes
-   * without it. By default that is 2 s if it or its caller has a timeout and the process waits for
-   * no timer or connection, and otherwise never.
+   * A handler that is silent for this long, in real time, counts as hanging, and the server's time
+   * advances without waiting for it. The default is 2 s if the handler or its caller has a timeout
+   * and the process has no pending timer or connection. Otherwise a handler never counts as
+   * hanging.
    */
   readonly hangsAfter?: Span;
-  /** Rules of flow control that hold from the start. */
+  /** Flow-control rules that apply from the start. */
   readonly rules?: TestRules;
   readonly settings?: TestSettings;
   readonly ports?: TestPortNumbers;
-  /** Settings in the way of suites that were written for a container. */
+  /**
+   * Supplies settings through a `RestateContainer`, for suites that were written for
+   * Testcontainers.
+   */
   readonly container?: () => ContainerSetup;
-  /** Accepted for such suites; everything is in memory anyway. */
+  /**
+   * Ignored, since everything is in memory. Accepted for suites that were written for
+   * Testcontainers.
+   */
   readonly storage?: "disk" | "memory";
-  /** Accepted for such suites; services are reached without a network. */
+  /** Ignored, since services are reached without a network. Accepted for Testcontainers suites. */
   readonly serviceEndpointAccess?: "testcontainers" | "docker-host";
 }
 
-/** A length of time: parts of it, milliseconds, or a text such as `30d` or `1h 30m`. */
+/** A duration: milliseconds, a string such as `30d` or `1h 30m`, or an object with parts. */
 export type Span =
   | number
   | string
@@ -82,49 +92,53 @@ export type Span =
       readonly milliseconds?: number;
     };
 
-/** The time of a test server: it runs as usual, stands still, or jumps ahead. */
+/** Controls the clock of a test server, which can run normally, stop, or jump ahead. */
 export interface TimeControl {
-  /** What handlers see in `Date`. */
+  /** Returns the time that handlers see in `Date`. */
   now(): Date;
-  /** Lets time stand still until `run`, but for `advance`. */
+  /** Stops the clock until `run` is called. Only `advance` moves it meanwhile. */
   stop(): void;
   run(): void;
   /**
-   * Lets time pass, from one timer to the next: each sleep, delayed call, retry, schedule and
-   * expiry takes place at its own moment, and has done what it can when this resolves.
+   * Advances the clock from one timer to the next. Each sleep, delayed call, retry, schedule and
+   * expiry fires at its own time, and handlers have run as far as they can when this resolves.
    *
-   * @param span how much; `next-timer` goes as far as the next of them
-   * @returns what time it is then
-   * @throws Error if a handler goes on for more than 30 s, and does not count as hanging
+   * @param span the duration to advance by, or `next-timer` to advance to the next timer
+   * @returns the new time
+   * @throws Error if a handler keeps running for more than 30 s, and does not count as hanging
    */
   advance(span: Span | "next-timer"): Promise<Date>;
-  /** Resolves when no handler does anything: all have ended, hang, or wait for something. */
+  /**
+   * Resolves when no handler is running: all have ended, are hanging, or are waiting for something.
+   */
   settle(): Promise<void>;
 }
 
-/** Turns values into bytes and back, as the SDK does. */
+/** Serializes and deserializes values, like the SDK's `Serde`. */
 export interface Serde<T> {
   serialize(value: T): Uint8Array;
   deserialize(bytes: Uint8Array): T;
 }
 
-/** Which of the objects with the same key is meant. */
+/** Selects among objects that have the same key in different scopes. */
 export interface ScopeOption {
-  /** The scope, such as that of a tenant; null for the object outside all scopes. */
+  /** The scope, such as a tenant's, or null for the object outside all scopes. */
   readonly scope?: string | null;
 }
 
-/** State whose type a test has not named: each call may name the type of its values. */
+/** The default type of state. With it, each call may specify the type of its own values. */
 export type UntypedState = Record<string, unknown>;
 
-/** What the type of the state says, or else what the call does. */
+/**
+ * Selects the type that the state declares, or the call's type argument if the state is untyped.
+ */
 type Typed<TState, TOfState, TOfCall> = string extends keyof TState
   ? unknown extends TState[keyof TState]
     ? TOfCall
     : TOfState
   : TOfState;
 
-/** The state of one object or workflow, for a test to read and write; values are JSON. */
+/** Lets a test read and write the state of one object or workflow. Values are JSON by default. */
 export interface StateProxy<TState extends object = UntypedState> {
   get<TValue, TKey extends keyof TState & string = keyof TState & string>(
     name: TKey,
@@ -133,7 +147,7 @@ export interface StateProxy<TState extends object = UntypedState> {
   getAll<TValues extends object = UntypedState>(
     serde?: Serde<unknown>,
   ): Promise<Typed<TState, TState, TValues>>;
-  /** Changes one value; it waits for a handler that runs for this key. */
+  /** Sets one value. If a handler is running for this key, waits for it to end. */
   set<TValue, TKey extends keyof TState & string = keyof TState & string>(
     name: TKey,
     value: Typed<TState, TState[TKey], TValue>,
@@ -148,17 +162,17 @@ export interface StateProxy<TState extends object = UntypedState> {
 
 type IndexValue = string | number | boolean | null;
 
-/** Which objects a test asks for. */
+/** Selects and sorts the objects that a test lists. */
 export interface ObjectQuery {
-  /** Left out: the objects without a scope. */
+  /** The scope to list. Defaults to the objects without a scope. */
   readonly scope?: string | undefined;
-  /** By field: a value, or conditions such as `{ gte: 10 }`. */
+  /** Conditions by field name: a value, or comparisons such as `{ gte: 10 }`. */
   readonly where?: Readonly<Record<string, IndexValue | Readonly<Record<string, IndexValue>>>>;
-  /** A field or `key`, with `-` before it for a descending order. */
+  /** The field to sort by, or `key`. Prefix it with `-` for descending order. */
   readonly sort?: string;
 }
 
-/** An object with the values of its index. */
+/** An object with its indexed values. */
 export interface IndexedObject {
   readonly scope: string | null;
   readonly key: string;
@@ -167,16 +181,18 @@ export interface IndexedObject {
 
 /** A message that a handler has sent. */
 export interface HandlerMessage {
-  /** For people, such as `the result of the step "charge" of Payments/pay`. */
+  /** A readable description, such as `the result of the step "charge" of Payments/pay`. */
   readonly text: string;
-  /** Something is lost with it: the handler has begun a step, or ended one. */
+  /**
+   * True if losing the message loses progress: it begins a step, ends a step, or ends the handler.
+   */
   readonly isStep: boolean;
-  /** Why the handler gives up, if it does, with the code that the protocol has for that. */
+  /** The error and its protocol code, if the message reports that the attempt has failed. */
   readonly failure: { readonly code: number; readonly message: string } | undefined;
 }
 
-/** What happens to a message of a handler on its way to the server. */
+/** The outcome of a handler's message on its way to the server. */
 export type Fate = "arrives" | "is-late" | "is-lost";
 
-/** Decides about each message; called in the order in which they arrive. */
+/** Decides the fate of each message. It is called in the order in which the messages arrive. */
 export type Fates = (message: HandlerMessage) => Fate;

@@ -1,25 +1,38 @@
 import { AnswerGate } from "./answer-gate.ts";
 import type { Fate, HandlerMessage, TimeControl } from "./api.ts";
 
-/** A message of a handler, as it came when nothing was interrupted. */
+/**
+ * A point at which to interrupt a handler: one of its messages, as recorded in a run without
+ * faults.
+ */
 export interface Moment {
   readonly text: string;
-  /** Its number among those of this text, from 1: handlers that run together keep no order. */
+  /**
+   * The occurrence of this text, from 1. A global position would vary, since handlers run
+   * concurrently.
+   */
   readonly count: number;
-  /** How often the test had turned to the server by then, and how long before for the last time. */
+  /**
+   * The number of requests that the test had sent by then. `afterMs` is the time since the last
+   * one.
+   */
   readonly requests: number;
   readonly afterMs: number;
 }
 
-/** Answers wait this much longer than the message took, in steps that a stall does not shorten. */
+/**
+ * Responses are held for twice the message's original delay, plus this margin. The time is counted
+ * in ticks, so a stalled process does not use it up.
+ */
 const SPARE_MS = 1_000;
 const TICK_MS = 20;
 
 /**
- * One interruption in one run of a scenario.
+ * Injects one interruption into one run of a scenario.
  *
- * A test that polls a mock would see the first of two charges, and pass. So the answer to the
- * request that leads to the interruption waits until the handler has got as far again.
+ * A test that polls a mock could see the first of two charges, and pass before the second. So the
+ * response to the request that leads to the interruption is held until the retried handler has
+ * passed that point again.
  */
 export class Crash {
   readonly gate = new AnswerGate((count) => this.#onRequest(count));
@@ -29,7 +42,10 @@ export class Crash {
   #isOver = false;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param inVain requests whose answers were held in vain: the handler waits for the test */
+  /**
+   * @param inVain the numbers of requests whose responses must not be held: that timed out in an
+   *   earlier run, since the handler waits for the test
+   */
   constructor(moment: Moment, inVain: Set<number>) {
     this.#moment = moment;
     this.#inVain = inVain;
@@ -40,15 +56,15 @@ export class Crash {
     const isSame = isStep && text === this.#moment.text;
     if (isSame && ++this.#count === count) return "is-lost";
     if (this.#count > count) this.#isOver = true;
-    // A handler that fails instead may never get as far.
+    // A handler that fails after the interruption may never pass that point again.
     if (this.#isOver || (failure !== undefined && this.#count === count)) this.release();
     return "arrives";
   }
 
   /**
-   * To be called when the scenario has passed.
+   * Checks that the scenario has seen the repeated step. Call it after the scenario has passed.
    *
-   * @throws Error if it could not be kept waiting, and has ended before a step ran again
+   * @throws Error if the scenario could not be kept waiting, and ended before the step ran again
    */
   async checkSeen(time: TimeControl): Promise<void> {
     const { text, requests } = this.#moment;

@@ -7,25 +7,27 @@ import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
 import { stayAwake } from "./stay-awake.ts";
 import { TestServer } from "./test-server.ts";
 
-/** What a test does with a server: it calls handlers, and checks what comes of it. */
+/** The body of a test: it calls handlers on a server, and checks the results. */
 export type Scenario = (server: TestServer) => Promise<void>;
 
 export interface RandomFaultsOptions {
-  /** Servers that the scenario runs on, each with other faults; default 20. */
+  /** The number of runs, each on a new server with different faults. Defaults to 20. */
   readonly runs?: number;
-  /** The first one's; a failure names the seed that repeats it. */
+  /** The seed of the first run. A failure reports the seed that reproduces it. */
   readonly seed?: number;
 }
 
-/** What the protocol calls a handler that did not do the same again. */
+/** The protocol's error code for a handler whose replay differs from its journal. */
 const JOURNAL_MISMATCH = 570;
-/** Time for the scenario; it takes a fraction of that without a fault. */
+/** The timeout of a scenario. Without a fault, a scenario takes a fraction of this. */
 const SCENARIO_MS_MAX = 20_000;
 const RUNS = 20;
-/** Of so many messages, one is lost and one late. */
+/** Among this many step messages, on average one is lost and one is late. */
 const FAULT_ONE_IN = 6;
 
-/** A handler that keeps failing ends its call soon, and so fails the scenario. */
+/**
+ * With this retry policy, a handler that keeps failing is killed quickly, which fails the scenario.
+ */
 const QUICK_RETRIES = {
   STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "1ms",
   STET_DEFAULT_RETRY_POLICY__MAX_INTERVAL: "10ms",
@@ -34,11 +36,11 @@ const QUICK_RETRIES = {
 };
 
 /**
- * Runs a scenario once for each moment at which a handler can be interrupted: each time another one
- * of its messages is lost, and the handler starts anew from its journal. What passes is
- * deterministic, and its steps can be repeated.
+ * Runs a scenario once for each point at which a handler can be interrupted. Each run loses a
+ * different message, so that the handler replays from its journal. If all runs pass, the handlers
+ * are deterministic and their steps are safe to repeat.
  *
- * @throws Error that names the step whose interruption makes a difference
+ * @throws Error that names the step whose interruption made the scenario fail
  */
 export async function everyCrash(options: TestServerOptions, scenario: Scenario): Promise<void> {
   const inVain = new Set<number>();
@@ -59,12 +61,12 @@ export async function everyCrash(options: TestServerOptions, scenario: Scenario)
   }
 }
 
-/** Runs the scenario without an interruption. */
+/** Runs the scenario without an interruption, and records the points at which to interrupt it. */
 async function findMoments(options: TestServerOptions, scenario: Scenario): Promise<Moment[]> {
   const moments: Moment[] = [];
   const counts = new Map<string, number>();
   const gate = new AnswerGate();
-  /** Once the scenario has ended, that of the scenario. */
+  /** The scenario's own last request, set once the scenario has ended. */
   let lastRequest: AnswerGate["lastRequest"] | undefined;
   const decide = ({ isStep, text }: HandlerMessage): Fate => {
     if (!isStep) return "arrives";
@@ -83,9 +85,9 @@ async function findMoments(options: TestServerOptions, scenario: Scenario): Prom
 }
 
 /**
- * Runs a scenario on several servers, on each with other interruptions and delays.
+ * Runs a scenario several times, each on a new server with random interruptions and delays.
  *
- * @throws Error with the seed that repeats the failure
+ * @throws Error with the seed that reproduces the failure
  */
 export async function randomFaults(
   options: TestServerOptions,
@@ -115,7 +117,7 @@ async function run(
   const { options, scenario, decide, gate } = parts;
   let mismatch: Mismatch | undefined;
   const server = await TestServer.start({
-    // The SDK would report each interruption.
+    // Silence the SDK, which would log each interruption.
     logger: () => undefined,
     ...options,
     ...withGate(gate),
@@ -144,7 +146,7 @@ async function run(
   }
 }
 
-/** Small and the same everywhere: a seed has to repeat a failure. */
+/** A small seeded generator (Mulberry32), so that a seed reproduces a failure on every machine. */
 function randomOf(seed: number): () => number {
   let state = seed | 0;
   return () => {

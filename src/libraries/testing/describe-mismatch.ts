@@ -4,15 +4,15 @@ import type { HandlerMessage } from "./api.ts";
 
 export type Mismatch = NonNullable<HandlerMessage["failure"]>;
 
-/** The call whose attempt was the first to fail for its journal. */
+/** Selects the first call that has failed with a journal mismatch. */
 const FIRST_CALL =
   "SELECT id FROM (SELECT id, appended_at AS failed_at FROM sys_journal_events WHERE event_json " +
   "LIKE '%RT0016%' UNION ALL SELECT id, modified_at FROM sys_invocation WHERE completion_failure " +
   "LIKE '[570]%') AS failures ORDER BY failed_at LIMIT 1";
 
 /**
- * Names the recorded step that a handler did not repeat. The SDK gives only its number, so this
- * reads the journal; if that is gone, the SDK's message has to do.
+ * Names the recorded step that a handler did not repeat. The SDK gives only the step's number, so
+ * this reads the journal. If the journal is gone, returns the SDK's message.
  */
 export async function describeMismatch(adminUrl: string, mismatch: Mismatch): Promise<string> {
   const verdict = verdictOf(mismatch);

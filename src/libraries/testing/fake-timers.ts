@@ -2,8 +2,8 @@ import process from "node:process";
 import type { SdkCopy } from "./sdk-copies.ts";
 
 /**
- * The package has Node's own timers built in, so that fake ones do not stop a test server. This
- * refuses the cases that remain, in which it would hang.
+ * Throws if fake timers would make the test server hang. The built package uses Node's real timers,
+ * so most fake timers are harmless; this covers the remaining cases.
  *
  * @throws Error that names the fake timers
  */
@@ -23,7 +23,9 @@ export function refuseFakeTimers(copies: readonly SdkCopy[]): void {
   );
 }
 
-/** The fake timers of vitest, jest and Sinon lead to their clock, which may advance by itself. */
+/**
+ * Detects the fake timers of vitest, jest and Sinon by their `clock`, unless it advances by itself.
+ */
 function isFake(timer: unknown): boolean {
   const { clock } = timer as { readonly clock?: { readonly attachedInterval?: unknown } };
   return clock !== undefined && clock.attachedInterval === undefined;

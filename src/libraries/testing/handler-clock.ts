@@ -3,19 +3,23 @@ import type { Clock } from "#base/clock";
 
 const clocks = new AsyncLocalStorage<Clock>();
 const RealDate = globalThis.Date;
-/** What `Date` was before, which may be a mock of the test. */
+/** The previous global `Date`, which may be the test's mock. */
 let outerDate = RealDate;
 let users = 0;
 
 /**
- * Runs a function that sees the time of a test server in `Date`, with all that it starts; the SDK
- * works out there when a sleep ends. Everything else in the process sees the time as before.
+ * Runs a function in which `Date` shows a test server's time, as it does in all asynchronous work
+ * that the function starts. The SDK uses `Date` to compute when a sleep ends. The rest of the
+ * process is not affected.
  */
 export function withClock<T>(clock: Clock, run: () => T): T {
   return clocks.run(clock, run);
 }
 
-/** Lets `Date` follow the clocks of test servers; to be given back with `restoreDate`. */
+/**
+ * Replaces the global `Date` with one that follows the test servers' clocks. Undo with
+ * `restoreDate`.
+ */
 export function replaceDate(): void {
   users++;
   if (users !== 1) return;
@@ -29,17 +33,19 @@ export function restoreDate(): void {
   users--;
   if (users !== 0) return;
   RealDate.prototype.constructor = RealDate;
-  // A test may have put another one in its place.
+  // A test may have replaced `Date` again in the meantime.
   if (globalThis.Date === TestDate) globalThis.Date = outerDate;
   outerDate = RealDate;
 }
 
-/** The time that other processes go by, also in code that a handler has set off. */
+/** Returns the real time, as other processes see it, even in code that a handler has started. */
 export function realNowMs(): number {
   return RealDate.now();
 }
 
-/** By how much a clock is ahead of what handlers see, since the test has replaced `Date`. */
+/**
+ * Returns how far a clock is ahead of the time that handlers see, if the test has mocked `Date`.
+ */
 export function aheadOfMockMs(clock: Clock): number {
   return globalThis.Date === TestDate ? 0 : clock.nowMs() - withClock(clock, () => Date.now());
 }

@@ -7,36 +7,43 @@ import type { Span } from "./api.ts";
 import { toMs } from "./span.ts";
 import { hasPendingWork } from "./stay-awake.ts";
 
-/** Real time after which a silent handler is slow, or hangs. */
+/** The real time after which a silent handler counts as slow, and may be hanging. */
 export const SLOW_MS = 2_000;
 /**
- * How long handlers are silent before they are asked whether they only wait. One that is asked on
- * its way into a step can no longer be told of that step's timeout.
+ * Handlers must be silent for this time and this many polls before they are asked to suspend if
+ * they only wait. A handler that is asked as it enters a step can no longer be notified of that
+ * step's timeout.
  */
 const ASK_AFTER = { ms: 3, looks: 5 };
-/** Callers, one above the other, in which a timeout is looked for. */
+/** The most callers up the chain that are searched for a timeout. */
 const CALLERS_MAX = 20;
-/** Handlers that read the clock this often without sending a message wait for it to move. */
+/**
+ * A handler that reads the clock this often without sending a message is waiting for time to pass.
+ */
 const READINGS_MAX = 100;
 
 interface Silence {
   readonly id: InvocationId;
-  /** How long the test has waited for the handler since its last message. */
+  /** The real time that the test has waited for the handler since its last message. */
   silentMs: number;
   looks: number;
   hasTimeout?: boolean;
-  /** It has a timeout, and the process has had nothing left that could end its step. */
+  /** The handler has a timeout, and the process had no pending work that could end its step. */
   isStuck?: boolean;
 }
 
 /**
- * Tells handlers that hang from those that work. Both are silent, so this goes by the real time
- * that the test has waited for them, and by whether the process still waits for anything.
+ * Distinguishes hanging handlers from working ones, so that test time can advance without the
+ * former. Both are silent, so it decides by the real time that the test has waited for them, and by
+ * whether the process has any pending work.
  */
 export class Hangs {
-  /** What the test has asked for. */
+  /** The test's `hangsAfter` option. */
   readonly afterMs: number | undefined;
-  /** These hear that a handler watches the clock. It may do so in a loop that never yields. */
+  /**
+   * Listeners that are called when a handler polls the clock. It may do so in a loop that never
+   * yields.
+   */
   readonly onWatched = new Set<() => void>();
   readonly #note: (text: string) => void;
   #silences = new Map<InvocationId, Silence>();
@@ -57,10 +64,10 @@ export class Hangs {
   }
 
   /**
-   * Of the invocations that are at work and do not hang, the one that is silent for longest.
-   * When all are silent, it asks them to suspend if all they do is to wait.
+   * Returns the running invocation that has been silent for longest without hanging. When all are
+   * silent, asks those that only wait to suspend.
    *
-   * @param lookMs real time since the last look
+   * @param lookMs the real time since the last poll
    */
   async findBusy(node: RunningNode, lookMs: number): Promise<Readonly<Silence> | undefined> {
     const before = this.#silences;
@@ -84,11 +91,12 @@ export class Hangs {
     return busy;
   }
 
-  /** @returns undefined if it is slow, and has to be judged */
+  /** Returns whether a handler hangs, or undefined if it is slow and `#judge` has to decide. */
   #hangs(attempt: KnownAttempt, silence: Silence): boolean | undefined {
     const { silentMs, hasTimeout, isStuck } = silence;
     if (silentMs <= (this.afterMs ?? SLOW_MS)) return false;
-    // One that is ready waits for a slot, or for an abandoned handler, and time frees both.
+    // An attempt in the phase `ready` waits for a slot or an abandoned handler, and only time frees
+    // those.
     if (this.afterMs !== undefined || attempt.status().phase === "ready") return true;
     return hasTimeout === false ? false : isStuck;
   }
@@ -114,7 +122,9 @@ export class Hangs {
   }
 }
 
-/** Whether an invocation or one of its callers has begun a sleep, as `orTimeout` does. */
+/**
+ * Returns whether an invocation or one of its callers has a pending sleep, as `orTimeout` creates.
+ */
 async function hasTimeout(scanner: PartitionScanner, first: InvocationId): Promise<boolean> {
   let invocationId = first;
   for (let callers = 0; callers <= CALLERS_MAX; callers++) {

@@ -1,4 +1,4 @@
-/** What tests of services may use of this package, as `stet/testing`. */
+/** `stet/testing`: the library for testing services against a server in the test's process. */
 
 export type {
   Fate,
@@ -28,6 +28,6 @@ export {
 export { RestateContainer } from "./restate-container.ts";
 export {
   TestServer,
-  /** Under the name of the package that starts the original in a container. */
+  /** An alias, for suites that were written for Restate's Testcontainers package. */
   TestServer as RestateTestEnvironment,
 } from "./test-server.ts";

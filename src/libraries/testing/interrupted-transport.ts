@@ -13,26 +13,30 @@ import { MessageNames } from "./message-names.ts";
 /** One message of a handler, with its header. */
 type Frame = Buffer;
 
-/** What stands between handlers and the server. */
+/** Hooks that observe and manipulate the traffic between handlers and the server. */
 export interface Interference {
   readonly decide?: Fates | undefined;
-  /** Changes a message. */
+  /** Rewrites a handler's message. */
   readonly rewrite?: ((frame: Frame) => Uint8Array) | undefined;
-  /** Hears that an attempt has failed for a lost message. */
+  /** Called when an attempt has failed because a message was lost. */
   readonly onInterrupted?: (id: InvocationId) => void;
-  /** Hears that something was sent to a handler, or has come from it. */
+  /** Called when data is sent to a handler or received from it. */
   readonly onTraffic?: (id: InvocationId) => void;
 }
 
 const HEADER_BYTES = 8;
-/** A larger message passes as it comes: the server decides by its header whether to accept it. */
+/**
+ * A larger message is streamed through unread, since the server accepts or rejects it by its
+ * header.
+ */
 const READ_BYTES_MAX = 32 * 1024 * 1024;
 const LATE_MS = 20;
 const INVOCATION = /\/invoke\/([^/]+)\/([^/?]+)/;
 
 /**
- * Connects to deployments as `create` does. When a message is lost, so is its connection: the
- * attempt fails, as if server or deployment had ended at that moment.
+ * Wraps a transport factory so that handlers' messages can be lost, delayed or rewritten. Losing a
+ * message also cuts its connection, so the attempt fails as if the server or the deployment had
+ * crashed.
  */
 export function interfere(
   create: typeof createTransport,
@@ -80,7 +84,10 @@ function watchWrites(stream: RequestStream, onWrite: () => void): RequestStream 
   return stream;
 }
 
-/** A malformed message reaches the server unchanged, which fails the attempt as it always does. */
+/**
+ * A malformed message reaches the server unchanged, so that the attempt fails as it would in
+ * production.
+ */
 function unlessMalformed<T>(read: () => T): T | undefined {
   try {
     return read();
@@ -101,9 +108,9 @@ class InterruptedResponse implements StreamHandlers {
   readonly #options: FrameOptions;
   onCut: () => void = () => undefined;
   #received = Buffer.alloc(0);
-  /** How many of the next bytes pass without being read. */
+  /** The number of upcoming bytes to forward without parsing them. */
   #unreadBytes = 0;
-  /** What is late holds up what follows. */
+  /** Resolves once a late message has been delivered. All later messages wait for it. */
   #late: Promise<void> | undefined;
   #isOver = false;
 
@@ -113,7 +120,7 @@ class InterruptedResponse implements StreamHandlers {
   }
 
   onHead(...head: Parameters<StreamHandlers["onHead"]>): void {
-    // The body of a refusal is a text, not messages.
+    // The body of an error response is text, not protocol messages.
     if (head[0] !== 200) this.#unreadBytes = Number.POSITIVE_INFINITY;
     this.#then(() => this.#handlers.onHead(...head));
   }
@@ -153,7 +160,7 @@ class InterruptedResponse implements StreamHandlers {
     return taken;
   }
 
-  /** @returns how many bytes have passed */
+  /** Forwards bytes without parsing them, and returns how many. */
   #passUnread(bytesMax: number): number {
     const part = this.#take(bytesMax);
     this.#then(() => this.#handlers.onData(part));

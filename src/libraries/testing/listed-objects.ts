@@ -2,7 +2,10 @@ import { urlPath } from "#base/url-path";
 import { describeIncomplete, type ObjectList } from "#core/api-types/object-lists";
 import type { IndexedObject, ObjectQuery } from "./api.ts";
 
-/** Reads all pages through the admin API, which lists private services too. */
+/**
+ * Lists a service's objects, reading all pages. It uses the admin API, which covers private
+ * services.
+ */
 export async function readObjects(
   adminUrl: string,
   service: string,

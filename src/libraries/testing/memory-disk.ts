@@ -1,6 +1,6 @@
 import type { DirectoryFiles, LogDisk, LogFile } from "#cluster";
 
-/** A log disk that forgets everything with its process. Calls back in a later turn, as disks do. */
+/** An in-memory log disk. Like a real disk, it calls back asynchronously. */
 export class MemoryDisk implements LogDisk {
   readonly #files = new Map<string, MemoryFile>();
 
@@ -15,7 +15,7 @@ export class MemoryDisk implements LogDisk {
   }
 
   preallocate({ name }: { readonly name: string }, callback: () => void): void {
-    // A file grows with what is written: most tests write little.
+    // Allocate nothing: the file grows as it is written, and most tests write little.
     this.#files.set(name, new MemoryFile());
     setImmediate(callback);
   }
@@ -56,7 +56,7 @@ class MemoryFile implements LogFile {
   }
 
   close(): void {
-    // There is nothing to give back.
+    // An in-memory file has nothing to close.
   }
 
   /** Grows by doubling, so that a long log is not copied at each write. */
@@ -72,7 +72,7 @@ class MemoryFile implements LogFile {
   }
 }
 
-/** The small files of a data directory. */
+/** Returns an in-memory store for the small files of a data directory. */
 export function memoryFiles(path: string): DirectoryFiles {
   const texts = new Map<string, string>();
   return {

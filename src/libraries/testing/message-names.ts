@@ -9,7 +9,7 @@ import {
 import type { HandlerMessage } from "./api.ts";
 
 const HEADER_BYTES = 8;
-/** Types from here on are steps. */
+/** Message types from this value on are commands. */
 const COMMANDS_START = 0x0400;
 const TEXTS: Readonly<Record<string, string>> = {
   run: "step",
@@ -18,7 +18,10 @@ const TEXTS: Readonly<Record<string, string>> = {
   "one-way-call": "message to",
 };
 
-/** Names messages of handlers. A result says only which step it is of, so steps are remembered. */
+/**
+ * Describes handlers' messages in words. It remembers each step's name, since a result has only an
+ * id.
+ */
 export class MessageNames {
   readonly #steps = new Map<string, string>();
 
@@ -46,7 +49,7 @@ export class MessageNames {
   }
 }
 
-/** Names of awakeables contain it, which no test compares. */
+/** A dummy invocation id. It appears only in the names of awakeables, which no test compares. */
 const ANY = "inv_1" as InvocationId;
 
 function quoted(name: string): string {

@@ -16,21 +16,22 @@ import { shiftTimes } from "./shifted-times.ts";
 
 type Handler = (request: Request) => Promise<Response>;
 
-/** Under which services of this process are registered; no connection leads there. */
+/** The URI under which in-process services are registered. Nothing connects to it. */
 const OWN_SERVICES = "http://services-of-this-test/";
 
 /**
- * Connects to the services of this process without a socket, and to others as ever. The services of
- * each copy of the SDK are a deployment.
+ * Returns a transport factory that reaches in-process services without a socket, and other
+ * deployments through `create`. The services of each copy of the SDK form one deployment.
  *
- * @param clock that their handlers see
+ * @param clock the clock that in-process handlers see
  */
 export function connectTo(
   copies: readonly SdkCopy[],
   options: Omit<EndpointOptions, "services">,
   { clock, create }: { readonly clock: Clock; readonly create: typeof createTransport },
 ): { readonly uris: readonly string[]; readonly connect: typeof createTransport } {
-  // A test that mocks `Date` takes the clock from its handlers, and their sleeps must still last.
+  // If the test mocks `Date`, handlers do not see the server's clock, so shift the times of their
+  // sleeps.
   const rewrite = (frame: Buffer) => shiftTimes(frame, aheadOfMockMs(clock));
   const own = new Map(
     copies.map(({ sdk, services }, index) => {
@@ -78,14 +79,17 @@ class OwnTransport implements Transport {
   }
 }
 
-/** One request to a handler of this process. */
+/** One request to an in-process handler. */
 class OwnStream implements RequestStream {
   readonly bufferedBytes = 0;
   readonly ended: Promise<void>;
   readonly #handlers: StreamHandlers;
-  /** Tells the handler that its attempt is over, as a closed connection does. */
+  /** Signals to the handler that its attempt is over, as a closed connection would. */
   readonly #abort = new AbortController();
-  /** Kept, since its signal follows `#abort` only as long as the request is not collected. */
+  /**
+   * Keeps the request alive, since its signal stops following `#abort` once it is
+   * garbage-collected.
+   */
   readonly #request: Request;
   #body: ReadableStreamDefaultController<Uint8Array> | undefined;
   #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
@@ -116,7 +120,7 @@ class OwnStream implements RequestStream {
     });
   }
 
-  /** Ends it for both sides. */
+  /** Ends the stream with an error, for both the handler and the server. */
   fail(error: TransportError): void {
     if (this.#isOver) return;
     this.reset();

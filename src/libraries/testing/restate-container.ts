@@ -2,11 +2,11 @@ import { PassThrough, type Readable } from "node:stream";
 import type { ContainerSetup, TestSettings } from "./api.ts";
 
 /**
- * Lets suites that configure a container of the original keep that code. No container starts: what
- * it is told becomes the settings of the test server.
+ * Lets suites that configure a Restate container keep that code. No container starts: the
+ * configuration becomes the test server's settings.
  */
 export class RestateContainer implements ContainerSetup {
-  /** Of the image that the suite asks for; it has no effect. */
+  /** The image version that the suite requests. It has no effect. */
   readonly version: string;
   #settings: TestSettings = {};
   #log: PassThrough | undefined;
@@ -28,7 +28,10 @@ export class RestateContainer implements ContainerSetup {
     return this;
   }
 
-  /** Hands over the server's log, from the level `info` unless the environment names another. */
+  /**
+   * Passes the server's log to `consume`. The log level is `info`, unless the environment sets
+   * another.
+   */
   withLogConsumer(consume: (lines: Readable) => unknown): this {
     this.#settings = { STET_LOG_FILTER: "info", ...this.#settings };
     this.#log ??= new PassThrough({ encoding: "utf8" });
@@ -36,12 +39,12 @@ export class RestateContainer implements ContainerSetup {
     return this;
   }
 
-  /** Runs a handler anew after each wait, from its journal. */
+  /** Replays a handler from its journal after each wait. */
   alwaysReplay(): this {
     return this.withEnvironment({ STET_WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s" });
   }
 
-  /** The first failure of a handler is the result of its call. */
+  /** Makes the first failure of a handler the result of its call. */
   disableRetries(): this {
     return this.withEnvironment({
       STET_DEFAULT_RETRY_POLICY__MAX_ATTEMPTS: "1",
@@ -50,7 +53,10 @@ export class RestateContainer implements ContainerSetup {
   }
 }
 
-/** `STET_…` wins over `RESTATE_…`, so the test server's defaults would hide the other spelling. */
+/**
+ * Renames `RESTATE_…` settings to `STET_…`, since the test server's `STET_…` defaults would
+ * override them.
+ */
 function withOwnPrefix(settings: TestSettings): TestSettings {
   return Object.fromEntries(
     Object.entries(settings).map(([name, value]) => [name.replace(/^RESTATE_/, "STET_"), value]),

@@ -1,6 +1,7 @@
 /**
- * Finds the SDK that has made a service. Only that copy can serve it, and a project may have
- * several: for `import` and for `require`, in each package of a monorepo, and beside a linked Stet.
+ * Finds the copy of the SDK that has created a service. Only that copy can serve it, and a project
+ * may have several: for `import` and for `require`, in each package of a monorepo, and beside a
+ * linked Stet.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -16,7 +17,7 @@ type Service = EndpointOptions["services"][number];
 
 export interface SdkCopy {
   readonly sdk: SdkModule;
-  /** Of its package; undefined for the copy that Stet itself imports. */
+  /** The folder of the copy's package, or undefined for the copy that Stet itself imports. */
   readonly folder: string | undefined;
   readonly isRequired: boolean;
   readonly services: Service[];
@@ -26,7 +27,11 @@ const SDK = "@restatedev/restate-sdk";
 const SDK_FETCH = `${SDK}/fetch`;
 export const CLIENTS = "@restatedev/restate-sdk-clients";
 
-/** @throws Error if the SDK of a service is not found */
+/**
+ * Groups services by the copy of the SDK that has created them.
+ *
+ * @throws Error if the SDK of a service is not found
+ */
 export async function findSdks(services: readonly Service[]): Promise<readonly SdkCopy[]> {
   const copies: SdkCopy[] = [];
   for (const service of services) {
@@ -37,7 +42,10 @@ export async function findSdks(services: readonly Service[]): Promise<readonly S
   return copies;
 }
 
-/** Those of the project come first, since clients know only the `rpc.opts` of their own copy. */
+/**
+ * Loads the SDK's clients package. Prefers the project's copy, since clients recognise only the
+ * `rpc.opts` of their own copy.
+ */
 export async function findClients(copies: readonly SdkCopy[]): Promise<typeof Clients | undefined> {
   const isLinked = copies.some(({ folder }) => folder !== undefined);
   const own = () => import(CLIENTS).catch(() => undefined);
@@ -48,7 +56,8 @@ export async function findClients(copies: readonly SdkCopy[]): Promise<typeof Cl
     .flatMap(foldersAbove)
     .map((above) => join(above, "node_modules", CLIENTS))
     .find((each) => manifestOf(each) !== undefined);
-  // `stet test-server` is a script, which can import nothing and needs no clients.
+  // Finding none is no error: `stet test-server` is a script that can import nothing and needs no
+  // clients.
   return folder === undefined ? own() : importFrom<typeof Clients>(folder, ".").catch(own);
 }
 
@@ -72,11 +81,13 @@ async function findSdk(service: Service): Promise<Omit<SdkCopy, "services">> {
   );
 }
 
-/** Whether its handlers carry the mark that this SDK gives them. */
+/**
+ * Returns whether a service's handlers carry the symbol with which this copy of the SDK marks them.
+ */
 function hasMade(sdk: SdkModule, service: Service): boolean {
   const own = handlersOf(sdk.service({ name: "x", handlers: { x: async () => undefined } }));
   const marks = own.flatMap(Object.getOwnPropertySymbols);
-  // What has no mark at all is no handler, and the SDK says so.
+  // A value without any symbol is not a handler. The SDK reports that error itself.
   return handlersOf(service).every((handler) => {
     const found = Object.getOwnPropertySymbols(handler);
     return found.length === 0 || found.some((mark) => marks.includes(mark));
@@ -89,8 +100,8 @@ function handlersOf(definition: object): readonly object[] {
 }
 
 /**
- * The file of the SDK that has wrapped the handlers. Nothing names it, so this calls a method of
- * the wrapper on a stand-in, which looks at who touches it.
+ * Returns the SDK's file that has wrapped a service's handlers. No API exposes it, so this calls a
+ * method of the wrapper on a stub, which reads its caller from the stack trace.
  */
 function findMaker(service: Service): string | undefined {
   const wrapper = handlersOf(service)
@@ -125,14 +136,17 @@ function manifestOf(folder: string): Manifest | undefined {
   return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : undefined;
 }
 
-/** Node resolves what `import` would load only for the module that asks. */
+/**
+ * Imports from a package's folder. It reads `exports` itself, since Node resolves `import` only
+ * relative to the importing module.
+ */
 function importFrom<T>(folder: string, subpath: string): Promise<T> {
   let entry = manifestOf(folder)?.exports?.[subpath];
   while (typeof entry === "object") entry = entry["import"] ?? entry["default"];
   return import(pathToFileURL(join(folder, entry ?? subpath)).href);
 }
 
-/** The path itself comes first. */
+/** Returns a path followed by all its ancestors. */
 function foldersAbove(path: string): readonly string[] {
   return dirname(path) === path ? [path] : [path, ...foldersAbove(dirname(path))];
 }

@@ -5,7 +5,7 @@ import process from "node:process";
 import type { Fate, HandlerMessage, TestServerOptions } from "./api.ts";
 import { TestServer } from "./test-server.ts";
 
-/** What is asked of the control port. */
+/** The JSON body of a request to the control port. */
 interface Question {
   readonly advance?: string;
   readonly stop?: boolean;
@@ -19,8 +19,8 @@ const STEPS_MAX = 10_000;
 const PARENT_LOOK_MS = 500;
 
 /**
- * Runs a test server for tests in other languages: prints its addresses as one line of JSON, and
- * ends with its parent process.
+ * Runs a test server for tests in other languages. It prints its addresses as one line of JSON, and
+ * exits with its parent process.
  */
 export async function serveTests(
   options: TestServerOptions,
@@ -43,7 +43,7 @@ export async function serveTests(
   await control.close();
 }
 
-/** The server, and what tests may do to it over HTTP. */
+/** Owns the test server, and serves the HTTP API with which tests control its time and faults. */
 class TestControl {
   readonly #options: TestServerOptions;
   #server: TestServer | undefined;
@@ -111,7 +111,7 @@ class TestControl {
     return isInterrupted ? "is-lost" : "arrives";
   }
 
-  /** An empty server at the same addresses, with the same deployments. */
+  /** Replaces the server with an empty one that has the same addresses and deployments. */
   async #reset(): Promise<void> {
     const { admin, ingress } = this.addresses;
     const response = await fetch(`${admin}/deployments`);
@@ -141,7 +141,7 @@ function portOf(url: string): number {
   return Number(new URL(url).port);
 }
 
-/** Resolves when the process is told to end, or its parent has ended. */
+/** Resolves when the process gets SIGINT or SIGTERM, or its parent has exited. */
 function ended(): Promise<void> {
   const parent = process.ppid;
   return new Promise((resolve) => {

@@ -2,7 +2,9 @@ import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { COMMAND_TYPES } from "#core/model/index";
 
-/** Members that hold a moment, by the type of the command: when to go on, or to call. */
+/**
+ * The protobuf tag of the timestamp in each command that has one: the time to wake up, or to call.
+ */
 const TIME_TAGS: ReadonlyMap<number, number> = new Map([
   [COMMAND_TYPES.sleep, 0x08],
   [COMMAND_TYPES.oneWayCall, 0x20],
@@ -10,8 +12,8 @@ const TIME_TAGS: ReadonlyMap<number, number> = new Map([
 const HEADER_BYTES = 8;
 
 /**
- * Handlers in other processes go by the real time. Moments that they name are moved by so much as
- * the test server is ahead of it, so that a sleep lasts as long as it was meant to.
+ * Shifts the timestamp in a handler's command by `aheadMs`. Handlers in other processes use the
+ * real time, which is behind the test server's, so their sleeps would otherwise end early.
  */
 export function shiftTimes(frame: Buffer, aheadMs: number): Uint8Array {
   const timeTag = TIME_TAGS.get(frame.readUInt16BE(0));

@@ -9,7 +9,11 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   milliseconds: 1,
 };
 
-/** @throws Error if it is no length of time */
+/**
+ * Converts a duration to milliseconds.
+ *
+ * @throws Error if the value is not a valid duration
+ */
 export function toMs(span: Span): number {
   const spanMs = typeof span === "string" ? parseDurationMs(span) : sumOf(span);
   if (Number.isFinite(spanMs)) return Math.round(spanMs);
@@ -17,7 +21,7 @@ export function toMs(span: Span): number {
   throw new Error(`A length of time is a number of milliseconds, a text such as 30d, or ${units}`);
 }
 
-/** NaN if it has a unit that is not known, such as `weeks`. */
+/** Sums the parts of a duration. Returns NaN if it has an unknown unit, such as `weeks`. */
 function sumOf(span: Exclude<Span, string>): number {
   if (typeof span === "number") return span;
   const isUnknown = ([name, value]: [string, unknown]) =>

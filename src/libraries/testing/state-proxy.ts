@@ -9,23 +9,26 @@ const JSON_SERDE: Serde<unknown> = {
   deserialize: (bytes) => JSON.parse(new TextDecoder().decode(bytes)),
 };
 
-/** How often `set` starts again because a handler has changed the state meanwhile. */
+/** The most tries of `set` while handlers change the state concurrently. */
 const TRIES_MAX = 20;
 
-/** Whose state it is, and how to reach it. */
+/** Identifies an object's state, and the server that has it. */
 export interface StateOptions {
-  /** That of the node as it runs now. */
+  /** Returns the scanner of the current node, which changes with a restart. */
   readonly scanner: () => PartitionScanner;
   readonly adminUrl: string;
   readonly service: string;
   readonly key: string;
-  /** Null: outside all scopes. Undefined: the test has not said. */
+  /**
+   * The scope. It is null for the object outside all scopes, and undefined if the test has given
+   * none.
+   */
   readonly scope: string | null | undefined;
   /** Prints a remark for the author of the test. */
   readonly note: (text: string) => void;
 }
 
-/** A `StateProxy`, without the types that only the test knows. */
+/** Implements `StateProxy`, without its type parameters. */
 export class ServerState {
   readonly #options: StateOptions;
   #hasNoted = false;
@@ -45,7 +48,8 @@ export class ServerState {
   }
 
   async set(name: string, value: unknown, serde = JSON_SERDE): Promise<void> {
-    // Only the whole state can be written, which must not undo what a handler has just done.
+    // Only the whole state can be written, so check its version to avoid undoing a handler's
+    // change.
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const state = await this.#read("set");
       const version = stateVersion(state);
@@ -62,7 +66,11 @@ export class ServerState {
     await this.#write(new Map(state));
   }
 
-  /** @throws Error if the test has named no scope, and has to */
+  /**
+   * Reads the object's state.
+   *
+   * @throws Error if the test has given no scope, but needs to
+   */
   async #read(purpose: "get" | "set"): Promise<Map<string, Uint8Array>> {
     const { scanner, service, key: serviceKey, scope: wanted, note } = this.#options;
     const states = new Map<string | null, Map<string, Uint8Array>>();
@@ -79,13 +87,14 @@ export class ServerState {
       `${scopes.join(", ")}: pass { scope: "${scopes[0]}" } to stateOf, ` +
       "or { scope: null } for the object outside all scopes";
     if (purpose === "set" || scopes.length > 1) throw new Error(text);
-    // Tests from before the option read the state of their only tenant like this.
+    // Fall back to the only scope, for older tests that read their single tenant's state without
+    // naming it.
     if (!this.#hasNoted) note(text);
     this.#hasNoted = true;
     return [...states.values()][0] ?? new Map();
   }
 
-  /** @returns false if the state is no longer of that version */
+  /** Writes the whole state. Returns false if the state no longer has `version`. */
   async #write(state: ReadonlyMap<string, Uint8Array>, version?: string): Promise<boolean> {
     const { adminUrl, service, key, scope } = this.#options;
     const newState = Object.fromEntries([...state].map(([name, value]) => [name, [...value]]));

@@ -1,15 +1,18 @@
 import process from "node:process";
 
-/** Longer than any wait; its only purpose is that Node does not end. */
+/** The interval of a timer that only keeps Node from exiting. It is longer than any wait. */
 const LONG_MS = 2 ** 30;
-/** Kinds of Node's resources that a process has without waiting for anything. */
+/** The kinds of active resources that a process has even when it waits for nothing. */
 const IDLE_KINDS = ["PipeWrap", "TTYWrap", "MessagePort", "TCPServerWrap"];
 
 let ownTimers = 0;
-/** Of all test servers. Over a connection to one of these, a test waits for its handlers. */
+/**
+ * The ports of all test servers. A connection to one of them is the test's, and is not pending
+ * work.
+ */
 const ownPorts = new Set<readonly number[]>();
 
-/** @returns what to call when the server has stopped */
+/** Registers a test server's ports, and returns a function to call when the server has stopped. */
 export function noteOwnAddresses(urls: readonly string[]): () => void {
   const ports = urls.map((url) => Number(URL.parse(url)?.port));
   ownPorts.add(ports);
@@ -17,8 +20,8 @@ export function noteOwnAddresses(urls: readonly string[]): () => void {
 }
 
 /**
- * Keeps the process alive until something is done. A test server by itself does not: a test that
- * fails before it stops its server has to end all the same.
+ * Keeps the process alive until `run` settles. A test server alone does not keep it alive, since a
+ * test that fails before stopping its server must still exit.
  */
 export async function stayAwake<T>(run: () => Promise<T>): Promise<T> {
   const timer = setInterval(() => undefined, LONG_MS);
@@ -31,7 +34,10 @@ export async function stayAwake<T>(run: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Whether the process waits for a timer, a connection, a file or a child, which may end a step. */
+/**
+ * Returns whether the process waits for a timer, connection, file or child process, which may end a
+ * step.
+ */
 export function hasPendingWork(): boolean {
   const ports = [...ownPorts].flat();
   const kinds = process.getActiveResourcesInfo().filter((kind) => !IDLE_KINDS.includes(kind));

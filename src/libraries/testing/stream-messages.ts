@@ -1,6 +1,6 @@
 import { parseStreamAddress, streamPathOf } from "#core/model/index";
 
-/** Reads all that a JSON stream has now, as a client does. */
+/** Reads all current messages of a JSON stream through the ingress. */
 export async function readMessages(
   ingressUrl: string,
   name: string,

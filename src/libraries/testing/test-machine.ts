@@ -18,7 +18,7 @@ const SETTINGS: TestSettings = {
   STET_NODE_NAME: "test",
   STET_DEFAULT_NUM_PARTITIONS: "1",
   STET_AUTO_PROVISION: "true",
-  // Where `TestPorts` listens; the node would otherwise warn of ports that are open to all.
+  // `TestPorts` listens on this address. Without the setting, the node would warn about open ports.
   STET_BIND_IP: "127.0.0.1",
   STET_INGRESS__SHUTDOWN_DELAY: "0s",
   STET_LOG_FILTER: "error,stet::metadata=debug",
@@ -29,11 +29,11 @@ export interface TestNodeParts {
   readonly connect: typeof createTransport;
   readonly ports?: TestPortNumbers | undefined;
   readonly gate?: AnswerGate | undefined;
-  /** Takes the log instead of the standard error output. */
+  /** Receives the log instead of standard error. */
   readonly log?: { write(line: string): unknown } | undefined;
 }
 
-/** A node with disks in memory, which are still there when it starts again. */
+/** Runs a node on in-memory disks, which survive a restart of the node. */
 export class TestMachine {
   readonly #configuration: StetConfiguration;
   readonly #parts: TestNodeParts;
@@ -101,14 +101,17 @@ export class TestMachine {
     (this.#parts.log ?? process.stderr).write(`${text}\n`);
   }
 
-  /** Ends the node, and starts it again at the same addresses with what it has stored. */
+  /** Stops the node, and starts it again with the same addresses and stored data. */
   async restart(): Promise<void> {
     const { ingress, admin } = this.node.addresses;
     await this.close();
     await this.start({ ingress: portOf(ingress), admin: portOf(admin) });
   }
 
-  /** Interrupts handlers at once: a node would wait seconds for them, of a time that may stand. */
+  /**
+   * Stops the node, and interrupts handlers immediately. A node would wait seconds for them, on a
+   * clock that may be stopped.
+   */
   async close(): Promise<void> {
     await this.#ports?.dismissCallers();
     this.#node?.invoker.close();
@@ -121,10 +124,13 @@ function portOf(url: string): number {
   return Number(new URL(url).port);
 }
 
-/** A test server is not warned of what its machine lacks. */
+/** Reports an idle process, so that a test server never warns about its machine's resources. */
 const IDLE_PROCESS = { disk: undefined, memory: [], openFiles: undefined, busyShare: 0 };
 
-/** By settings: tests use few different ones, and reading them takes as long as many a test. */
+/**
+ * Caches configurations by their settings. Tests use few distinct ones, and loading one can take as
+ * long as a test.
+ */
 const configurations = new Map<string, StetConfiguration>();
 const CONFIGURATIONS_MAX = 100;
 

@@ -9,7 +9,10 @@ import type { TestPortNumbers } from "./api.ts";
 
 const PLACE = { host: "127.0.0.1", isBackground: true } as const;
 
-/** Free ports of this machine for calls and operators. There are no other nodes. */
+/**
+ * Serves the ingress and the admin API on local ports. There is no node port, since the node is
+ * alone.
+ */
 export class TestPorts implements NodePorts {
   readonly #numbers: TestPortNumbers;
   readonly #gate: AnswerGate | undefined;
@@ -26,7 +29,7 @@ export class TestPorts implements NodePorts {
   }
 
   use(): void {
-    // No node connects.
+    // No other node connects.
   }
 
   async serveAdmin(admin: Admin): Promise<string> {
@@ -43,7 +46,7 @@ export class TestPorts implements NodePorts {
     return this.#listen(ingress, this.#numbers.ingress);
   }
 
-  /** Refuses the callers who still wait, without the seconds that a node would give them. */
+  /** Refuses the callers that are still waiting, without a node's usual grace period. */
   async dismissCallers(): Promise<void> {
     await this.#ingress?.close(0);
   }

@@ -37,7 +37,10 @@ import { TestMachine } from "./test-machine.ts";
 import { TestTime } from "./test-time.ts";
 import { ServerTime } from "./time-control.ts";
 
-/** A whole server inside a test: it keeps everything in memory, and its time is in your hands. */
+/**
+ * A complete Stet server that runs inside a test. It keeps everything in memory, and the test
+ * controls its clock.
+ */
 export class TestServer {
   readonly time: TimeControl;
   readonly #machine: TestMachine;
@@ -61,7 +64,7 @@ export class TestServer {
   /**
    * Starts a server, and registers the services.
    *
-   * @param container as the option of that name, over which it wins
+   * @param container overrides the option `container`
    */
   static start(options: TestServerOptions, container = options.container): Promise<TestServer> {
     return stayAwake(() => TestServer.#start(options, container?.()));
@@ -123,7 +126,7 @@ export class TestServer {
     }
   }
 
-  /** Address for calls. */
+  /** Returns the URL of the ingress, where handlers are called. */
   baseUrl(): string {
     return withoutSlash(this.#machine.node.addresses.ingress);
   }
@@ -132,13 +135,15 @@ export class TestServer {
     return withoutSlash(this.#machine.node.addresses.admin);
   }
 
-  /** The client of the SDK, connected: for workflows, sends and awakeables. */
+  /**
+   * The SDK's ingress client, connected to this server. Use it for workflows, sends and awakeables.
+   */
   get ingress(): Ingress {
     if (this.#ingress !== undefined) return this.#ingress;
     throw new Error(`Clients need their package: npm install --save-dev ${CLIENTS}`);
   }
 
-  /** Calls the handlers of a service, or of the object with a key. */
+  /** Returns a client for the handlers of a service, or of the object with a key. */
   client<D>(service: ServiceDefinitionFrom<D>, options?: ScopeOption): IngressClient<Service<D>>;
   client<D>(
     object: VirtualObjectDefinitionFrom<D>,
@@ -158,8 +163,9 @@ export class TestServer {
   }
 
   /**
-   * The state of an object or workflow. Without `scope`, it is the one outside all scopes. If that
-   * has no state while scopes have some, writing fails; so does reading, unless only one scope has.
+   * Gives access to the state of an object or workflow. Without `scope`, that is the object outside
+   * all scopes. If that object has no state but scoped objects with its key do, writing fails, and
+   * reading succeeds only if exactly one scope has state.
    */
   stateOf<TState extends object = UntypedState>(
     { name: service }: { readonly name: string },
@@ -175,9 +181,9 @@ export class TestServer {
   }
 
   /**
-   * The messages that a stream has now. The view `all` has failed runs and their resets as well.
+   * Returns the current messages of a stream. The view `all` includes failed runs and their resets.
    *
-   * @throws Error if there is no such stream, as after its expiry
+   * @throws Error if the stream does not exist, for example because it has expired
    */
   messagesOf<Message = unknown>(
     stream: string,
@@ -186,7 +192,10 @@ export class TestServer {
     return readMessages(this.baseUrl(), stream, view) as Promise<Message[]>;
   }
 
-  /** All objects of one scope, or else those without one, that match. Needs `stet.index`. */
+  /**
+   * Returns all matching objects of one scope, or those without a scope. The service needs
+   * `stet.index`.
+   */
   objectsOf(
     { name }: { readonly name: string },
     query: ObjectQuery = {},
@@ -194,23 +203,26 @@ export class TestServer {
     return readObjects(this.adminAPIBaseUrl(), name, query);
   }
 
-  /** Replaces the rules that the test has set so far; they hold when this resolves. */
+  /**
+   * Replaces the flow-control rules that the test has set so far. They are in effect when this
+   * resolves.
+   */
   async setRules(rules: TestRules): Promise<void> {
     const report = await applyRules(this.#machine.node.addresses.admin, rules);
     for (const line of printReports([report]).warnings) this.#machine.note(line);
   }
 
-  /** Ends the server, and starts it again: running handlers are interrupted, and continue. */
+  /** Restarts the server with its data. Running handlers are interrupted, and then continue. */
   restart(): Promise<void> {
     return stayAwake(() => this.#machine.restart());
   }
 
-  /** Lets `await using server = …` stop it. */
+  /** Stops the server at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
 
-  /** Stops server and services; safe to call more than once. */
+  /** Stops the server and the services. It is safe to call more than once. */
   stop(): Promise<void> {
     this.time.run();
     return stayAwake(this.#close);
@@ -239,7 +251,10 @@ async function applyRules(adminUrl: string, rules: TestRules): Promise<ServiceRe
   return JSON.parse(text);
 }
 
-/** It asks after the rules are set, since a registration would find every limit without one. */
+/**
+ * Reads the services' warnings. Call it after setting the rules, or every limit would seem to lack
+ * a rule.
+ */
 async function readWarnings(adminUrl: string, ofRules: ServiceReport): Promise<readonly string[]> {
   const response = await fetch(new URL("services", adminUrl));
   const text = await response.text();

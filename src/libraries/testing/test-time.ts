@@ -6,27 +6,28 @@ interface Pending {
   timer: NodeJS.Timeout | undefined;
 }
 
-/** What a timer of the platform holds; later ones are armed again. */
+/** The longest delay that `setTimeout` supports. Longer timers are armed again. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
-/** Both clocks count whole milliseconds, so that a jump to a moment reaches it on each of them. */
+/** Both clocks count whole milliseconds, so that a jump to a given time reaches it on both. */
 const ORIGIN_MS = Math.floor(performance.timeOrigin);
 
 /**
- * The clocks and timers of a test server: real time, which can stand still and jump ahead.
+ * The clocks and timers of a test server. They follow real time, but can stop and jump ahead.
  *
- * While it stands still, timers run after their real delay, and find that it is not yet time: only
- * what waits for a moment waits on. After a jump, everything runs whose time has come, in order.
+ * While the clock is stopped, timers still fire after their real delay, so only code that checks
+ * the clock for a deadline keeps waiting. After a jump, all timers that have become due fire in
+ * order.
  */
 export class TestTime implements Clock, Scheduler {
   readonly #pending = new Set<Pending>();
-  /** By how much this time is ahead of the real one. */
+  /** The amount by which this clock is ahead of real time. */
   #aheadMs = 0;
-  /** The monotonic time at which it stands. */
+  /** The monotonic time at which the clock is stopped, or undefined while it runs. */
   #stoppedAtMs: number | undefined;
-  /** Why it stands: it runs again when no reason is left. */
+  /** The reasons for which the clock is stopped. It runs again when none is left. */
   readonly #reasons = new Set<unknown>();
 
-  /** Time since the start of this process, and what was skipped. */
+  /** Returns the time since the start of this process, including the jumps. */
   monotonicMs(): number {
     return this.#stoppedAtMs ?? this.#realMs();
   }
@@ -35,7 +36,7 @@ export class TestTime implements Clock, Scheduler {
     return ORIGIN_MS + this.monotonicMs();
   }
 
-  /** The first reading of `nowMs` at which a monotonic time has come. */
+  /** Converts a monotonic time to the first value of `nowMs` at which it has been reached. */
   momentOf(monotonicMs: number): number {
     return ORIGIN_MS + Math.ceil(monotonicMs);
   }
@@ -45,7 +46,7 @@ export class TestTime implements Clock, Scheduler {
     this.#stoppedAtMs ??= this.#realMs();
   }
 
-  /** Goes on from where it stands. */
+  /** Removes a reason to stop. If it was the last, the clock resumes from where it stopped. */
   run(reason: unknown): void {
     this.#reasons.delete(reason);
     if (this.#stoppedAtMs === undefined || this.#reasons.size > 0) return;
@@ -53,7 +54,10 @@ export class TestTime implements Clock, Scheduler {
     this.#stoppedAtMs = undefined;
   }
 
-  /** Jumps ahead; what became due has run when this resolves, but not what it has begun. */
+  /**
+   * Jumps ahead, and resolves when the due timers have fired. Work that they started may still be
+   * running.
+   */
   async leap(durationMs: number): Promise<void> {
     if (this.#stoppedAtMs === undefined) this.#aheadMs += durationMs;
     else this.#stoppedAtMs += durationMs;
@@ -78,7 +82,7 @@ export class TestTime implements Clock, Scheduler {
     };
   }
 
-  /** Cancels what still waits. */
+  /** Cancels all pending timers. */
   close(): void {
     for (const { timer } of this.#pending) clearTimeout(timer);
     this.#pending.clear();

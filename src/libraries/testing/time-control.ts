@@ -5,15 +5,20 @@ import { stayAwake } from "./stay-awake.ts";
 import type { TestMachine } from "./test-machine.ts";
 import type { TestTime } from "./test-time.ts";
 
-/** Turns of the event loop without any work after which nothing goes on. */
+/** The server has settled after this many consecutive iterations of the event loop without work. */
 const QUIET_TURNS = 5;
-/** From here on, the process rests between two looks. */
+/** After waiting this long, the process sleeps between polls instead of spinning. */
 const REST_AFTER_MS = 50;
-/** One look counts for this long at most: while the machine stalls, a handler cannot work. */
+/**
+ * One poll counts as at most this much waiting, since a handler cannot work while the machine
+ * stalls.
+ */
 const LOOK_MS_MAX = 20;
-/** How long handlers may do something while time is to pass. */
+/** The longest time that handlers may keep running while the test waits for them to settle. */
 const PATIENCE_MS = 30_000;
-/** `next-timer` passes this many turns of objects at which none expires, and then stops at one. */
+/**
+ * `next-timer` skips at most this many expiry checks in which no object expires, and then stops.
+ */
 const IDLE_TURNS_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -21,10 +26,15 @@ export interface TimeParts {
   readonly time: TestTime;
   readonly machine: TestMachine;
   readonly hangs: Hangs;
-  /** Hears that the test begins to wait for handlers. */
+  /** Called when the test begins to wait for handlers. */
   readonly onWait: () => void;
 }
 
+/**
+ * Implements `TimeControl`. To advance, it stops the clock and jumps from one due time to the next.
+ * After each jump, it waits until the handlers and the server are idle, so that the timers which
+ * they set fire in the right order.
+ */
 export class ServerTime implements TimeControl {
   readonly #time: TestTime;
   readonly #machine: TestMachine;
@@ -62,7 +72,8 @@ export class ServerTime implements TimeControl {
 
   async #advance(span: Span | "next-timer"): Promise<Date> {
     const spanMs = span === "next-timer" ? undefined : toMs(span);
-    // The work of handlers takes no time, or the second of two sleeps of a day would miss two days.
+    // Stop the clock, so that the work of handlers takes no time. Otherwise, advancing by two days
+    // would not complete two consecutive sleeps of one day.
     const reason = {};
     const letRun = () => this.#time.run(reason);
     this.#time.stop(reason);
@@ -86,7 +97,10 @@ export class ServerTime implements TimeControl {
     }
   }
 
-  /** The turn of an object is no timer if the object turns out to be written again, or in use. */
+  /**
+   * Advances to the next timer. An object's expiry check does not count as a timer if the object
+   * has been written again or is in use.
+   */
   async #passToTimer(reason: object): Promise<void> {
     const { doneCount } = this.#expiry();
     for (let turns = 0; turns < IDLE_TURNS_MAX; turns++) {
@@ -98,7 +112,10 @@ export class ServerTime implements TimeControl {
     }
   }
 
-  /** Time runs meanwhile for a slow handler, which may be watching the clock. */
+  /**
+   * Settles, and then stops the clock. It runs meanwhile for a slow handler, which may be polling
+   * it.
+   */
   async #settleStopped(reason: object): Promise<void> {
     await this.#settle(() => this.#time.run(reason));
     this.#time.stop(reason);
@@ -131,12 +148,15 @@ export class ServerTime implements TimeControl {
     return leaders.every((leader) => leader.outboxInFlight + leader.outboxWaiting === 0);
   }
 
-  /** When something happens next that waits for a time, timeouts of attempts included. */
+  /** Returns the time of the next timer, invoker deadline or expiry check. */
   #nextDueMs(): number {
     return Math.min(this.#nextStoredMs(), this.#nextDeadlineMs(), this.#expiry().nextMs);
   }
 
-  /** The same without objects, for tests, which count timeouts only while a handler hangs. */
+  /**
+   * Returns the next timer for `next-timer`. It ignores the expiry of objects, and counts the
+   * timeouts of attempts only while a handler hangs.
+   */
   #nextTimerMs(): number {
     const { invoker } = this.#machine.node;
     if (invoker.atWork(false).length > 0) {
@@ -146,11 +166,11 @@ export class ServerTime implements TimeControl {
       (first, attempt) => Math.min(first, attempt.status().nextRetryAtMs ?? NEVER),
       NEVER,
     );
-    // The deadline of a retry may be a millisecond later than the time that it shows.
+    // The deadline of a retry may be a millisecond later than the time in its status.
     return Math.min(this.#nextStoredMs(), Math.max(retryMs, this.#nextDeadlineMs()));
   }
 
-  /** Of sleeps, delayed calls and schedules. */
+  /** Returns the time of the next durable timer, such as a sleep, a delayed call or a schedule. */
   #nextStoredMs(): number {
     const leaders = [...this.#machine.node.partitions.leaderStatistics().values()];
     return Math.min(...leaders.map(({ nextTimerMs = NEVER }) => nextTimerMs));
