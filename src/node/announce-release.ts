@@ -1,4 +1,4 @@
-/** Tells the audit log and the event rules of a change of a release. */
+/** Reports a change of a gradual release to the audit log and to the event rules. */
 
 import { assertPresent } from "#base/assert";
 import { encodeJson } from "#base/json-bytes";
@@ -12,10 +12,10 @@ import type { NodeParts } from "./feature.ts";
 import type { NodeAudit } from "./features/audit.ts";
 import type { NodeEventFeature } from "./features/events.ts";
 
-/** The entries of releases come from this node, which no cluster has. */
+/** The pseudo node id that is the source of audit entries for releases. No real node has it. */
 const KEEPER_NODE = 2 ** 31 - 1;
 
-/** The operations are named like the routes that do the same. */
+/** The audit operation for each state, named after the admin route that makes the same change. */
 const OPERATIONS = {
   running: "change_release",
   promoted: "promote_release",
@@ -25,12 +25,15 @@ const OPERATIONS = {
 
 export type AnnouncingParts = NodeParts & { audit: NodeAudit; events: NodeEventFeature };
 
-/** Entries and events have names that follow from the change, so a repeat has no effect. */
+/**
+ * Announces one change of a release. The names of entries and events are derived from the change,
+ * so repeating the call has no effect.
+ */
 export async function announceRelease(parts: AnnouncingParts, release: Release, index: number) {
   const change = assertPresent(release.history[index], "the release has this change");
-  // A restored cluster may make another change at this index.
+  // Include the time, since a restored cluster may make a different change at this index.
   const name = `${releaseNameOf(release)}/${index}@${change.atMs}`;
-  // What an operator does has the entry of the request.
+  // An operator's change already has the audit entry of its request.
   if (change.by === "stet" && parts.audit.log.isOn) await record(parts, release, change, name);
   if (change.state === "promoted" || change.state === "rolled-back")
     await sendEvents(parts, release, change, name);

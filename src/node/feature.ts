@@ -1,4 +1,4 @@
-/** What a feature gets from its node, and what it gives back. `README.md` says how to add one. */
+/** The interface between a node and its features. `README.md` says how to add a feature. */
 
 import type { Cluster, Metadata } from "#cluster";
 import type { DocumentCopies } from "#platform/documents/document-copies";
@@ -19,7 +19,7 @@ export interface NodeParts extends CachingOptions {
   /** The metadata of the cluster, with metrics for reads and writes. */
   readonly documents: Metadata;
   readonly host: PartitionHost;
-  /** Paces new invocations. */
+  /** The admission control that paces new invocations. */
   readonly admission: Admission;
   readonly registry: SchemaRegistry;
   readonly deployments: Deployments;
@@ -31,17 +31,22 @@ export interface NodeParts extends CachingOptions {
   readonly stores: Stores;
   readonly copies: DocumentCopies;
   readonly lostWaits: LostWaits;
-  /** The services that run although the cluster is paused; undefined if it is not paused. */
+  /**
+   * Returns the services that run although the cluster is paused, or undefined if it is not paused.
+   */
   readonly released: () => ReadonlySet<string> | undefined;
 }
 
-/** What the node uses of a feature. Further members are for later features and for the ports. */
+/**
+ * The hooks through which the node drives a feature. A feature may return further members, for
+ * later features and for the ports.
+ */
 export interface Feature {
-  /** The services that its routes in the admin API have declared with `routeWith`. */
+  /** The services that the feature's admin routes have declared with `routeWith`. */
   readonly routeServices?: object;
-  /** Questions that the leaders of partitions answer, by name. */
+  /** The inspectors, by name: queries that the leaders of partitions answer for this feature. */
   readonly inspectors?: Readonly<Record<string, Inspector>>;
-  /** Reports the feature's present problems. The node calls it every second. */
+  /** Reports the feature's current problems. The node calls it every second. */
   reportConditions?(): void;
   /** Starts background work, once the node serves requests. */
   start?(): void;
@@ -72,7 +77,7 @@ export class Features<Parts extends object> {
     this.#onOpen = onOpen;
   }
 
-  /** Opens these features at the same time, after all earlier ones. */
+  /** Opens these features concurrently, after all earlier features. */
   open<All extends Openers<Parts>>(
     openers: All,
   ): Features<Parts & Opened<All> & RouteServices<Opened<All>[keyof All]>> {
@@ -82,7 +87,8 @@ export class Features<Parts extends object> {
       );
       const named = outcomes.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
       const routeServices = { ...parts.routeServices };
-      // The node hears of all that have opened, so that it closes them if another one has failed.
+      // Report every feature that has opened, so that the node closes it even if another has
+      // failed.
       for (const [, feature] of named) {
         Object.assign(routeServices, feature.routeServices);
         this.#onOpen(feature);
@@ -95,7 +101,7 @@ export class Features<Parts extends object> {
   }
 }
 
-/** Runs the steps of a stop in order, also those after one that fails. Rejects as the first did. */
+/** Runs shutdown steps in order, and continues after a failure. Rejects with the first error. */
 export async function runEveryStep(steps: Iterable<() => void | Promise<void>>): Promise<void> {
   const errors: unknown[] = [];
   for (const step of steps) {

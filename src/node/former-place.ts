@@ -1,6 +1,7 @@
 /**
- * Data that an earlier package has put where its own defaults said, although the user had set
- * another place. The user's setting wins now, and the node must not start empty because of that.
+ * Finds data that an earlier package stored under its own defaults, although the user had
+ * configured another location. The user's setting now takes precedence, and the node must not start
+ * empty because of that.
  */
 import { join } from "node:path";
 import { ClusterError } from "#base/cluster-error";
@@ -18,18 +19,25 @@ type Place = StetConfiguration["node"];
 
 /** The configuration with which a node opens its data. */
 export interface Placed extends LoadedConfiguration {
-  /** What differs from the user's settings, if the node stays in a former place. */
+  /**
+   * Describes how the settings in use differ from the user's, if the node stays in a former
+   * location.
+   */
   readonly former?: string;
 }
 
-/** Builds that know this format let the user's settings win. */
+/**
+ * The first format whose versions give the user's settings precedence over the package's defaults.
+ */
 const FIRST_WITH_PRESETS = 5;
 
 /**
- * Loads the configuration, and keeps the node with its data until the operator has moved them.
+ * Loads the configuration. If the node's data is in a former location, the node keeps using that
+ * until the operator moves it.
  *
- * @throws ClusterError `DATA_DIRECTORY_MISMATCH` if two places have data, and either may be meant
- * @throws ConfigurationError as `loadConfiguration`
+ * @throws ClusterError `DATA_DIRECTORY_MISMATCH` if two locations have data, and either may be
+ *   meant
+ * @throws ConfigurationError if `loadConfiguration` does
  */
 export function loadWithFormerPlace(sources: ConfigurationSources): Placed {
   const loaded = loadConfiguration(sources);
@@ -44,13 +52,13 @@ export function loadWithFormerPlace(sources: ConfigurationSources): Placed {
   return { ...loadConfiguration({ ...sources, flags }), former: differences.join("; ") };
 }
 
-/** Where earlier packages may have put the node. */
+/** Returns the locations in which earlier packages may have stored the node's data. */
 function candidatesOf(sources: ConfigurationSources): readonly Place[] {
   return formerRanksOf(sources.environment).flatMap((formerRank) => {
     try {
       return [loadConfiguration({ ...sources, formerRank }).configuration.node];
     } catch (error) {
-      // No node has started like that.
+      // No node can have started with an invalid configuration.
       if (error instanceof ConfigurationError) return [];
       throw error;
     }
@@ -65,7 +73,8 @@ function findFormerPlace(wanted: Place, candidates: readonly Place[]): Place | u
     if (former === undefined || former.isRecent) continue;
     if (present === undefined) return place;
     if (present.directoryId !== former.directoryId) throw ambiguous(place, wanted);
-    // The operator has copied the data; an old copy lacks what the node has done since.
+    // The operator has copied the data. Use the copy, unless the node has run in the former
+    // location since.
     return present.generation >= former.generation ? undefined : place;
   }
   return undefined;

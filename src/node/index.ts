@@ -1,8 +1,8 @@
 /**
- * A node, and the world of this machine to start it in.
+ * Exports `startNode`, and the real machine's world to start a node in.
  *
- * To be loaded on demand from here, at once: in the bundle, code that two demands share
- * becomes a file of its own, and calls from one file to another cost more.
+ * Load both with one dynamic import of this file. In the bundle, code that two dynamic imports
+ * share becomes a separate file, and calls between files cost more.
  */
 export { type RunningNode, startNode } from "./node.ts";
 export { systemWorld } from "./system-world.ts";

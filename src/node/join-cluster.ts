@@ -7,7 +7,7 @@ import type { NodeOptions } from "./options.ts";
 import { linkSecurity } from "./ports/port-tls.ts";
 import { clusterTiming } from "./settings.ts";
 
-/** What the cluster takes from the rest of the node. */
+/** The cluster's options that the rest of the node supplies. */
 export type ClusterParts = Pick<
   ClusterOptions,
   | "advertisedAddress"
@@ -22,14 +22,14 @@ export type ClusterParts = Pick<
   | "onFatal"
 >;
 
-/** Between two attempts to open a store on a full disk. */
+/** The delay between attempts to open a store on a full disk. */
 const SPACE_RETRY_MS = 2_000;
-/** Of the system, and of the store. */
+/** Matches the errors for a full disk, from both the operating system and the store. */
 const NO_SPACE = /ENOSPC|EDQUOT|No space left on device|Disk quota exceeded/;
 
 /**
- * Starts this node's part of the cluster, as configured; waits until there is one to belong to, and
- * until the disk has space for that.
+ * Starts this node's part of the cluster. Waits until there is a cluster to join, and until the
+ * disk has enough space.
  */
 export async function joinCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster> {
   const { conditions, world, signal } = options;

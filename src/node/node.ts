@@ -55,9 +55,9 @@ import type { NodePorts } from "./world.ts";
 
 export type { NodeOptions } from "./options.ts";
 
-/** A node that answers requests. */
+/** A node that has started, and serves requests. */
 export interface RunningNode {
-  /** Where it listens, as URLs. */
+  /** The URLs at which the node listens. */
   readonly addresses: { readonly ingress: string; readonly admin: string; readonly node: string };
   /** The parts of the node, for tests. */
   readonly cluster: Cluster;
@@ -65,23 +65,31 @@ export interface RunningNode {
   readonly invoker: NodeInvoker;
   readonly streams: OpenNode["streams"]["service"];
   readonly objectLists: OpenNode["objects"]["lists"];
-  /** True until a cluster that was restored paused is released. */
+  /** Returns true until a cluster that was restored in the paused state is resumed. */
   isPaused(): boolean;
-  /** Reads all partitions; takes as long as that does. */
+  /** Counts the contents of all partitions. It scans them, so it can take long. */
   countContents(): Promise<RestoredContents>;
   /** Stops gracefully; safe to call more than once. */
   close(): Promise<void>;
 }
 
-/** How long a stopping node still answers, so that clients can move to another one. */
+/** A stopping node keeps serving for this long, so that clients can move to another node. */
 const SHUTDOWN_DELAY_MS = 1_000;
-/** The same behind a load balancer: most check every 2 s, and act on the third failure. */
+/**
+ * The shutdown delay behind a load balancer. Most probe every 2 s, and act on the third failure.
+ */
 const WATCHED_DELAY_MS = 7_000;
 
-/** Elections take about a second; a partition without a leader by then may stay without one. */
+/**
+ * The longest wait for leaders. Elections take about a second, so a partition that has none by then
+ * may not get one.
+ */
 const LEADERS_WAIT_MS = 5_000;
 
-/** A single node leads within this time. Loading the admin API would delay its first calls. */
+/**
+ * The admin API loads after the ingress opens, or after this long. A single node leads within this
+ * time, and loading earlier would delay its first calls.
+ */
 const ADMIN_WAIT_MS = 500;
 
 /** Creates the parts of a node in the given world, connects them, and starts the node. */
@@ -135,12 +143,12 @@ class StetNode {
   #metricsAuthorizer: Authorizer | undefined;
   #audit: NodeAudit | undefined;
   #introspection: Introspection | undefined;
-  /** URL of the ingress for clients; the configured one until the port is open. */
+  /** The URL of the ingress for clients. It is the configured address until the port is open. */
   #ingressUrl: string;
   #isServing = false;
   #closing: Promise<void> | undefined;
 
-  /** Nothing is open yet. */
+  /** Creates the parts without opening any. */
   constructor(options: CachingOptions) {
     const { configuration, world, logger, conditions } = options;
     const { host, port } = configuration.ingress.listener;
@@ -191,7 +199,8 @@ class StetNode {
     const isPaused = () => this.#partitions.isPaused;
     this.#stores = await openStores(this.#options, isPaused);
     this.#closers.push(() => this.#stores.restore?.close());
-    // Open the node port first: other nodes need it to form a cluster, and probes see the start.
+    // Open the node port first: other nodes need it to form a cluster, and probes use it during the
+    // start.
     this.#closers.push(() => this.#ports.close());
     const advertisedAddress = await this.#ports.open();
     this.#closers.push(() => this.#partitions.close());
@@ -211,7 +220,7 @@ class StetNode {
     this.#metricsAuthorizer = openAuthorizer(node, "admin");
     const ingress = openIngress(node);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
-    // Calls come first; operators need not wait until leaders are found.
+    // The ingress has priority, but the admin API does not wait until all leaders are elected.
     const isIngressOpen = this.#serveIngress(ingress, host);
     await withTimeout(this.#options.world.scheduler, ADMIN_WAIT_MS, isIngressOpen);
     const adminUrl = await this.#serveAdmin(node);
@@ -332,7 +341,7 @@ class StetNode {
     this.#ingressUrl = await this.#ports.serveIngress(ingress);
   }
 
-  /** Continues to answer for a moment, so that clients can move to another node. */
+  /** Closes the ingress after a short delay, in which clients can move to another node. */
   async #closeIngress(ingress: Ingress, { membership }: Cluster): Promise<void> {
     const { configuration, world } = this.#options;
     const hasPeers = membership.nodes().length > 1;
@@ -343,7 +352,10 @@ class StetNode {
     await ingress.close();
   }
 
-  /** Ends at once: the state in memory may be wrong, and the log has everything. */
+  /**
+   * Exits immediately after a fatal error. The state in memory may be wrong, and the log has
+   * everything.
+   */
   #end(error: Error): void {
     const { logger, world } = this.#options;
     logger.error("Stopped: the node cannot go on", { error });

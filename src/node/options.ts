@@ -10,41 +10,47 @@ import type { PartitionHostOptions } from "#runtime/partition/index";
 import type { Certificates } from "#security/tls/certificates";
 import type { NodeWorld } from "./world.ts";
 
-/** What a node needs from outside. */
+/** The dependencies and options with which a node starts. */
 export interface NodeOptions {
   readonly configuration: StetConfiguration;
-  /** Clocks, disks, network, and what else a machine has. */
+  /** The clocks, disks, network and other resources of the machine. */
   readonly world: NodeWorld;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Where components say what is wrong. */
+  /** The registry to which components report problems. */
   readonly conditions: Conditions;
   readonly version: string;
-  /** With them ports speak TLS, and nodes show each other who they are. */
+  /** The certificates with which the ports use TLS, and nodes authenticate each other. */
   readonly certificates?: Certificates | undefined;
-  /** The admin port asks who its clients are from the first start on. */
+  /** The admin port requires authentication from the first start on. */
   readonly isProduction?: boolean;
-  /** It runs with `--production` or `require-protection`, whether it is protected or not. */
+  /**
+   * The node runs with `--production` or `require-protection`, whether or not it is actually
+   * protected.
+   */
   readonly wantsProtection?: boolean;
-  /** Nodes that are lost for good, with the majority of the metadata: this one goes on alone. */
+  /**
+   * Nodes that are permanently lost, along with the metadata's majority. This node then continues
+   * alone.
+   */
   readonly lostNodes?: readonly number[];
-  /** Ends a start that waits for a cluster. */
+  /** Aborts a start that is waiting for a cluster. */
   readonly signal?: AbortSignal;
-  /** Where credentials for AWS may be, and what the query process needs to run. */
+  /** The environment variables, for AWS credentials and for starting the query process. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
-  /** The instance metadata service of EC2 may be asked for them; never in a test. */
+  /** Allows fetching AWS credentials from EC2's instance metadata service. Tests never set it. */
   readonly mayAskInstance?: boolean;
   readonly tuning?: NodeTuning;
   /** Set by `startNode` if the node exports traces. */
   readonly tracer?: Tracer | undefined;
 }
 
-/** The same for the parts of a node that keep opened contents. */
+/** The options for those parts of a node that cache decrypted contents. */
 export interface CachingOptions extends NodeOptions {
   readonly caches: ContentCaches;
 }
 
-/** Sizes and times that no setting has, for tests that want much to happen in a short time. */
+/** Sizes and times that have no setting. Tests lower them so that much happens in a short time. */
 export interface NodeTuning {
   readonly groupLimits?: NonNullable<ClusterOptions["groupLimits"]>;
   readonly timing?: NonNullable<ClusterOptions["timing"]>;

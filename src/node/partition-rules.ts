@@ -1,4 +1,7 @@
-/** What partitions follow of the rule book, and of the metadata of services. */
+/**
+ * Derives the rules that partitions apply from the cluster's rules and from the metadata of
+ * services.
+ */
 
 import type { ConditionFinding } from "#base/conditions";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
@@ -22,7 +25,7 @@ import { findIdleMetadata } from "#runtime/schema/metadata-warnings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 
 interface Present {
-  /** Format that the cluster has released. */
+  /** The format that the cluster has enabled. */
   readonly format: number;
   readonly nowMs: number;
 }
@@ -32,20 +35,30 @@ export function partitionRules(book: RuleBook, present: Present): readonly Parti
   return [...limits, ...book.pausedQueues.map(pauseOf)].filter((rule) => rule !== undefined);
 }
 
-/** What `stet.concurrency` and `stet.rate` ask for, unless an operator has a rule of that name. */
+/**
+ * Returns the rules that `stet.concurrency` and `stet.rate` declare, except where an operator has a
+ * rule with the same pattern.
+ */
 export function declaredRules(book: RuleBook, schema: SchemaSnapshot): readonly LimitRule[] {
   if (schema.allowsFlow?.() === false) return [];
   const taken = new Set(book.rules.map(({ pattern }) => pattern));
   return impliedRules(schema.callableServices()).filter(({ pattern }) => !taken.has(pattern));
 }
 
-/** @param released the services that run although the cluster is paused */
+/**
+ * Returns the rule `waits`, which has the fixed limits of handlers.
+ *
+ * @param released the services that run although the cluster is paused
+ */
 export function waitRule(schema: SchemaSnapshot, released: Iterable<string> = []): PartitionRule {
   const handlerLimits = fixedLimits(schema.callableServices());
   return { kind: "waits", handlerLimits, released: [...released] };
 }
 
-/** What `stet.expires-after` and `stet.index` ask for. A cluster that encrypts stores no index. */
+/**
+ * Returns the rules that `stet.expires-after` and `stet.index` declare. An encrypted cluster stores
+ * no index.
+ */
 export function objectRules(
   schema: SchemaSnapshot,
   storesIndex: boolean,
@@ -64,13 +77,15 @@ export function objectRules(
   });
 }
 
-/** Earlier builds registered any metadata; names the first field that is wrong. */
+/**
+ * Returns the first invalid field of flow metadata. Earlier versions registered it without checks.
+ */
 export function ignoredMetadata(schema: SchemaSnapshot): readonly { readonly detail: string }[] {
   const problems = schema.latestRevisions().flatMap(({ service }) => findFlowProblems(service));
   return problems.slice(0, 1).map((detail) => ({ detail }));
 }
 
-/** The services with `stet.*` metadata that has no effect. */
+/** Returns a finding for each service with `stet.*` metadata that has no effect. */
 export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFinding[] {
   return byService(
     servingRevisions(schema).flatMap((revision) =>
@@ -79,7 +94,9 @@ export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFindi
   );
 }
 
-/** The units and limits that only the rules name, or only the metadata. */
+/**
+ * Returns findings for the units and limits that appear only in the rules, or only in the metadata.
+ */
 export function unmatchedLimits(
   book: RuleBook,
   schema: SchemaSnapshot,
@@ -89,7 +106,7 @@ export function unmatchedLimits(
   return byService(unmatched.map(({ services: [service], text }) => ({ service, text })));
 }
 
-/** The services with templates that do not fit their contract. */
+/** Returns a finding for each service whose templates do not match its contract. */
 export function unmatchedTemplates(schema: SchemaSnapshot): readonly ConditionFinding[] {
   const { contracts } = schema;
   if (contracts === undefined) return [];
@@ -101,7 +118,10 @@ export function unmatchedTemplates(schema: SchemaSnapshot): readonly ConditionFi
   );
 }
 
-/** One finding for each service, and one for what concerns none. It quotes the first text. */
+/**
+ * Groups texts into one finding for each service, and one for those without a service. Each quotes
+ * its first text.
+ */
 function byService(
   found: readonly { readonly service: string | undefined; readonly text: string }[],
 ): readonly ConditionFinding[] {
@@ -112,11 +132,11 @@ function byService(
   });
 }
 
-/** Undefined for a rule that is switched off or sets nothing. */
+/** Converts a rule for the partitions. Returns undefined if it is disabled or sets no limit. */
 function limitOf(rule: Rule, { format, nowMs }: Present): LimitRule | undefined {
   const { pattern, concurrency, flow, disabled } = rule;
   if (disabled || (concurrency === undefined && flow === undefined)) return undefined;
-  // A node may hear of a rule before it hears of the format that allowed the rule.
+  // A node may receive a rule before it learns of the format that allowed the rule.
   if (flow === undefined && concurrency !== undefined && !allows(format, "flow-control")) {
     return { kind: "limit", pattern, concurrency };
   }

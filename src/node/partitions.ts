@@ -17,19 +17,24 @@ import { measuredMetadata, partitionMetrics, routingObserver } from "./metrics/m
 import type { CachingOptions } from "./options.ts";
 import { schemaDefaults } from "./settings.ts";
 
-/** What partitions take from the rest of the node. */
+/** The dependencies of the partitions on the rest of the node. */
 export interface NodePartitionsOptions {
   readonly invoker: NodeInvoker;
-  /** Index up to which an object store covers the log of a partition, if logs wait for that. */
+  /**
+   * Returns the index up to which an object store has a partition's log, if compaction must wait
+   * for that.
+   */
   archivedIndex(partitionId: number): number | undefined;
-  /** The node cannot go on. */
+  /** Called after an error from which the node cannot recover. */
   onFatal(error: Error): void;
 }
 
 /**
- * The partitions of a node, and what they read: the registry, and whether the cluster is paused.
+ * The partitions of a node, and what they depend on: the registry, the keys, and the cluster's
+ * pause.
  *
- * The cluster asks for state machines while it starts, so each part is made at its first use.
+ * The cluster requests state machines while it is still starting, so each part is created on first
+ * use.
  */
 export class NodePartitions {
   readonly #node: CachingOptions;
@@ -48,10 +53,10 @@ export class NodePartitions {
   });
   #openingSigningKeys: Promise<SigningKeys> | undefined;
   #signingKeys: SigningKeys | undefined;
-  /** Reads what handlers ask of streams and links. */
+  /** Decodes the calls that handlers make to the built-in services for streams and links. */
   readonly builtIn: BuiltInCalls;
   #started: Pick<StartedParts, "format"> | undefined;
-  /** Known once the node has joined, and so before any request. */
+  /** The cluster's fingerprint. It is set when the node joins, and so before any request. */
   #fingerprint: string | undefined;
   #pause: ClusterPause | undefined;
   #cluster: Cluster | undefined;
@@ -85,42 +90,48 @@ export class NodePartitions {
     metrics.ingress.waiting.fromValue(() => this.#admission.waitingCount);
   }
 
-  /** Undefined until the cluster is there, or a partition. */
+  /** Undefined until the cluster has started, or has created a partition's replica. */
   get host(): PartitionHost | undefined {
     return this.#host;
   }
 
-  /** True until the whole cluster is released. */
+  /** True until the whole cluster is resumed. */
   get isPaused(): boolean {
     return this.released !== undefined;
   }
 
-  /** While the cluster is paused, the only services that run; otherwise undefined. */
+  /** The only services that run while the cluster is paused, or undefined if it is not paused. */
   get released(): ReadonlySet<string> | undefined {
     return this.#pause?.released;
   }
 
-  /** The registry as it is now. */
+  /** Returns the current snapshot of the registry. */
   schema(): SchemaSnapshot {
     return assertPresent(this.#registry, "it is open before partitions have leaders").view();
   }
 
-  /** For the cluster, which makes and removes replicas at any time. */
+  /**
+   * The callbacks with which the cluster creates and removes replicas, which it may do at any time.
+   */
   get machines(): Required<Pick<ClusterOptions, "createStateMachine" | "dropStateMachine">> {
     return {
       createStateMachine: async (partitionId, log, started) => {
-        // Leaders look handlers up as soon as they lead, so the registry comes before them.
+        // Open the registry first, since a leader looks up handlers as soon as it leads.
         await Promise.all([this.#openRegistry(started), this.#openSigningKeys(started)]);
         await this.#openKeys(started);
         const host = this.#hostOf(started);
         return host.createStateMachine(partitionId, log, { replicaId: log.replicaId });
       },
-      // Without a host, this run has stored nothing. Older data is recognized by its replica id.
+      // Without a host, this process has stored nothing. Older data is recognized by its replica
+      // id.
       dropStateMachine: async (partitionId) => this.#host?.removeStateMachine(partitionId),
     };
   }
 
-  /** Call it once the cluster has started. On a node without replicas, it creates the parts. */
+  /**
+   * Returns the parts, and creates them if no replica has done so. Call it once the cluster has
+   * started.
+   */
   async join(cluster: Cluster) {
     this.#cluster = cluster;
     this.#fingerprint = cluster.membership.clusterFingerprint.toString();
@@ -153,7 +164,9 @@ export class NodePartitions {
     return keys;
   }
 
-  /** A handler may ask for a signed token as soon as a partition has a leader. */
+  /**
+   * Opens the signing keys once. A handler may request a token as soon as a partition has a leader.
+   */
   #openSigningKeys({ metadata }: Pick<StartedParts, "metadata">): Promise<SigningKeys> {
     const { world, logger, metrics } = this.#node;
     this.#openingSigningKeys ??= SigningKeys.open({
@@ -169,7 +182,7 @@ export class NodePartitions {
     return this.#openingSigningKeys;
   }
 
-  /** Opens the registry once, although several partitions ask for it at the same time. */
+  /** Opens the registry once, even if several partitions request it concurrently. */
   #openRegistry(cluster: Pick<StartedParts, "metadata" | "format">): Promise<SchemaRegistry> {
     this.#opening ??= this.#readRegistry(cluster);
     return this.#opening;
@@ -205,7 +218,7 @@ export class NodePartitions {
     return this.#host;
   }
 
-  /** Leaves out the nodes to which this one has no connection. */
+  /** Returns the load of the other nodes, except those to which this node has no connection. */
   #busySharesOfOthers(): readonly number[] {
     const peers = this.#cluster?.transport.peers() ?? [];
     return peers.flatMap(({ state, busyShare }) => (state === "unused" ? [] : [busyShare]));

@@ -1,4 +1,4 @@
-/** Configuration as the components of a node take it. */
+/** Converts the configuration to the options of a node's components. */
 
 import type { ClusterTiming } from "#cluster";
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
@@ -6,7 +6,7 @@ import type { FeatureConfiguration, StetConfiguration } from "#platform/config/i
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { SchemaDefaults } from "#runtime/schema/index";
 
-/** What services get that say nothing themselves. */
+/** Returns the defaults for services that do not set their own options. */
 export function schemaDefaults({ invocation }: StetConfiguration): SchemaDefaults {
   const { retryPolicy } = invocation;
   return {
@@ -22,7 +22,7 @@ export function schemaDefaults({ invocation }: StetConfiguration): SchemaDefault
   };
 }
 
-/** Features by the names under which clients ask for them. */
+/** Returns the feature flags, under the names by which clients query them. */
 export function publishedFeatures(
   features: FeatureConfiguration,
 ): Readonly<Record<string, boolean>> {
@@ -35,7 +35,7 @@ export function publishedFeatures(
   };
 }
 
-/** What calls may ask for, whichever way they come in. */
+/** Returns the scope features that calls may use, however they arrive. */
 export function flowFeatures({ features }: StetConfiguration): FlowFeatures {
   return { scopes: features.vqueues, scopedVirtualObjects: features.scopedVirtualObjects };
 }
@@ -45,7 +45,7 @@ export function protocolVersionMax({ features }: StetConfiguration): number {
   return features.protocolV7 ? PROTOCOL_VERSION_MAX : PROTOCOL_VERSION_MAX - 1;
 }
 
-/** Times of the cluster, as configured. */
+/** Returns the cluster's configured intervals and timeouts. */
 export function clusterTiming({ node, raft }: StetConfiguration): Partial<ClusterTiming> {
   return {
     tickMs: raft.tickIntervalMs,

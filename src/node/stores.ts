@@ -5,14 +5,14 @@ import type { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshots } from "#backup/snapshots/node-snapshots";
 import type { NodeOptions } from "./options.ts";
 
-/** Each is missing unless it is configured. */
+/** The object stores of a node. Each is absent unless it is configured. */
 export interface Stores {
   snapshots?: NodeSnapshots;
   backups?: NodeBackups;
   restore?: NodeRestore;
 }
 
-/** Loads the code of only those that are configured. */
+/** Opens the configured stores, and loads the code only for those. */
 export async function openStores(options: NodeOptions, isPaused: () => boolean): Promise<Stores> {
   const { configuration, environment = {}, world, logger } = options;
   const { snapshots, backup } = configuration;
@@ -39,7 +39,10 @@ export async function openStores(options: NodeOptions, isPaused: () => boolean):
   return stores;
 }
 
-/** A partition may cut its log up to this index; snapshots or backups still need the rest. */
+/**
+ * Returns the index up to which a partition may compact its log. Snapshots or backups still need
+ * the rest.
+ */
 export function archivedIndex({ snapshots, backups }: Stores, partitionId: number) {
   const indexes = [snapshots, backups].map((each) => each?.archivedIndex(partitionId));
   const known = indexes.filter((index) => index !== undefined);

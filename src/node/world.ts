@@ -29,51 +29,66 @@ export interface NodeWorld {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
-  /** Disks, event loop and connections to other nodes; what is missing is that of the system. */
+  /** The disks, event loop and connections to other nodes. Each defaults to the real system's. */
   readonly cluster: Pick<ClusterOptions, "platform" | "createTransport" | "busyShare">;
   readonly openEngine: typeof openRocksDbEngine;
-  /** Temporary engines of a restore; left out, they are in memory. */
+  /** The disk for the temporary engines of a restore. By default they are in memory. */
   readonly scratch?: ScratchDisk;
   /** Opens an object store by its address. Without it, the node opens a folder or a bucket. */
   readonly openObjectStore?: (destination: string) => ObjectStore;
   /** Connects to Kafka brokers. Without it, the node uses sockets and real time. */
   readonly kafka?: KafkaWorld;
-  /** Opens the folder that tells whose message ended the process; undefined where none can. */
+  /**
+   * Opens the folder that records which invocation's message crashed the process. Returns undefined
+   * in a world where no message can.
+   */
   openSuspects(folder: string): Suspects | undefined;
-  /** Makes the connections to a deployment. */
+  /** Creates the transport to a deployment. */
   readonly connect: typeof createTransport;
-  /** Creates a reader of how much of the machine the process uses. */
+  /** Creates a function that reads the process's usage of the machine's resources. */
   readonly watchProcess: typeof createProcessReader;
-  /** Makes the ports; none is open yet. */
+  /** Creates the ports, without opening any. */
   openPorts(options: NodePortsOptions): NodePorts;
-  /** Ends the process at once: what is in memory can no longer be trusted. */
+  /** Exits the process immediately, since the state in memory can no longer be trusted. */
   end(error: Error): void;
 }
 
-/** What ports answer by themselves, and where they say what is wrong. */
+/**
+ * The dependencies of a node's ports, for the requests that they answer themselves and for
+ * reporting problems.
+ */
 export interface NodePortsOptions {
   readonly certificates?: NodeOptions["certificates"];
   readonly configuration: StetConfiguration;
   readonly logger: Logger;
   readonly conditions: Conditions;
-  /** Gives a new node its certificate; undefined if this node issues none. */
+  /**
+   * Issues a certificate to a new node. Resolves with undefined if this node issues no
+   * certificates.
+   */
   admit(node: NewNode, connection: ConnectionFacts): Promise<string | undefined>;
-  /** Called when the node port refuses a page to a client. */
+  /** Called when the node port refuses a client's request for a page. */
   readonly onRefused: ToolWitness["refused"];
-  /** Who may read metrics, once the node knows the tokens; without it, everyone may. */
+  /**
+   * Returns the authorizer for metrics, once the tokens are loaded. Without this option, metrics
+   * are public.
+   */
   readonly metricsAuthorizer: (() => Authorizer | undefined) | undefined;
-  /** Answers of the node port for probes. */
+  /** Supplies the node port's responses to probes. */
   readonly status: NodeEndpointOptions;
 }
 
-/** The ways into a node. Each resolves with its URL for local clients. */
+/**
+ * The listening ports of a node. Each `serve…` method resolves with its port's URL for local
+ * clients.
+ */
 export interface NodePorts {
   /**
-   * Opens what is reached before the node belongs to a cluster: the node port, and the admin port,
-   * where people are told to wait. Resolves with the address for other nodes.
+   * Opens the ports that are needed before the node has joined a cluster: the node port, and the
+   * admin port, which tells clients to wait. Resolves with the address for other nodes.
    */
   open(): Promise<string>;
-  /** Sets who takes the connections of other nodes. */
+  /** Sets the transport that receives the connections of other nodes. */
   use(transport: NodeTransport): void;
   serveAdmin(admin: Admin): Promise<string>;
   /** Closes the connections of the admin port, which is the first port to close. */

@@ -1,7 +1,7 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 
-/** The part of a transport that its keeper needs. */
+/** The part of a transport that `DeploymentTransports` needs. */
 interface Closable {
   close(): Promise<void>;
   stats(): { readonly streamsActive: number; readonly streamsQueued: number };
@@ -12,13 +12,13 @@ interface Kept<T> {
   readonly transport: T;
 }
 
-/** How often a transport that takes no new attempts is looked at. */
+/** The interval at which a draining transport is checked for remaining attempts. */
 const LEAVING_CHECK_MS = 1_000;
 
 /**
- * One transport per deployment, made at its first use; at most as many as there are deployments.
- * One that is replaced or no longer needed closes when its last attempt has ended, since cutting an
- * attempt would run its unfinished step a second time.
+ * Caches one transport for each deployment, created on first use. A transport that is replaced or
+ * no longer needed closes only after its last attempt has ended, since interrupting an attempt
+ * would run its unfinished step a second time.
  */
 export class DeploymentTransports<T extends Closable = Closable> {
   readonly #create: (deployment: ResolvedDeployment) => T;
@@ -32,7 +32,7 @@ export class DeploymentTransports<T extends Closable = Closable> {
     this.#scheduler = scheduler;
   }
 
-  /** The transport of a deployment; a changed address gets a new one. */
+  /** Returns the transport of a deployment. If the address has changed, creates a new transport. */
   of(deployment: ResolvedDeployment): T {
     const kept = this.#kept.get(deployment.id);
     if (kept !== undefined && isSameAddress(kept.deployment, deployment)) return kept.transport;
@@ -42,7 +42,7 @@ export class DeploymentTransports<T extends Closable = Closable> {
     return transport;
   }
 
-  /** Gives up the transports of deployments that no call can need any more. */
+  /** Drains and closes the transports of deployments that no call can need any more. */
   retain(schema: SchemaView): void {
     const needed = schema.forAcceptedCalls ?? schema;
     for (const [id, { deployment, transport }] of this.#kept) {

@@ -23,28 +23,31 @@ import { DeploymentTransports } from "./deployment-transports.ts";
 import { discoverThrough, type Place, postThrough } from "./discover.ts";
 import { LambdaFunctions } from "./lambda.ts";
 
-/** All that leads from a node to deployments: their connections, the invoker, and discovery. */
+/**
+ * Everything with which a node reaches deployments: their connections, the invoker, and discovery.
+ */
 export class Deployments {
   readonly invoker: NodeInvoker;
   readonly discover: Discover;
   readonly post: Post;
-  /** Those whose handlers have dialled in. */
+  /** The deployments whose handlers have dialled in. */
   readonly dialIns = new DialIns();
-  /** How the sides of running releases do on this node. */
+  /** This node's counts of outcomes for each side of the running releases. */
   readonly trials: TrialCounts;
-  /** Connects to a receiver of webhooks, under the same rules as to deployments. */
+  /** Connects to a webhook receiver, under the same outbound rules as for deployments. */
   readonly connectTo: (origin: string) => Transport;
-  /** Serves the deployments that are built in, once there are any. */
+  /** Serves the built-in deployments, once there are any. */
   builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
   /** Answers calls of `stet.objects`. It is set before partitions start. */
   lists: BuiltInCalls = () => ({ notYet: "the node is starting" });
-  /** Reads the newest registry. It is set when the features open. */
+  /** Fetches the latest registry. It is set when the features open. */
   refreshSchema: () => Promise<unknown> = () => Promise.resolve();
   readonly #transports: DeploymentTransports<Transport>;
 
   /**
-   * @param schema     the registry as it is now; asked once partitions have leaders
-   * @param partitions where calls of handlers go, and what reads those of built-in services
+   * @param schema returns the current registry; first called once partitions have leaders
+   * @param partitions chooses the partitions for handlers' calls, and decodes calls of built-in
+   *   services
    */
   constructor(
     options: CachingOptions,
@@ -104,7 +107,7 @@ export class Deployments {
     options.caches.onDrop((isDestroyed) => this.invoker.forgetContents(isDestroyed));
   }
 
-  /** Gives up connections to deployments that no call can need any more. */
+  /** Drains and closes the connections to deployments that no call can need any more. */
   retain(schema: SchemaView): void {
     this.#transports.retain(schema);
   }
@@ -151,7 +154,7 @@ function invokerSettings({ configuration, world, logger, tuning }: NodeOptions) 
   };
 }
 
-/** Signs requests, if a key is configured. */
+/** Returns the identity that signs requests to deployments, if a key is configured. */
 function identityOf({ configuration, world, logger }: NodeOptions): RequestIdentity | undefined {
   const { requestIdentityKeyFile, requestIdentityExpirationMs } = configuration.invoker;
   if (requestIdentityKeyFile === undefined) return undefined;

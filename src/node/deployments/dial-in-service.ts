@@ -7,14 +7,17 @@ import type { StetConfiguration } from "#platform/config/index";
 import { type DialIns, knownNodesMessage } from "#runtime/invoker/index";
 import { IngressDirectory } from "./ingress-directory.ts";
 
-/** What it needs of the node. */
+/** The parts of the node that the dial-in service needs. */
 interface ServiceParts {
   readonly configuration: StetConfiguration;
   readonly cluster: Pick<Cluster, "calls" | "membership">;
   readonly scheduler: Scheduler;
 }
 
-/** Which processes may dial in, as configured; undefined if none may. */
+/**
+ * Creates the service that accepts handlers which dial in. Returns undefined if the configuration
+ * allows none.
+ */
 export function openDialInService(
   parts: ServiceParts,
   dialIns: DialIns,

@@ -11,12 +11,12 @@ import {
 } from "#runtime/invoker/index";
 import { revealUri } from "#runtime/schema/index";
 
-/** Answers of a discovery request are cut off here. */
+/** The maximum size of a discovery response. */
 const DISCOVERY_BYTES_MAX = 16 * 1024 * 1024;
-/** Covers a machine that starts with the request, and holds it meanwhile. */
+/** The timeout allows for a deployment that starts on demand, and holds the request meanwhile. */
 const DISCOVERY_TIMEOUT_MS = 60_000;
 
-/** How requests other than calls identify this cluster to a deployment. */
+/** The options with which requests other than invocations identify this cluster to a deployment. */
 export interface DiscoveryOptions {
   readonly identity: RequestIdentity | undefined;
   readonly clusterName: string;
@@ -24,16 +24,19 @@ export interface DiscoveryOptions {
 }
 
 /**
- * Sends discovery requests over a transport of their own.
+ * Returns a function that sends each discovery request over a new transport.
  *
- * @param connect makes the transport, which is closed after the answer
+ * @param connect creates the transport, which is closed after the response
  */
 export function discoverThrough(connect: Connect, options: DiscoveryOptions): Discover {
   return async (request) =>
     await askOnce(connect(request), options, { ...request, method: "GET", path: DISCOVERY_PATH });
 }
 
-/** Sends requests that bring something, as `discoverThrough` sends those of discovery. */
+/**
+ * Returns a function that sends POST requests to deployments. The requests of a `series` share one
+ * transport; any other gets a new transport.
+ */
 export function postThrough(connect: Connect, options: DiscoveryOptions): Post {
   const shared = new WeakMap<AbortSignal, Transport>();
   return async (request) => {
@@ -48,7 +51,7 @@ export function postThrough(connect: Connect, options: DiscoveryOptions): Post {
   };
 }
 
-/** Where a deployment is, and how it is reached. */
+/** The address of a deployment, and the options for connecting to it. */
 export type Place = Omit<Parameters<Discover>[0], "headers" | "secretUri">;
 
 type Connect = (place: Place) => Transport;
@@ -97,7 +100,10 @@ const DECOMPRESSORS: ReadonlyMap<string, Decompress> = new Map<string, Decompres
   ["zstd", promisify(zstdDecompress)],
 ]);
 
-/** Compression was not asked for, but gateways add it all the same. */
+/**
+ * Decompresses a response. The request does not ask for compression, but some gateways add it
+ * anyway.
+ */
 async function decompress({ headers, body }: DiscoverResponse): Promise<Uint8Array> {
   const encoding = headers.get("content-encoding")?.toLowerCase() ?? "";
   const run = DECOMPRESSORS.get(encoding);

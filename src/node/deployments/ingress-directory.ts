@@ -1,4 +1,4 @@
-/** Where others reach the ingress of each node: nodes ask each other. */
+/** Finds the advertised ingress address of each node, by querying the nodes. */
 
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
@@ -9,21 +9,24 @@ type ClusterParts = Pick<Cluster, "calls" | "membership">;
 
 const SERVICE = "ingress.address";
 const ASK_TIMEOUT_MS = 2_000;
-/** A node that has just started is asked before its ingress is open. */
+/**
+ * The delay before a query is retried. A newly started node may be queried before its ingress is
+ * open.
+ */
 const ASK_AGAIN_MS = 1_000;
-/** Less than proxies let a connection be silent. */
+/** The interval at which the list is repeated. It is below the idle timeout of proxies. */
 const REPEAT_MS = 20_000;
 
-/** What one start of a node has told; its address may be another one after the next. */
+/** The address that one generation of a node has reported. It may change when the node restarts. */
 interface Told {
   readonly generation: number;
   readonly ingress: string | undefined;
 }
 
 /**
- * Knows the nodes that run, and the addresses of their ingress; only while a process follows them.
+ * Tracks the running nodes and their ingress addresses, but only while a process follows that list.
  *
- * Builds without this service cannot answer: their address stays empty.
+ * Older versions without this service cannot respond, so their address stays empty.
  */
 export class IngressDirectory {
   readonly #cluster: ClusterParts;
@@ -46,7 +49,10 @@ export class IngressDirectory {
     this.#tell();
   }
 
-  /** The nodes now, and after every change; repeated, so that the connection is never silent. */
+  /**
+   * Yields the current nodes, and again after every change. Repeats them so that the connection is
+   * never idle.
+   */
   async *follow(signal: AbortSignal): AsyncGenerator<readonly KnownNode[]> {
     let wake = (): void => undefined;
     const follower = (): void => wake();
@@ -108,7 +114,7 @@ export class IngressDirectory {
     for (const follower of this.#followers) follower();
   }
 
-  /** Asks those that have started since they were asked. */
+  /** Queries the nodes that have started or restarted since their last query. */
   #look(): void {
     const { membership } = this.#cluster;
     for (const { nodeId, generation, isAlive } of membership.nodes()) {
@@ -128,7 +134,7 @@ export class IngressDirectory {
       const reply = await this.#cluster.calls.call(target, new Uint8Array(), options);
       ingress = readUrl(reply);
     } catch {
-      // It is gone again, has not come so far, or its build is too old to tell.
+      // The node has stopped again, is still starting, or its version is too old to respond.
     }
     if (this.#told.get(nodeId)?.generation !== generation) return;
     if (ingress === undefined) {

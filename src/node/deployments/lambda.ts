@@ -11,11 +11,14 @@ import { LambdaTransport, type Transport } from "#runtime/invoker/index";
 import type { LambdaAddress, LambdaSettings } from "#runtime/schema/index";
 import type { NodeOptions } from "../options.ts";
 
-/** Identities whose credentials are kept; beyond, all are dropped and asked for again. */
+/** The most identities whose credentials are cached. Beyond that, the whole cache is cleared. */
 const IDENTITIES_MAX = 1_000;
 const JITTER_STEPS = 1_000;
 
-/** How a node calls Lambda functions. Calls and discovery share the credentials of each role. */
+/**
+ * Creates the transports to Lambda functions. Calls and discovery share the credentials of each
+ * role.
+ */
 export class LambdaFunctions {
   readonly #options: NodeOptions;
   readonly #host: AwsHost;
@@ -33,7 +36,7 @@ export class LambdaFunctions {
     };
   }
 
-  /** @param connect makes the connections to the Lambda service */
+  /** @param connect creates the transport to the Lambda service */
   transportTo(
     { uri: arn, region }: LambdaAddress,
     { assumeRoleArn, compression }: LambdaSettings,
@@ -50,7 +53,7 @@ export class LambdaFunctions {
     });
   }
 
-  /** Those of the role, or else the node's own. */
+  /** Returns the credentials of the role, or the node's own if no role is given. */
   #credentials(region: string, roleArn?: string): CredentialProvider {
     const key = `${region} ${roleArn ?? ""}`;
     const known = this.#identities.get(key);

@@ -16,7 +16,9 @@ import type { NodeAudit } from "./audit.ts";
 
 export type Access = Awaited<ReturnType<typeof openAccess>>;
 
-/** Reads the tokens of the cluster, and follows their changes. */
+/**
+ * Loads the cluster's tokens and watches them for changes, and sets up the other authenticators.
+ */
 export async function openAccess(parts: NodeParts) {
   const { world, documents } = parts;
   const logger = parts.logger.child({ component: "admin" });
@@ -24,7 +26,8 @@ export async function openAccess(parts: NodeParts) {
   const { certificateRoles } = parts.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
   const certificates = hasRoles ? [knownCertificates(certificateRoles, world.clock)] : [];
-  // A token says more about a request than the certificate of its connection.
+  // Tokens come first, since they identify a caller more precisely than the connection's
+  // certificate.
   const others = [...(oidc?.authenticators ?? []), ...certificates];
   const isClosed = parts.isProduction === true && others.length === 0;
   const onChange = (hasTokens: boolean) =>
@@ -71,13 +74,15 @@ export function openAuthorizer(
     authenticators: [knownTokens(tokens), ...authenticators],
     logger: logger.child({ component }),
     clock: world.clock,
-    // Scrapes of metrics have no rate.
+    // The admin authorizer guards scrapes of metrics, which are not rate-limited.
     rates: component === "ingress" ? ratesOf(parts, component) : undefined,
     onRefused: (refusal) => audit.log.refuse(refusal),
   });
 }
 
-/** How often each token, person and certificate may ask at a port of this node. */
+/**
+ * Returns the request rate that each token, person or certificate may use at a port of this node.
+ */
 export function ratesOf(
   { configuration, metrics }: NodeOptions,
   port: "ingress" | "admin",

@@ -11,14 +11,17 @@ import { createFindHolder } from "#security/tls/tool-roles";
 import type { NodeParts } from "../feature.ts";
 import type { Access } from "./access.ts";
 
-/** Random bytes that tell this run of the node from all others. */
+/** The number of random bytes that distinguish this run of the node from all other runs. */
 const RUN_BYTES = 12;
-/** The entries of restores come from this node, which no cluster has. */
+/** The pseudo node id that is the source of audit entries for restores. No real node has it. */
 const NO_NODE = 0;
 
 export type NodeAudit = ReturnType<typeof openAudit>;
 
-/** Opens the audit log. Unless configured otherwise, it is on once clients have to authenticate. */
+/**
+ * Opens the audit log. Unless configured otherwise, it is enabled once clients have to
+ * authenticate.
+ */
 export function openAudit(parts: NodeParts & { access: Access }) {
   const { configuration, world, logger, conditions, cluster, host, access } = parts;
   const { isEnabled, retentionMs, bytesMax } = configuration.audit;
@@ -50,8 +53,9 @@ export function openAudit(parts: NodeParts & { access: Access }) {
 }
 
 /**
- * Every node sends this before its first batch, so it comes before all new entries. To the
- * partition, each restore is one run of one node, with one batch: it drops all but the first.
+ * Appends the audit entry of the restore that created this cluster, if there was one. Every node
+ * sends it before its first batch, so it precedes all new entries. All use the same source and
+ * batch number, so the partition keeps only the first.
  */
 async function recordRestore(
   { metadata, membership }: Cluster,
@@ -67,7 +71,10 @@ async function recordRestore(
   await store.append({ source, begun: [], entries, keepFromMs, bytesMax });
 }
 
-/** A restore writes these documents before the partition table, and no backup has them. */
+/**
+ * Reads how this cluster was restored. A restore writes these documents before the partition table,
+ * and no backup contains them.
+ */
 async function readRestore(metadata: Cluster["metadata"]): Promise<Restore | undefined> {
   const cluster = await seedOriginOf(metadata);
   const backup = await readRestoredBackup(metadata);

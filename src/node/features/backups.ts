@@ -3,7 +3,7 @@ import type { BackupStatus } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import type { Feature, NodeParts } from "../feature.ts";
 
-/** Makes backups and archives the log, if the node has a destination for them. */
+/** Creates backups and archives the log, if the node has a destination for them. */
 export function openBackups(parts: NodeParts): Feature {
   const { cluster, host, stores, conditions, configuration } = parts;
   const { backups } = stores;

@@ -17,11 +17,14 @@ import type { NodeOptions } from "../options.ts";
 const SERVICE = "access.renew";
 const RENEW_TIMEOUT_MS = 10_000;
 
-/** What nodes send each other to renew a certificate. */
+/** The request and the response with which nodes renew a certificate. */
 interface Renewed {
-  /** As PEM; missing in the answer of a node without the key. */
+  /**
+   * The certificate in PEM format. It is absent in the response of a node without the authority's
+   * key.
+   */
   readonly certificate?: string;
-  /** The caller only wants to know who has the key. Earlier builds sign all the same. */
+  /** The caller only checks which node has the key. Older versions ignore this, and sign anyway. */
   readonly isProbe?: boolean;
 }
 
@@ -43,12 +46,14 @@ export function createCertificateService({
   });
 }
 
-/** Follows revoked certificates, and renews the certificate of this node. */
+/** Watches the list of revoked certificates, and renews this node's certificate. */
 export async function openCertificates(parts: NodeParts) {
   return { routeServices: { certificates: parts.issuer }, close: await watchCertificates(parts) };
 }
 
-/** Returns a function that stops it. */
+/**
+ * Starts watching revocations and renewing certificates, and returns a function that stops both.
+ */
 async function watchCertificates(parts: NodeParts): Promise<() => void> {
   const { configuration, certificates, world, conditions, cluster, documents, issuer } = parts;
   const { transport } = cluster;
@@ -119,11 +124,14 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
   };
 }
 
-/** Asks this node first, then the others, until one has the key. */
+/**
+ * Requests a signed certificate from this node and then from the others, until one has the
+ * authority's key.
+ */
 async function askAuthority({ membership, transport }: Cluster, asked: Renewed): Promise<string> {
   const { self } = membership;
   const others = membership.nodes().filter(({ nodeId }) => nodeId !== self.nodeId);
-  // Nodes that are down would take all the time that a call may take.
+  // Try live nodes first, since nodes that are down would use up the whole timeout.
   const first = others.filter(({ isAlive }) => isAlive);
   const last = others.filter(({ isAlive }) => !isAlive && asked.isProbe !== true);
   let failure: unknown;

@@ -5,7 +5,7 @@ import type { NodeKafka } from "./kafka.ts";
 
 type Parts = NodeParts & { kafka: NodeKafka };
 
-/** Loads the change feed when the cluster has settings for it, or a client asks for it. */
+/** Loads the change feed once the cluster has settings for it, or a client requests it. */
 export function openChangeFeed(parts: Parts) {
   let opening: Promise<ChangeFeed> | undefined;
   const load = (): Promise<ChangeFeed> => (opening ??= loadFeed(parts));

@@ -4,7 +4,7 @@ import { ContractRegistry, ContractService } from "#api/contracts/index";
 import type { NodeParts } from "../feature.ts";
 import { unmatchedTemplates } from "../partition-rules.ts";
 
-/** Follows the contracts of the cluster, and lets routes, commands and a folder change them. */
+/** Watches the cluster's contracts, and lets admin routes, commands and a folder change them. */
 export async function openContracts(parts: NodeParts) {
   const { clock, scheduler } = parts.world;
   const logger = parts.logger.child({ component: "schema" });

@@ -30,7 +30,7 @@ type Parts = NodeParts & { rules: NodeRules; kafka: NodeKafka };
 
 export type NodeEventFeature = Awaited<ReturnType<typeof openEvents>>;
 
-/** Resolves when the node can call the destinations that the cluster has. */
+/** Opens the feature, and resolves once the node can call the cluster's event destinations. */
 export async function openEvents(parts: Parts) {
   const events = new NodeEvents(parts);
   await events.open();
@@ -41,7 +41,10 @@ export async function openEvents(parts: Parts) {
   };
 }
 
-/** Also gives partitions their rules, since those of events and of flow control are one list. */
+/**
+ * Loads the event service on demand. It also passes all rules to the partitions, since the rules
+ * for events, flow control and objects form one list.
+ */
 class NodeEvents {
   readonly #parts: Parts;
   #opening: Promise<EventService> | undefined;
@@ -71,7 +74,7 @@ class NodeEvents {
     await this.#opening;
     host.rules.refresh = () => this.#refresh();
     this.#tellPartitions();
-    // The document of the nodes also has the format that the cluster has released.
+    // The membership document also has the format that the cluster has enabled.
     const unwatchFormat = cluster.membership.watch(() => {
       if (cluster.format !== this.#toldFormat) this.#tellPartitions();
     });
@@ -94,7 +97,9 @@ class NodeEvents {
     return this.#opening;
   }
 
-  /** The latest destinations and rules; undefined if the cluster has never had any. */
+  /**
+   * Reads the latest destinations and rules. Returns undefined if the cluster has never had any.
+   */
   async readBook() {
     const hasEvents = (await this.#parts.cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
     return hasEvents ? await (await this.service()).read() : undefined;
@@ -103,7 +108,8 @@ class NodeEvents {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const unwatch of this.#unwatchers) unwatch();
-    // Whoever asked for a service that failed to open has got that error.
+    // Ignore a failure to open, since the caller that requested the service has received that
+    // error.
     const service = await this.#opening?.catch(() => undefined);
     await service?.close();
   }
@@ -142,7 +148,10 @@ class NodeEvents {
     return service;
   }
 
-  /** Reads all kinds of rules from the leader of the metadata, as soon as there is one. */
+  /**
+   * Reads all kinds of rules from the metadata leader, retrying until there is one. Returns false
+   * if the node closes first.
+   */
   async #refresh(): Promise<boolean> {
     const { rules, registry } = this.#parts;
     while (!this.#isClosed) {

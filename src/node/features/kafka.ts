@@ -1,4 +1,7 @@
-/** Follows the list of Kafka clusters. The client loads with the first read or write. */
+/**
+ * The Kafka feature, which watches the list of Kafka clusters. The client loads on the first read
+ * or write.
+ */
 import { systemScheduler } from "#async/timers";
 import { systemClock } from "#cluster";
 import type { Sender } from "#connectors/kafka/client/sender";
@@ -33,7 +36,8 @@ export async function openKafka(parts: NodeParts) {
   const outbound = async () => {
     const { readTextFile: readFile } = await import("#platform/aws/index");
     const aws = { environment, mayAskInstance, logger, clock: world.clock, readFile };
-    // Real brokers expect heartbeats also while the time of a test server stands still.
+    // Use real time, since real brokers expect heartbeats even while a test server's clock is
+    // stopped.
     const { kafka = { clock: systemClock, scheduler: systemScheduler } } = world;
     return { ...outboundOptions(configuration, environment), aws, world: kafka };
   };

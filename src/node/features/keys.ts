@@ -17,15 +17,17 @@ const KEY_DOCUMENT_NAME = "schema/keys";
 
 const RENEW_MS = 2_000;
 
-/** Whether the node has a master key. If so, it writes no plain contents to its disks. */
+/**
+ * Returns whether the node has a master key. If so, it writes no plaintext contents to its disks.
+ */
 export function encrypts({ configuration: { encryption } }: Pick<NodeOptions, "configuration">) {
   return encryption.masterKeyFile !== undefined || encryption.masterKeyCommand !== undefined;
 }
 
 /**
- * Reads the keys of the cluster; undefined without a master key.
+ * Reads the cluster's keys. Returns undefined if the node has no master key.
  *
- * @throws Error if the cluster encrypts, and this node cannot
+ * @throws Error if the cluster is encrypted, and this node cannot decrypt it
  */
 export async function readKeys(
   options: NodeOptions,
@@ -51,10 +53,10 @@ export async function readKeys(
 }
 
 /**
- * Regularly encrypts secrets that were stored before the cluster had keys or format 5, or by a node
- * that learned of either late. It reads only documents that have changed.
+ * Periodically encrypts secrets that were stored before the cluster had keys or format 5, or by a
+ * node that learned of either late. It reads only documents that have changed.
  *
- * @returns a function that stops it
+ * @returns a function that stops the renewal
  */
 function renewSecrets({ secrets, world, logger }: NodeParts): () => void {
   let isStopped = false;
@@ -76,7 +78,10 @@ function renewSecrets({ secrets, world, logger }: NodeParts): () => void {
   };
 }
 
-/** A node that cannot read contents must neither show nor write any. */
+/**
+ * Stops a node without a master key if the cluster is or becomes encrypted. Such a node must
+ * neither show nor write contents.
+ */
 function refuseKeys(metadata: Pick<Metadata, "watch">, onFatal: (error: Error) => void): void {
   let isOpen = false;
   let problem: Error | undefined;
@@ -96,7 +101,9 @@ interface KeyCommand extends EncryptRequest {
   readonly scope?: string;
 }
 
-/** Answers `stet keys`, and encrypts earlier secrets. The partitions have read the keys already. */
+/**
+ * Serves `stet keys`, and encrypts older secrets. The keys were already read for the partitions.
+ */
 export async function openKeys(parts: NodeParts): Promise<Feature> {
   registerCommands(parts);
   if (parts.keys === undefined) return {};

@@ -12,10 +12,10 @@ import type { SchemaView } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
 import { observeGroups, observeLimits } from "../metrics/limit-metrics.ts";
 
-/** The condition of one partition describes this many stalls; `stet causes list` has more. */
+/** The most stalls that one partition's condition describes. `stet causes list` shows more. */
 const DESCRIBED_MAX = 3;
 
-/** Shows what limits and groups have in use: in the admin API, in metrics and as conditions. */
+/** Reports the usage of limits and groups: in the admin API, in metrics and as conditions. */
 export function openLimits(parts: NodeParts) {
   const { host, world, metrics, conditions, logger, registry } = parts;
   const watch = new LimitWatch(host, world.clock);

@@ -3,7 +3,9 @@ import { LINK, type LinkRequest } from "#runtime/partition/inspection/link-quest
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
-/** Gives the ports what they need to sign tokens and links, and to answer links. */
+/**
+ * Provides the ports with the keys to sign tokens and links, and with the queries to serve links.
+ */
 export function openLinks(parts: NodeParts & { readonly streams: { service: StreamService } }) {
   const { host, signingKeys: keys, streams, world } = parts;
   return {

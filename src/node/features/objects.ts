@@ -7,7 +7,10 @@ import { ObjectLists } from "#runtime/objects/object-lists";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import type { NodeParts } from "../feature.ts";
 
-/** Lists objects. Partitions keep their index and let them expire by the rules of `events.ts`. */
+/**
+ * Serves lists of objects. The partitions index and expire objects by the rules that `events.ts`
+ * passes on.
+ */
 export function openObjects(parts: NodeParts) {
   const { host, cluster, keys, world } = parts;
   const encryption = () => keys?.encryption;

@@ -1,4 +1,7 @@
-/** Outbox tables as sources of subscriptions. The PostgreSQL client loads with the first one. */
+/**
+ * Returns the kinds of subscription sources for outbox tables. The PostgreSQL client loads on first
+ * use.
+ */
 import { isIP } from "node:net";
 import { outboundOptions } from "#platform/config/outbound-options";
 import { guardedLookup } from "#runtime/invoker/index";

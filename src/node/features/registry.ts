@@ -9,7 +9,10 @@ const REACH_SERVICE = "registry.reach";
 
 export type NodeRegistrySync = ReturnType<typeof openRegistry>;
 
-/** Keeps the registries of all nodes in step, and tells what an upgrade does to their services. */
+/**
+ * Keeps the registries of all nodes in sync, and reports how an upgrade would affect their
+ * services.
+ */
 export function openRegistry({ registry, cluster, world }: NodeParts) {
   const { calls, membership } = cluster;
   const sync = new RegistrySync({

@@ -1,4 +1,7 @@
-/** Gradual releases on a node: it tells others what it has counted, and may be their keeper. */
+/**
+ * Gradual releases on a node. Every node reports its counts, and the leader of the first partition
+ * runs the controller.
+ */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { seedOriginOf } from "#cluster";
 import { type Counted, needsKeeper, ReleaseKeeper } from "#runtime/releases/release-keeper";
@@ -13,7 +16,7 @@ const COUNTS_TIMEOUT_MS = 2_000;
 
 interface Question {
   readonly release: string;
-  /** The version of the registry that the asking node knows. */
+  /** The version of the registry that the calling node has. */
   readonly version: number;
 }
 
@@ -52,7 +55,9 @@ export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegist
   };
 }
 
-/** The running releases that a restore has brought, and that no operator has confirmed since. */
+/**
+ * Returns the running releases that came with a restore, and that no operator has confirmed since.
+ */
 export async function findInherited(
   { cluster, registry }: NodeParts,
   releases: readonly Release[],
@@ -60,7 +65,7 @@ export async function findInherited(
   const foreign = releases.filter(
     (each) => isRunning(each) && each.chosenIn !== registry.fingerprint,
   );
-  // A release of an earlier build names no cluster, which only matters after a restore.
+  // A release from an older version names no cluster, so also check that this cluster was restored.
   return foreign.length > 0 && (await seedOriginOf(cluster.metadata)) !== undefined ? foreign : [];
 }
 

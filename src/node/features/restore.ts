@@ -6,13 +6,13 @@ import type { Feature, NodeParts } from "../feature.ts";
 import { findInherited } from "./releases.ts";
 import type { NodeSubscriptions } from "./subscriptions.ts";
 
-/** Lets operators release a cluster that was restored paused. */
+/** Lets operators resume a cluster that was restored in the paused state. */
 export function openPause({ cluster, registry }: NodeParts): Feature {
   registerRelease(cluster, registry);
   return {};
 }
 
-/** Tells operators what the cluster was restored from, and what it has lost. */
+/** Reports to operators what the cluster was restored from, and what it has lost. */
 export function openRestoreReport(
   parts: NodeParts & { subscriptions: NodeSubscriptions },
 ): Feature {

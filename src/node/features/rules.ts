@@ -11,15 +11,15 @@ import { RuleRegistry } from "#runtime/schema/index";
 import { GATE_INSPECTORS } from "#runtime/submit/record-gate";
 import type { NodeParts } from "../feature.ts";
 
-/** Asks a partition which rules of events it follows. */
+/** The inspector that returns the event rules that a partition applies. */
 export const RULES_INSPECTOR = "events.rules";
-/** Asks a partition for the digest of the limits that it follows. */
+/** The inspector that returns a digest of the limits that a partition applies. */
 const LIMITS_INSPECTOR = "limits.digest";
 const LOOK_MS = 20;
 
 export type NodeRules = Awaited<ReturnType<typeof openRules>>;
 
-/** Follows the rules of flow control. `events.ts` passes them on to the partitions. */
+/** Watches the rules of flow control. `events.ts` passes them on to the partitions. */
 export async function openRules(parts: NodeParts) {
   const { world, logger, documents, cluster } = parts;
   const registry = await RuleRegistry.open({
@@ -44,12 +44,15 @@ export async function openRules(parts: NodeParts) {
   };
 }
 
-/** Waits until partitions follow the limits that this node knows; returns those that do not. */
+/**
+ * Waits until all partitions apply this node's current limits. Returns those that still lag at the
+ * timeout.
+ */
 async function awaitLimits(
   { host, world, cluster }: NodeParts,
   patienceMs: number,
 ): Promise<readonly number[]> {
-  // Leaders of the build before cannot answer.
+  // Leaders that run the previous version cannot answer this query.
   if (!allows(cluster.format, "flow-control")) return [];
   const giveUpAtMs = world.clock.monotonicMs() + patienceMs;
   const leftMs = (): number => giveUpAtMs - world.clock.monotonicMs();
@@ -57,7 +60,7 @@ async function awaitLimits(
     try {
       const question = { partitionId, name: LIMITS_INSPECTOR, request: null };
       const answer = await host.inspect({ ...question, patienceMs: Math.max(LOOK_MS, leftMs()) });
-      // Compared with the newest limits, since another write may have overtaken this one.
+      // Compare with the newest limits, since another write may have superseded this one.
       return answer !== undefined && decodeJson(answer) === digestOf(host.rules.known ?? []);
     } catch (error) {
       if (error instanceof ServerError) return false;
@@ -73,7 +76,10 @@ async function awaitLimits(
 
 const digests = new WeakMap<readonly PartitionRule[], string>();
 
-/** Leaves out the offsets of time zones, which differ between nodes around New Year. */
+/**
+ * Hashes the rules for limits, objects and pauses. It omits time zone offsets, which differ between
+ * nodes around New Year.
+ */
 function digestOf(all: readonly PartitionRule[]): string {
   const known = digests.get(all);
   if (known !== undefined) return known;

@@ -9,11 +9,16 @@ import { IS_BUNDLE, loadAdmin } from "../ports/admin.ts";
 import { encrypts } from "./keys.ts";
 import type { NodeRules } from "./rules.ts";
 
-/** This property is the engine's estimate of its rows. */
+/** The engine's property that estimates its number of rows. */
 const ROW_COUNT = "rocksdb.estimate-num-keys";
-/** This is some 50,000 invocations. A smaller index is built within seconds. */
+/**
+ * A store with more rows, about 50,000 invocations, counts as large. A smaller index builds in
+ * seconds.
+ */
 const ROWS_MANY = 200_000;
-/** With less free memory, the index (300 MiB or more) waits for the first query. */
+/**
+ * With less free memory than this, the index (300 MiB or more) is built only at the first query.
+ */
 const INDEX_BYTES_FREE = 1024 ** 3;
 
 const INDEX_FOLDERS = {
@@ -23,8 +28,8 @@ const INDEX_FOLDERS = {
 } as const;
 
 /**
- * Returns the folder of the index, and removes those of earlier settings. They may have contents
- * that must no longer be on disk, and the first query may never come.
+ * Returns the folder of the index, and removes the folders of earlier settings. Those may have
+ * contents that must no longer be on disk, so their removal cannot wait for a first query.
  */
 function keepOnlyIndex(parent: string, kind: keyof typeof INDEX_FOLDERS): string {
   const others = Object.values(INDEX_FOLDERS).filter((name) => name !== INDEX_FOLDERS[kind]);
@@ -52,7 +57,7 @@ export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<
     schema: () => registry.view(),
     rules: () => rules.registry.view(),
     lostWaits,
-    // Tools compare it with releases of the original.
+    // Report Restate's version, since tools compare this value with Restate's versions.
     serverVersion: RESTATE_VERSION,
     logger: logger.child({ component: "introspection" }),
     memoryBytesMax: configuration.admin.queryMemoryBytesMax,
@@ -76,7 +81,7 @@ export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<
   });
   parts.metrics.node.queryMemoryBytes.fromValue(() => introspection.residentBytes());
   parts.caches.onDrop(() => introspection.forget());
-  // A query process that has started before there were keys cannot open errors.
+  // Restart the query process, since one that started before there were keys cannot decrypt errors.
   keys?.onChange(() => keys.report().destroyed?.length === 0 && introspection.forget());
   return introspection;
 }

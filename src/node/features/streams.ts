@@ -5,7 +5,7 @@ import { batchPace } from "#runtime/streams/batch-pace";
 import { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
-/** Writes and reads streams, and makes the keys that sign tokens. */
+/** Opens the service that writes and reads streams, and creates the keys that sign tokens. */
 export function openStreams(parts: NodeParts) {
   const { host, world, configuration, cluster, keys } = parts;
   const defer = world.cluster.platform?.defer ?? deferTurn;
@@ -25,12 +25,15 @@ export function openStreams(parts: NodeParts) {
   return { service, reportConditions: createKeys };
 }
 
-/** A handler's call cannot wait for the metadata, so the keys are made before it needs them. */
+/**
+ * Returns a function that creates the signing keys if they are missing. A handler's call cannot
+ * wait for a metadata write, so the keys are created in advance.
+ */
 function keyMaker({ signingKeys, cluster, keys, logger }: NodeParts): () => void {
   let isBusy = false;
   return () => {
     if (signingKeys.generation !== undefined || isBusy) return;
-    // A cluster that is about to encrypt must not store them in the clear first.
+    // A cluster that is about to encrypt must not store the keys in plaintext first.
     if (!allows(cluster.format, "streams") || keys?.encryption.isActive === false) return;
     isBusy = true;
     void signingKeys

@@ -22,12 +22,12 @@ import { outboxKinds } from "./outbox.ts";
 const REPORT_SERVICE = "subscriptions.report";
 const REPORT_TIMEOUT_MS = 2_000;
 
-/** Loads the kind of source of each URI scheme. */
+/** Maps each URI scheme to a function that loads its kind of source. */
 export type SourceKinds = Readonly<Record<string, () => Promise<SourceKind>>>;
 
 export type NodeSubscriptions = Awaited<ReturnType<typeof openSubscriptions>>;
 
-/** Follows the subscriptions of the cluster. It reads their sources only after `start`. */
+/** Watches the cluster's subscriptions. The node reads their sources only after `start`. */
 export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka }) {
   const { configuration, world, metrics, conditions, cluster, documents, keys } = parts;
   const schema = parts.registry;
@@ -41,7 +41,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     clock,
     scheduler,
     kindOf: kindFinder({ ...outboxKinds(parts), kafka: parts.kafka.loadSource }),
-    // A sink with `*` for the service waits for the whole cluster.
+    // A sink with `*` as its service is held until the whole cluster resumes.
     isHeld: ({ sink }: Subscription) => parts.released()?.has(parseSink(sink).service) === false,
   };
   const service = new SubscriptionService({
@@ -79,7 +79,8 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     service,
     routeServices: { subscriptions: service },
     start: () => runner.start(),
-    // Other nodes take over the streams while this one can still pass on what it has read.
+    // Hands the streams to other nodes while this node can still submit the records that it has
+    // read.
     async drain() {
       await runner.close();
       registry.close();
@@ -93,7 +94,7 @@ function kindFinder(kinds: SourceKinds): ServiceOptions["kindOf"] {
     const scheme = source.slice(0, Math.max(0, source.indexOf("://")));
     const load = Object.hasOwn(kinds, scheme) ? kinds[scheme] : undefined;
     if (load === undefined) {
-      // The source is not repeated: it may have a password in it.
+      // The error omits the source, which may contain a password.
       const known = Object.keys(kinds).map((each) => `${each}://`);
       throw invalidSubscription(`the source must begin with one of ${known.join(", ")}`);
     }
@@ -118,7 +119,10 @@ function partitionsOf({ cluster, host, admission }: NodeParts): Partitions {
   };
 }
 
-/** A node that does not answer is left out; its streams show up once others have taken them. */
+/**
+ * Collects all nodes' reports. A node that does not respond is omitted, so its streams appear only
+ * once other nodes have taken them over.
+ */
 async function askNodes({ membership, calls }: Cluster): Promise<readonly NodeReport[]> {
   const asked = membership.nodes().map(async ({ nodeId, isAlive }) => {
     if (!isAlive) return [];

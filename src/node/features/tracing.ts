@@ -11,8 +11,8 @@ import type { NodeOptions } from "../options.ts";
 import { encrypts } from "./keys.ts";
 
 /**
- * Starts to export traces, if the node has a collector. A node with wrong settings for it still
- * serves calls, and reports them as a problem.
+ * Starts exporting traces, if the node has a collector. With invalid tracing settings, the node
+ * reports a problem and still serves calls.
  */
 export async function openTracing(options: NodeOptions): Promise<Tracer | undefined> {
   const { configuration, environment = {}, world, metrics, conditions } = options;
@@ -52,7 +52,10 @@ function hasCollector(
   );
 }
 
-/** Finds the trace of an invocation for the console. It may be only that of the caller. */
+/**
+ * Returns a function that finds an invocation's trace for the console. The trace may cover only the
+ * caller.
+ */
 export function traceFinder({ tracer, configuration }: NodeOptions) {
   const { linkTemplate } = configuration.tracing;
   return (invocationId: InvocationId, metadata: InvocationMetadata) => {

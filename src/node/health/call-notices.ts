@@ -9,15 +9,16 @@ interface Reported {
   readonly code: Code;
   readonly finding: ConditionFinding;
   readonly service: string;
-  /** The metadata that the service had then. */
+  /** The service's metadata, as JSON, when the notice was reported. */
   readonly metadata: string;
-  /** The contract that it had then. Each change makes another object. */
+  /** The service's contract when the notice was reported. Every change creates a new object. */
   readonly contract: object | undefined;
 }
 
 /**
- * Reports the notices that calls reveal about the metadata of a service. Each ends as soon as that
- * metadata changes, so users see whether their correction has worked. The registry bounds the map.
+ * Reports notices about mistakes in a service's metadata that only calls reveal. A notice is
+ * cleared as soon as the metadata or the contract changes, so users see whether their fix has
+ * worked. The size of the registry bounds the number of notices.
  */
 export class CallNotices {
   readonly #conditions: Conditions;
@@ -31,7 +32,7 @@ export class CallNotices {
     this.#schema = schema;
   }
 
-  /** @param finding names `Service` or `Service/handler` */
+  /** @param finding its `service` is `Service` or `Service/handler` */
   report(code: Code, finding: ConditionFinding & { readonly service: string }): void {
     this.#conditions.report(code, finding);
     const key = `${code} ${finding.service} ${finding.setting}`;
@@ -40,14 +41,14 @@ export class CallNotices {
     const metadata = this.#metadataOf(service);
     const contract = this.#schema().contracts?.get(service);
     this.#reported.set(key, { code, finding, service, metadata, contract });
-    // `stet dev` and the test server hide the lines about health, and show this one.
+    // `stet dev` and the test server hide the log lines about conditions, but show this line.
     const { meaning, action } = CONDITION_KINDS[code];
     this.#logger.debug(
       `In the ${describeSubject(finding)}: ${finding.detail ?? meaning}. ${action}`,
     );
   }
 
-  /** The node calls this after each change of the registry. */
+  /** Clears the notices of services that have changed. Called after each change of the registry. */
   review(): void {
     for (const [key, { code, finding, service, metadata, contract }] of this.#reported) {
       const hasSameContract = this.#schema().contracts?.get(service) === contract;

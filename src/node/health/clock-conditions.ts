@@ -1,4 +1,4 @@
-/** Notices when the clock of this node shows another time than those of the others. */
+/** Detects when this node's clock differs from the clocks of the other nodes. */
 
 import type { Clock } from "#base/clock";
 import type { ConditionFinding } from "#base/conditions";
@@ -10,9 +10,9 @@ const TIMEOUT_MS = 3_000;
 const REPORT_SERVICE = "cluster.report";
 
 /**
- * Asks the other machines for their time, and tells whether this node is more than a second off the
- * middle one. So one wrong clock is reported once, by the first node of its machine; of two clocks,
- * the one that is ahead.
+ * Requests the time from the other machines, and returns a finding if this node is more than a
+ * second off the median. Only the first node of each machine checks, so a wrong clock is reported
+ * once. If there are only two clocks, the clock that is ahead is reported.
  */
 export async function findClockDifference(
   { membership, calls }: Pick<Cluster, "calls" | "membership">,
@@ -29,7 +29,8 @@ export async function findClockDifference(
       const theirsMs = await askForTime(calls, nodeId);
       const answeredAtMs = clock.nowMs();
       if (theirsMs === undefined) return undefined;
-      // Somewhere between question and answer it was that time there.
+      // The peer read its clock between request and response, so only an offset beyond that
+      // interval counts.
       return Math.max(0, theirsMs - answeredAtMs) + Math.min(0, theirsMs - askedAtMs);
     }),
   );
@@ -40,7 +41,7 @@ export async function findClockDifference(
   return [{ detail: `N${ownId} is ${seconds} s ${offMs > 0 ? "ahead" : "behind"}` }];
 }
 
-/** True for one node of each machine, which has one clock. */
+/** True for the first node of a machine. The nodes of a machine share one clock. */
 function isFirst({ machine, nodeName }: NodeInfo): boolean {
   return machine === undefined || machine === nodeName;
 }
@@ -52,6 +53,6 @@ async function askForTime(calls: Cluster["calls"], nodeId: number): Promise<numb
     const { clockMs } = decodeJson(reply) as { clockMs?: number };
     return clockMs;
   } catch {
-    return undefined; // A node that does not answer is noticed elsewhere.
+    return undefined; // Another check reports nodes that do not respond.
   }
 }

@@ -16,12 +16,12 @@ export type WatchedCluster = Pick<Cluster, "groups" | "storageState">;
 export interface WatchedNode {
   readonly cluster: Cluster;
   readonly invoker: Pick<NodeInvoker, "statistics">;
-  /** Schedules that make no calls though they should, by name. */
+  /** Returns the schedules that should make calls but do not, each with its name. */
   scheduleTroubles(): ScheduleTroubleList;
   /** Lets the features report their own problems. */
   reportFeatures(): void;
   readonly dataDirectory: string;
-  /** Memory of the query process. */
+  /** Returns the memory that the SQL query process uses. */
   readonly queryBytes: () => number;
   readonly world: Pick<NodeWorld, "clock" | "scheduler" | "watchProcess">;
 }
@@ -30,14 +30,17 @@ export interface WatchedNode {
 const LOOKS_PER_LEADERS = 3;
 const LOOKS_PER_PROCESS = 10;
 const LOOKS_PER_CLOCKS = 60;
-/** Entries that a replica may have to apply yet; a busy one takes some 20,000 a second. */
+/**
+ * A replica counts as behind beyond this many unapplied entries. A busy replica applies about
+ * 20,000 per second.
+ */
 const BEHIND_ENTRIES = 20_000;
 const MEMORY_SHARE_MAX = 0.9;
 /** A condition names at most this many schedules. */
 const NAMES_MAX = 5;
 const MIB = 1024 * 1024;
 
-/** Reports the state of disk and groups as it is now. */
+/** Reports the current problems of the disk and of the Raft groups. */
 export function reportCluster(conditions: Conditions, cluster: WatchedCluster): void {
   const { storageState } = cluster;
   conditions.replace("STORAGE_FULL", storageState === "disk-full" ? [{}] : []);
@@ -81,7 +84,7 @@ type ScheduleTroubleList = readonly (readonly [name: string, trouble: ScheduleTr
 
 const SCHEDULE_CODES = { stopped: "SCHEDULE_STOPPED", "no-handler": "SCHEDULE_WITHOUT_HANDLER" };
 
-/** Reports which schedules make no calls though they should. */
+/** Reports the schedules that should make calls but do not. */
 export function reportSchedules(conditions: Conditions, troubles: ScheduleTroubleList): void {
   for (const [trouble, code] of Object.entries(SCHEDULE_CODES)) {
     const names = troubles.filter(([, each]) => each === trouble).map(([name]) => name);

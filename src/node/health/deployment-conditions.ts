@@ -1,9 +1,9 @@
-/** Notices deployments that cannot be reached, or with which the server gets nowhere. */
+/** Detects deployments that are unreachable, or whose invocations make no progress. */
 import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
 import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
 import type { FinishedAttempt, InvokerObserver } from "#runtime/invoker/index";
 
-/** Documented codes of failures that are no failures of a handler. */
+/** Maps the documented codes of failures that a handler did not cause to their conditions. */
 const CODES: ReadonlyMap<string | undefined, ConditionCode> = new Map([
   ["RT0010", "DEPLOYMENT_UNREACHABLE"],
   ["RT0012", "DEPLOYMENT_REFUSES"],
@@ -12,24 +12,34 @@ const CODES: ReadonlyMap<string | undefined, ConditionCode> = new Map([
   ["RT0015", "DEPLOYMENT_REFUSES"],
   ["RT0016", "DEPLOYMENT_REFUSES"],
 ]);
-/** With the standard intervals, after a quarter of an hour. */
+/**
+ * An invocation "keeps failing" from this attempt on: about 15 minutes with default retry
+ * intervals.
+ */
 const ATTEMPTS_MANY = 20;
 const TEXT_LENGTH_MAX = 200;
 const REMOVED = "it was removed; pause what has begun there, and resume it on another one. ";
 
-/** Tells an observer what it would hear anyway, and reports what attempts say of deployments. */
+/**
+ * Wraps an invoker observer: forwards all events to it, and also reports or clears conditions of
+ * deployments according to the outcome of attempts.
+ */
 export function watchAttempts(
   conditions: Conditions,
   observer: InvokerObserver,
   isRegistered: (deployment: DeploymentId) => boolean = () => true,
   caches?: ContentCaches,
 ): InvokerObserver {
-  /** Deployments that are not well, so that a successful attempt costs nothing. */
+  /**
+   * Deployments that are unreachable or refuse. While this is empty, successful attempts need no
+   * work.
+   */
   const troubled = new Set<string>();
   /** Invocations that keep failing, by deployment. */
   const stubborn = new Map<string, Set<InvocationId>>();
   const refusing = new Set<string>();
-  // These details quote handlers; the next failure brings new ones.
+  // The details of these conditions quote handlers, so remove them when cached contents are
+  // dropped. The next failure adds new details.
   caches?.onDrop(() => {
     for (const deployment of refusing) conditions.report("DEPLOYMENT_REFUSES", { deployment });
     for (const deployment of stubborn.keys()) {
@@ -53,7 +63,7 @@ export function watchAttempts(
     if (deploymentId === undefined) return;
     const subject = { deployment: deploymentId };
     const code = CODES.get(cause?.documentedCode);
-    // It has answered, whatever it was.
+    // Any other outcome, even a failure, shows that the deployment has responded.
     if (code === undefined) noteAnswer(deploymentId);
     if (cause === undefined) return;
     const removed = isRegistered(deploymentId) ? "" : REMOVED;

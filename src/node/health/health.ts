@@ -1,4 +1,4 @@
-/** What the node says about its health. */
+/** Builds the response of `/health`. */
 
 import type { BackupHealth } from "#backup/backups/watch-backups";
 import type { ConditionKind } from "#base/condition-table";
@@ -7,10 +7,10 @@ import { formatDuration } from "#base/duration";
 import type { Cluster } from "#cluster";
 import { CONDITION_KINDS } from "#core/conditions/condition-table";
 
-/** Something that is wrong, as `/health` says it. */
+/** A problem or notice in the response of `/health`. */
 export interface HealthProblem {
   readonly component: Condition["component"];
-  /** Set for partitions. */
+  /** Set if the problem concerns a partition. */
   readonly partition_id?: number;
   readonly node_id?: string;
   readonly deployment_id?: string;
@@ -18,21 +18,21 @@ export interface HealthProblem {
   readonly code: string;
   readonly severity: Condition["severity"];
   readonly message: string;
-  /** What to do about it. */
+  /** The recommended action for the operator. */
   readonly action: string;
   readonly since: string;
-  /** There are so many more of this code. */
+  /** The number of further problems with this code that are not listed. */
   readonly unlisted_count?: number;
 }
 
-/** The answer of `/health`, in the words of the original, with the problems beside them. */
+/** The response of `/health`: Restate's fields, plus the list of problems. */
 export interface NodeHealth {
   readonly status: "StartingUp" | "Alive" | "ShuttingDown";
   /** Such as `N1:2`: node and incarnation. */
   readonly node_id: string | null;
   readonly cluster_name: string;
   readonly roles: readonly string[];
-  /** Such as `8s 975ms`. */
+  /** The uptime, such as `8s 975ms`. */
   readonly age: string;
   readonly admin_status: string;
   readonly worker_status: string;
@@ -40,16 +40,16 @@ export interface NodeHealth {
   readonly metadata_server_status: string;
   readonly partition_table_version: number;
   readonly problems: readonly HealthProblem[];
-  /** What may be intended; missing if there is nothing. */
+  /** Conditions that may be intended. Omitted if there are none. */
   readonly notices?: readonly HealthProblem[];
   /** Missing unless the cluster makes backups. */
   readonly backup?: BackupHealth;
 }
 
-/** What of a node its health is read from. */
+/** The inputs from which the health of a node is computed. */
 export interface HealthSources {
   readonly cluster: Pick<Cluster, "membership" | "table">;
-  /** What is wrong now. */
+  /** The active conditions. */
   readonly problems: readonly Condition[];
   readonly roles: readonly string[];
   readonly startedAtMs: number;
@@ -111,7 +111,7 @@ export function readHealth(sources: HealthSources): NodeHealth {
 
 const KINDS: Readonly<Record<string, ConditionKind>> = CONDITION_KINDS;
 
-/** Whether the node can do its work: what a probe wants to know. */
+/** Whether the node can do its work. This decides the HTTP status that health probes get. */
 export function isFit({ status, problems }: NodeHealth): boolean {
   return status === "Alive" && problems.every(({ code }) => KINDS[code]?.isNodeUnfit !== true);
 }

@@ -1,4 +1,4 @@
-/** Notices when other nodes serve keys that this one cannot. */
+/** Detects partitions whose leader other nodes can reach, but this node cannot. */
 
 import type { ConditionFinding } from "#base/conditions";
 import { decodeJson } from "#base/json-bytes";
@@ -7,13 +7,12 @@ import type { Cluster, NodeReport } from "#cluster";
 const TIMEOUT_MS = 3_000;
 const REPORT_SERVICE = "cluster.report";
 
-/** What a node is asked for its leaders with. */
+/** The parts of the cluster needed to query other nodes for their partitions' leaders. */
 export type LeaderSources = Pick<Cluster, "calls" | "membership">;
 
 /**
- * Partitions whose leader this node cannot reach, though a node that it reaches hears from it.
- *
- * Costs nothing while all nodes are there.
+ * Returns the partitions whose leader is unreachable from this node, although a reachable node
+ * follows that leader. Sends no requests while all nodes are alive.
  */
 export async function findUnreachableLeaders({
   membership,
@@ -31,7 +30,7 @@ export async function findUnreachableLeaders({
         const reply = await calls.call(target, new Uint8Array(0), { timeoutMs: TIMEOUT_MS });
         return [decodeJson<NodeReport>(reply)];
       } catch {
-        return []; // A node that does not answer is noticed elsewhere.
+        return []; // Another check reports nodes that do not respond.
       }
     }),
   );

@@ -3,9 +3,13 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, NodeReport } from "#cluster";
 
 const METRICS_SERVICE = "node.metrics";
-/** A node that does not answer in time is starting, or down, which the others report. */
+/**
+ * A node that does not respond within this time is starting, or is down, which other nodes report.
+ */
 const METRICS_MS_MAX = 2_000;
-/** Probes wait for a second: one node that hangs must not make the others look ill. */
+/**
+ * Probes time out after a second, so one hanging node must not delay the health response that long.
+ */
 const CONDITIONS_MS_MAX = 500;
 
 /** Lets the first node of this machine print the metrics of this one. */
@@ -13,12 +17,12 @@ export function registerMetrics({ calls }: Cluster, render: () => Promise<string
   calls.register(METRICS_SERVICE, async () => encodeJson(await render()));
 }
 
-/** Metrics of the other nodes of this machine, as they print them. */
+/** Fetches the metrics of the other nodes of this machine, in the Prometheus text format. */
 export function neighbourMetrics(cluster: Cluster | undefined): Promise<readonly string[]> {
   return askNeighbours(cluster, METRICS_SERVICE, METRICS_MS_MAX);
 }
 
-/** What is wrong with the other nodes of this machine. */
+/** Fetches the conditions and notices of the other nodes of this machine. */
 export async function neighbourConditions(
   cluster: Cluster | undefined,
 ): Promise<readonly Condition[]> {
@@ -29,7 +33,10 @@ export async function neighbourConditions(
   );
 }
 
-/** The first node speaks for all of its machine; the others have no neighbours to ask. */
+/**
+ * Calls a service on the other nodes of this machine, and returns the successful responses. Only
+ * the first node, which reports for the whole machine, does so; other nodes get an empty list.
+ */
 async function askNeighbours<T>(
   cluster: Cluster | undefined,
   service: string,

@@ -1,4 +1,4 @@
-/** Notices when the process runs out of what the machine gives it. */
+/** Detects when the process runs short of disk space, memory, file descriptors or CPU. */
 import { readdir, statfs } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
 import process from "node:process";
@@ -6,25 +6,27 @@ import { getHeapStatistics } from "node:v8";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
 
-/** What the process has, and what it uses. Fields are missing where the system does not tell. */
+/** Resource usage and limits of the process. A field is undefined if the OS does not report it. */
 export interface ProcessReadings {
   readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
   readonly memory: readonly { readonly name: string; readonly share: number }[];
   readonly openFiles: { readonly count: number; readonly max: number } | undefined;
-  /** Share of the time since the last look in which there was work to do. */
+  /** Event loop utilization since the previous reading, from 0 to 1. */
   readonly busyShare: number;
 }
 
 const GIB = 1024 ** 3;
 const MIB = 1024 ** 2;
-/** Less than this share of a disk is little, unless it is very much. */
+/** Disk space is low when less than this share, and less than `FREE_BYTES_ENOUGH`, is free. */
 const FREE_SHARE_MIN = 0.1;
 const FREE_BYTES_ENOUGH = 10 * GIB;
 const MEMORY_SHARE_MAX = 0.9;
 const FILES_SHARE_MAX = 0.9;
 const BUSY_SHARE_MAX = 0.97;
 
-/** Says which readings are bad. */
+/**
+ * Reports a condition for each resource that is nearly used up, and clears the other conditions.
+ */
 export function reportProcess(conditions: Conditions, readings: ProcessReadings): void {
   const { disk, memory, openFiles, busyShare } = readings;
   const isFull =
@@ -43,8 +45,8 @@ export function reportProcess(conditions: Conditions, readings: ProcessReadings)
 }
 
 /**
- * Reads what the system tells; each call covers the time since the last one.
- *
+ * Returns a function that reads the resource usage. Each call covers the time since the previous
+ * call.
  * @param queryBytes memory of the query process, which counts against the same limit
  */
 export function createProcessReader(
@@ -77,7 +79,7 @@ async function readDisk(directory: string): Promise<ProcessReadings["disk"]> {
     const { bavail, blocks, bsize } = await statfs(directory);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   } catch {
-    return undefined; // Not every file system tells.
+    return undefined; // Some file systems do not report their size.
   }
 }
 
@@ -86,6 +88,6 @@ async function countFiles(max: number | undefined): Promise<ProcessReadings["ope
   try {
     return { count: (await readdir(operatingSystem.openFilesFolder)).length, max };
   } catch {
-    return undefined; // Not every system tells.
+    return undefined; // Some operating systems do not list open files.
   }
 }

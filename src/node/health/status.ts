@@ -12,7 +12,7 @@ import { reportCluster } from "./conditions.ts";
 import { type NodeHealth, readHealth, startingHealth } from "./health.ts";
 import { neighbourConditions, neighbourMetrics } from "./neighbours.ts";
 
-/** How far a node has come, and what of it can be looked at by now. */
+/** The phase of a node's start or stop, and the components that exist so far. */
 export interface NodeProgress {
   readonly invoker: NodeInvoker;
   readonly cluster: Cluster | undefined;
@@ -22,10 +22,10 @@ export interface NodeProgress {
   readonly isStopping: boolean;
 }
 
-/** What a node tells probes and scrapes about itself, from its first moment on. */
+/** Provides a node's health and metrics to probes and scrapes, even while the node is starting. */
 export class NodeStatus implements NodeEndpointOptions {
   readonly contentType: string = EXPOSITION_TYPE;
-  /** Reads what the metrics of deployments show. It is set once the registry is open. */
+  /** Refreshes the values for the deployment metrics. It is set once the registry is open. */
   beforeScrape: (() => Promise<void>) | undefined;
   readonly #options: NodeOptions;
   readonly #progress: () => NodeProgress;
@@ -59,7 +59,10 @@ export class NodeStatus implements NodeEndpointOptions {
     return configuration.telemetry.metricsEnabled ? metrics.render() : metrics.renderEngine();
   }
 
-  /** For the status of the cluster, which has to answer whatever else is wrong. */
+  /**
+   * Returns the backup information for the cluster status. Ignores a failure to read the metadata,
+   * since the status must be available whatever else is wrong.
+   */
   async describeBackups(): Promise<BackupFacts> {
     const { cluster, backups } = this.#progress();
     const restoredFrom = cluster && readRestoredBackup(cluster.metadata).catch(() => undefined);

@@ -1,13 +1,16 @@
-/** Shows the work of each deployment, for autoscalers, and the shares of running releases. */
+/**
+ * Exports the load of each deployment, for autoscalers, and the traffic shares of running gradual
+ * releases.
+ */
 import type { Metrics } from "#platform/telemetry/index";
 import { type NodeInvoker, WORK_STATES } from "#runtime/invoker/index";
 import { isRunning, lastChangeOf } from "#runtime/schema/release";
 import type { SchemaDocument, StoredDeployment } from "#runtime/schema/schema-document";
 
-/** Of a larger registry, the deployments with work come first, then the newest. */
+/** At most this many deployments are exported: first those with work, then the newest. */
 const DEPLOYMENTS_MAX = 500;
 
-/** @returns counts the work; to be called before the metrics are printed */
+/** @returns a function that recounts the work; call it before the metrics are printed */
 export function observeDeployments(
   { invoker: families }: Metrics,
   document: () => Pick<SchemaDocument, "deployments" | "releases">,

@@ -8,7 +8,10 @@ import type { GroupUse, PartitionMetrics } from "#runtime/partition/index";
 const LOG_EVERY_MS = 10_000;
 const LOGGED_MAX = 1_000;
 
-/** Counts and logs refusals, since a send may leave no other trace. Repeats are only counted. */
+/**
+ * Returns a callback that counts and logs calls that a limit has refused, since a refused send may
+ * leave no other trace. Repeats within `LOG_EVERY_MS` are counted but not logged.
+ */
 export function recordRefusals(
   { limits }: Metrics,
   logger: Logger,

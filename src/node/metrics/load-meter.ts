@@ -1,9 +1,9 @@
 import { performance } from "node:perf_hooks";
 
-/** Shorter stretches tell of single requests. */
+/** The shortest measuring interval. A shorter interval would reflect individual requests. */
 const STRETCH_MS_MIN = 500;
 
-/** Tells how much of the last second or so the event loop was at work, from 0 to 1. */
+/** Returns a function that gives the recent event loop utilization, from 0 to 1. */
 export function createLoadMeter(): () => number {
   let atMs = performance.now();
   let before = performance.eventLoopUtilization();

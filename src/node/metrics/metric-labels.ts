@@ -1,8 +1,10 @@
-/** Names under which the original's dashboards look for what the state machine does. */
+/**
+ * Label values for the state machine's commands and effects, as Restate's dashboards expect them.
+ */
 import { entryTypeName } from "#core/model/index";
 import type { Command, Effect } from "#core/state-machine/index";
 
-/** Group of the metadata; partition p is group p + 1. */
+/** The Raft group of the metadata. Partition p is group p + 1. */
 export const METADATA_GROUP = 0;
 
 const COMMANDS: Partial<Record<Command["kind"], string>> = {
@@ -39,7 +41,7 @@ const ACTIONS: Record<Effect["kind"], string> = {
   "enqueue-outbox": "NewOutboxMessage",
 };
 
-/** Label of a command; our own kinds keep their name, in the original's spelling. */
+/** Returns the label of a command. Kinds that Restate lacks keep their name, in PascalCase. */
 export function commandLabel(kind: string): string {
   return COMMANDS[kind as Command["kind"]] ?? pascalCase(kind);
 }
@@ -56,14 +58,14 @@ function pascalCase(kind: string): string {
     .join("");
 }
 
-/** `Command/Run` or `Completion/Run`, as the original labels journal entries. */
+/** Returns Restate's label for a journal entry type, such as `Command/Run` or `Completion/Run`. */
 export function entryLabel(type: number): string {
   const name = entryTypeName(type);
   if (name === "Notification: Signal") return "Signal";
   return name.replace("Notification: ", "Completion/").replace("Command: ", "Command/");
 }
 
-/** Partition of a group, as metrics name it. */
+/** Returns the label of a Raft group: its partition id, or `metadata`. */
 export function groupLabel(group: number): string {
   return group === METADATA_GROUP ? "metadata" : `${group - 1}`;
 }

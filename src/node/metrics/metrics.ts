@@ -1,4 +1,4 @@
-/** Connects what components report to the metrics of the node. */
+/** Adapts the observer interfaces of components to the metrics of the node. */
 
 import type { IngressMetrics, RequestOutcome } from "#api/ingress/index";
 import { UNHEARD_CONDITIONS } from "#base/conditions";
@@ -10,22 +10,25 @@ import type { PartitionMetrics, RoutingObserver } from "#runtime/partition/index
 import { actionLabel, commandLabel, entryLabel, groupLabel } from "./metric-labels.ts";
 
 const MS_PER_SECOND = 1_000;
-/** Services whose metrics are kept at hand; beyond, all are looked up again. */
+/** The metrics of at most this many services are cached. A full cache is cleared. */
 const SERVICES_MAX = 1_000;
 
-/** Makes a metric when it is used for the first time, so that no series is printed before. */
+/** Creates a metric on first use, so that its series is not printed earlier. */
 function once<T>(create: () => T): () => T {
   let made: T | undefined;
   return () => (made ??= create());
 }
 
-/** Looks a metric up by label once, and then by number. */
+/** Caches metrics by number, so that each needs only one lookup by label. */
 function byNumber<T>(create: (number: number) => T): (number: number) => T {
   const known: (T | undefined)[] = [];
   return (number) => (known[number] ??= create(number));
 }
 
-/** Looks a metric up by label once, and then by text; the texts must be few. */
+/**
+ * Caches metrics by string, so that each needs only one lookup by label. The cache is unbounded, so
+ * there must be few distinct strings.
+ */
 function byText<T>(create: (text: string) => T): (text: string) => T {
   const known = new Map<string, T>();
   return (text) => {
@@ -166,7 +169,9 @@ export function partitionMetrics(
   };
 }
 
-/** Counts requests that go to other nodes, and those that had to look for a leader. */
+/**
+ * Counts requests that are forwarded to other nodes, and requests that had to wait for a leader.
+ */
 export function routingObserver({ ingress }: Metrics): RoutingObserver {
   const served = ingress.forwardsServed;
   const sent = ingress.forwardsSent;
@@ -246,7 +251,7 @@ export function raftMetrics(
   };
 }
 
-/** Measures the documents of the metadata group as components of this node use them. */
+/** Wraps the metadata store so that this node's gets and puts are counted and timed. */
 export function measuredMetadata(documents: Metadata, { metadata }: Metrics): Metadata {
   const measure = async <T>(name: "get" | "put", work: Promise<T>): Promise<T> => {
     const { count, duration } = metadata[name];

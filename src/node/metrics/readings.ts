@@ -1,4 +1,4 @@
-/** Shows the state of a node in its metrics: everything here is read when they are printed. */
+/** Exports the state of a node as metrics. All values here are read at scrape time. */
 import { statfsSync } from "node:fs";
 import type { Cluster, PeerStatus, ReplicaStatus } from "#cluster";
 import type { EngineStatistics, KeyValueEngine } from "#engine";
@@ -10,7 +10,7 @@ import { groupLabel, METADATA_GROUP } from "./metric-labels.ts";
 
 const MS_PER_SECOND = 1_000;
 
-/** What of a node is read when its metrics are printed. */
+/** The parts of a node that are read at scrape time. */
 export interface ObservedNode {
   readonly host: PartitionHost;
   readonly cluster: Cluster;
@@ -19,9 +19,8 @@ export interface ObservedNode {
 }
 
 /**
- * Shows the state of cluster, partitions and store.
- *
- * @returns reads what has to be waited for; to be called before the metrics are printed
+ * Registers the metrics for the state of the cluster, the partitions and the store.
+ * @returns a function that reads the asynchronous values; call it before the metrics are printed
  */
 export function observeNode(metrics: Metrics, node: ObservedNode): () => Promise<void> {
   observeNodes(metrics, node);
@@ -41,7 +40,7 @@ async function statisticsOf(engine: KeyValueEngine): Promise<EngineStatistics | 
     const statistics = await engine.statistics(ENGINE_PROPERTIES);
     return statistics.properties.size > 0 ? statistics : undefined;
   } catch {
-    return undefined; // It is being closed.
+    return undefined; // The engine is closing.
   }
 }
 
@@ -83,7 +82,7 @@ function freeBytes(directory: string): number | undefined {
     const { bavail, bsize } = statfsSync(directory);
     return bavail * bsize;
   } catch {
-    return undefined; // Not every file system tells.
+    return undefined; // Some file systems do not report their free space.
   }
 }
 
@@ -182,7 +181,7 @@ function observeGroups({ raft, log, metadata }: Metrics, cluster: Cluster): void
   metadata.term.from(ofMetadata(({ term }) => term));
 }
 
-/** What leaders on this node see of their followers. */
+/** Registers the metrics of followers, as the leaders on this node see them. */
 function observeReplication({ raft }: Metrics, cluster: Cluster): void {
   const led = () =>
     cluster.groups().filter(({ role, isStopped }) => role === "leader" && !isStopped);

@@ -3,7 +3,10 @@ import type { Reading, ReadingOptions } from "#connectors/subscriptions/reading"
 import type { StreamStatus, Subscription } from "#connectors/subscriptions/source";
 import type { Metrics } from "#platform/telemetry/index";
 
-/** Labels of a stream; undefined if the family is not about its source. */
+/**
+ * Returns the labels of a stream, or undefined if the metric family does not cover its kind of
+ * source.
+ */
 type Labels = (subscription: Subscription, stream: string) => string[] | undefined;
 
 const byStream: Labels = ({ id }, stream) => [id, stream];

@@ -1,4 +1,4 @@
-/** Creates the admin API, which answers the admin port or a test. */
+/** Creates the admin API, for the admin port or for a test. */
 import { fileURLToPath } from "node:url";
 import type { Admin, AskService, Peers } from "#api/admin/index";
 import { createCaller, openApiOf } from "#api/ingress/index";
@@ -30,7 +30,7 @@ function importLate() {
 }
 
 /**
- * Loads the admin API and SQL. A node does so last, since validation alone takes longer to load
+ * Loads the admin API and SQL. A node loads them last, since validation alone takes longer to load
  * than everything else. Tests in virtual time call this before their clock starts.
  */
 export function loadAdmin(): ReturnType<typeof importLate> {
@@ -57,7 +57,8 @@ export async function openAdmin(
     version: RESTATE_VERSION,
     ownVersion: version,
     features: publishedFeatures(features),
-    // The ingress may listen later, on a port of its choice.
+    // This is a getter because the ingress may start listening later, on a port chosen at that
+    // time.
     get ingressEndpoint() {
       return ingressUrl();
     },
@@ -111,7 +112,7 @@ export async function openAdmin(
   return created;
 }
 
-/** Lets the admin API ask those of the other nodes. */
+/** Lets the admin API send requests to the admin APIs of other nodes. */
 function peersOf({ membership, transport }: Cluster): Peers {
   return {
     nodeId: membership.self.nodeId,
@@ -121,7 +122,7 @@ function peersOf({ membership, transport }: Cluster): Peers {
   };
 }
 
-/** Asks nodes as a command would. */
+/** Lets the admin API call a service on any node, as the CLI does. The default is this node. */
 function askServicesOf({ membership, transport }: Cluster): AskService {
   return (service, question, { node = membership.self.nodeId, ...options }) =>
     transport.call({ nodeId: node, service }, question, options);

@@ -7,7 +7,7 @@ import type { OpenNode } from "../node.ts";
 import { flowFeatures } from "../settings.ts";
 import { portTls } from "./port-tls.ts";
 
-/** Creates the ingress, which answers the calls of clients. */
+/** Creates the ingress, which serves the calls of clients. */
 export function openIngress(parts: OpenNode): Ingress {
   const { world, logger, configuration, metrics, conditions, host, registry, cluster } = parts;
   const { keys, deployments, contracts, access, audit, changeFeed } = parts;

@@ -6,7 +6,9 @@ import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import type { NodePortsOptions } from "../world.ts";
 
-/** Each wrong one would cost an error of its own. */
+/**
+ * Bounds the list before its elements are validated, since each invalid element creates an error.
+ */
 const HOSTS_MAX = 1_000;
 
 const newNode = z.object({
@@ -16,7 +18,10 @@ const newNode = z.object({
   request: z.string(),
 });
 
-/** Gives a new node its certificate. Who has no join token learns nothing but that. */
+/**
+ * Handles `POST /join`, which issues a certificate to a new node. A client without a valid join
+ * token gets no information beyond the refusal.
+ */
 export async function answerJoin(
   admit: NodePortsOptions["admit"],
   request: HttpRequest,
@@ -26,7 +31,7 @@ export async function answerJoin(
   const body = await readBody(request);
   if (body !== undefined && body.length > FREE_BYTES) {
     const turn = joinLine(true);
-    // A node that joins asks again after this status.
+    // A joining node retries after status 503.
     if (turn === undefined) return end(response, 503, "This node is busy with other requests");
     await turn;
   }
@@ -42,12 +47,12 @@ export async function answerJoin(
   }
 }
 
-/** Undefined if it is too long. */
+/** Reads the request body. Returns undefined if it exceeds `REQUEST_BYTES_MAX`. */
 async function readBody(request: HttpRequest): Promise<Buffer | undefined> {
   if (Number(request.headers["content-length"]) > REQUEST_BYTES_MAX) return undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
-  // Leaving early must not take the connection down before the refusal is sent.
+  // Leaving the loop early must not close the connection before the refusal is sent.
   const body = request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   for await (const chunk of body) {
     bytes += chunk.length;

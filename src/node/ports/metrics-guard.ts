@@ -4,16 +4,15 @@ import type { HttpRequest } from "#platform/listener/http-server";
 import type { Authorizer } from "#security/auth/authorizer";
 import { NODE_PAGES } from "#security/permissions/node-pages";
 
-/** An answer to a client that gets no metrics. */
+/** The response to a client that may not read the metrics. */
 export interface ScrapeRefusal {
   readonly status: number;
   readonly text: string;
 }
 
 /**
- * Finds out whether the token of a client allows it to read metrics.
- *
- * @param gate undefined until the node knows the tokens of its cluster
+ * Checks the client's token. Returns the refusal, or undefined if the client may read the metrics.
+ * @param authorizer undefined until the node has loaded the tokens of its cluster
  */
 export async function findScrapeRefusal(
   authorizer: Authorizer | undefined,

@@ -9,7 +9,7 @@ import type { NodePortsOptions } from "../world.ts";
 import { answerJoin } from "./join-page.ts";
 import { findScrapeRefusal } from "./metrics-guard.ts";
 
-/** What the node port answers with. */
+/** Supplies the metrics and the health that the node port serves. */
 export interface NodeEndpointOptions {
   /** Metrics in the Prometheus text format. */
   render(): Promise<string>;
@@ -17,16 +17,19 @@ export interface NodeEndpointOptions {
   health(): Promise<NodeHealth>;
 }
 
-/** Who gets what. */
+/** Access control for the HTTP pages of the node port. */
 export interface EndpointGuard {
-  /** Why the certificate of a client does not allow a page; undefined if it does. */
+  /** Returns why the client's certificate does not allow a page, or undefined if it is allowed. */
   refuse(page: Operation, client: Socket): string | undefined;
   readonly admit: NodePortsOptions["admit"];
-  /** Who may read metrics, by tokens and whatever the certificate; else who is trusted may. */
+  /**
+   * If set, tokens decide who may read metrics, regardless of certificates. Otherwise `refuse`
+   * decides.
+   */
   readonly metricsAuthorizer: NodePortsOptions["metricsAuthorizer"];
 }
 
-/** Everyone gets everything, and there are no certificates. */
+/** Allows every page to every client, and issues no certificates. */
 const NO_GUARD: EndpointGuard = {
   refuse: () => undefined,
   admit: async () => undefined,
@@ -35,7 +38,7 @@ const NO_GUARD: EndpointGuard = {
 
 type NodePath = keyof typeof NODE_PAGES;
 
-/** Answers the request for a page. */
+/** Writes the response for one page. */
 type AnswerPage = (options: NodeEndpointOptions, response: HttpResponse) => Promise<void> | void;
 
 const ANSWERS: Readonly<Record<NodePath, AnswerPage>> = {
@@ -51,7 +54,7 @@ const ANSWERS: Readonly<Record<NodePath, AnswerPage>> = {
   },
 };
 
-/** Answers HTTP/1 on the node port. */
+/** Creates the HTTP/1 server of the node port, for `/health`, `/metrics` and `/join`. */
 export function createNodeEndpoint(
   options: NodeEndpointOptions,
   { refuse, admit, metricsAuthorizer }: EndpointGuard = NO_GUARD,
@@ -86,7 +89,8 @@ async function answer(
   }
   const path = (request.url ?? "/").split("?")[0] ?? "/";
   if (!isNodePath(path)) return end(response, 404, "");
-  // Only the user of this process can open a socket in the data directory.
+  // Clients of the Unix socket in the data directory need no check: only this process's user can
+  // open it.
   const isOpen = path === "/health" || connection.localPort === undefined;
   if (!isOpen && path === "/metrics" && metricsAuthorizer !== undefined) {
     const refusal = await findScrapeRefusal(metricsAuthorizer(), request, connection);

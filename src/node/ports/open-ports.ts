@@ -1,4 +1,4 @@
-/** Which ports of a node let other machines in without proof of who they are. */
+/** Finds and reports open ports: those that other machines can use without authentication. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isLoopback } from "#base/loopback";
@@ -6,7 +6,7 @@ import type { Membership, NodeInfo } from "#cluster";
 import { OPEN_PEERS_FILE, type StetConfiguration } from "#platform/config/index";
 import type { NodeOptions } from "../options.ts";
 
-/** What anyone can do who reaches an open port. */
+/** The actions that each port allows to anyone if it is open, as worded in the warning. */
 const POWERS = {
   node: "change the cluster",
   admin: "read and change everything",
@@ -15,13 +15,16 @@ const POWERS = {
 
 type PortName = keyof typeof POWERS;
 
-/** By what clients of the admin port prove who they are. */
+/** The means by which clients of the admin port can authenticate. */
 interface Proofs {
   readonly tokens: { readonly isProtected: boolean };
   readonly authenticators: readonly unknown[];
 }
 
-/** The open ports. @param asksForProof the admin port asks who its clients are */
+/**
+ * Returns the ports that other machines can use without authentication.
+ * @param asksForProof whether the admin port requires authentication
+ */
 export function findOpenPorts(
   configuration: StetConfiguration,
   asksForProof: boolean,
@@ -40,7 +43,7 @@ export function findOpenPorts(
   });
 }
 
-/** Tells operators of an open node what is open, and to whom. */
+/** Logs a warning that lists the open ports, if the admin port or the node port is open. */
 export function reportOpenPorts(
   { configuration, logger }: NodeOptions,
   { tokens, authenticators }: Proofs,
@@ -49,7 +52,7 @@ export function reportOpenPorts(
   // The nodes of a machine have the same settings.
   if (machine !== undefined && machine !== nodeName) return;
   const open = findOpenPorts(configuration, tokens.isProtected || authenticators.length > 0);
-  // Callers are let in as a rule.
+  // An open ingress alone is normal, and needs no warning.
   if (!open.includes("admin") && !open.includes("node")) return;
   const powers = open.map((name) => `${POWERS[name]} (port ${portOf(configuration, name)})`);
   const text = `Every machine that reaches this node can ${powers.join(", ")}`;
@@ -57,8 +60,9 @@ export function reportOpenPorts(
 }
 
 /**
- * Reports that roles do not protect results: a reader gets ids from the admin port, and the ingress
- * gives anyone the result for an id.
+ * Reports when the admin port requires authentication but the ingress does not. Roles then do not
+ * protect results: a reader gets invocation ids from the admin port, and the ingress gives anyone
+ * the result for an id.
  */
 export function reportOpenIngress(
   { configuration, conditions }: Pick<NodeOptions, "configuration" | "conditions">,
@@ -74,14 +78,14 @@ export function reportOpenIngress(
   );
 }
 
-/** Ports that must be closed before a node counts as protected. */
+/** Returns the open ports that must be closed before the node counts as protected. */
 function findUnprotected(configuration: StetConfiguration): readonly PortName[] {
-  // Tokens are asked for in any case, and must not travel as plain text.
+  // The admin port will require tokens anyway, so it counts as closed if TLS protects those tokens.
   const open = findOpenPorts(configuration, configuration.admin.requiresTls);
   return open.filter((name) => name !== "ingress");
 }
 
-/** Why a node with `require-protection` must not start, and what to do. */
+/** Returns the error message, with advice, if `require-protection` forbids the node to start. */
 export function refuseOpenPorts(configuration: StetConfiguration): string | undefined {
   const open = findUnprotected(configuration);
   if (configuration.tls.isProtectionRequired !== true || open.length === 0) return undefined;
@@ -96,20 +100,24 @@ export function refuseOpenPorts(configuration: StetConfiguration): string | unde
   ].join("\n");
 }
 
-/** What `--production` and `require-protection` mean for a node that starts. */
+/**
+ * Derives the protection options of a starting node from `--production` and `require-protection`.
+ */
 export function stanceOf(
   configuration: StetConfiguration,
   hasFlag: boolean,
 ): Pick<NodeOptions, "isProduction" | "wantsProtection"> {
   const wantsProtection = hasFlag || configuration.tls.isProtectionRequired === true;
-  // The admin port of an open node stays open, as in the releases in which that flag began.
+  // The admin port of an unprotected node stays open, as in the first versions that had
+  // `--production`.
   const isProduction = wantsProtection && findUnprotected(configuration).length === 0;
   return { isProduction, wantsProtection };
 }
 
 /**
- * On a node with `--production` that does not require TLS yet: reports its open ports, and notes
- * for its next start whether other nodes lack a certificate. Returns how to stop.
+ * Reports the open ports of a node that runs with `--production` but does not require TLS yet. Also
+ * records in a file, for the next start, whether other nodes still lack a certificate. Returns a
+ * function that stops watching.
  */
 export function watchOpenPorts(
   { configuration, conditions, logger, wantsProtection = false }: NodeOptions,
@@ -117,7 +125,8 @@ export function watchOpenPorts(
 ): () => void {
   const { tls, node } = configuration;
   const file = join(tls.accessFolder, OPEN_PEERS_FILE);
-  // A note of an earlier start must not outlive its reason.
+  // If an earlier start left the file, keep watching, so that the file is removed once it is
+  // obsolete.
   if (!wantsProtection && (tls.mode === "off" || !existsSync(file))) return () => undefined;
   const isReported = wantsProtection && tls.isProtectionRequired !== false;
   const open = isReported ? findUnprotected(configuration) : [];

@@ -1,4 +1,4 @@
-/** How the configuration protects ports and connections between nodes. */
+/** Derives the TLS setup of ports and of connections between nodes from the configuration. */
 import type { LinkSecurity } from "#cluster";
 import type { PortTls } from "#platform/listener/listener";
 import type { PortName } from "#platform/listener/ports";
@@ -23,7 +23,8 @@ export function portTls(
     admin: admin.requiresTls,
     ingress: ingress.requiresTls,
   }[port];
-  // Probes ask the node port for its health, and have no certificate.
+  // The protocols that are refused in plain text if TLS is required. The node port keeps plain
+  // HTTP/1 for health probes, which have no certificate.
   const protocols = port === "node" ? (["http2"] as const) : (["http1", "http2"] as const);
   const asksPeople = port === "admin" && Object.keys(admin.certificateRoles).length > 0;
   const readNames = asksPeople
@@ -31,7 +32,8 @@ export function portTls(
     : undefined;
   const findHolder = port === "node" ? createFindHolder(tls) : undefined;
   return new TlsTerminator(certificates, {
-    // Clients that name none of them are refused. On the node port HTTP/2 is for gRPC alone.
+    // Clients whose ALPN offers none of these are refused. On the node port, HTTP/2 is only for
+    // gRPC.
     protocols: port === "node" ? ["http/1.1", "h2", "http/1.0"] : ["h2", "http/1.1", "http/1.0"],
     asksForCertificate: port === "node" || asksPeople,
     readNames,
@@ -43,17 +45,19 @@ export function portTls(
   });
 }
 
-/** Protects connections between nodes; undefined if they are plain text. */
+/** Returns the TLS setup for connections between nodes, or undefined if they use plain text. */
 export function linkSecurity({ configuration, certificates }: Protected): LinkSecurity | undefined {
   if (certificates === undefined) return undefined;
   const { tls } = configuration;
   return createLinkSecurity({ ...tls, certificates, isRequired: tls.mode === "require" });
 }
 
-/** The extension of a TLS greeting that offers the protocol `h2` and no other (RFC 7301). */
+/** The ALPN extension of a TLS ClientHello that offers only the protocol `h2` (RFC 7301). */
 const HTTP2_ONLY = Buffer.from("001000050003026832", "hex");
 
-/** Tells the TLS greeting of a node from that of a probe or a browser, which offer HTTP/1 too. */
+/**
+ * Distinguishes a node's ClientHello from that of a probe or a browser, which also offer HTTP/1.
+ */
 export function offersHttp2Only(hello: Buffer): boolean {
   return hello.includes(HTTP2_ONLY);
 }

@@ -46,7 +46,7 @@ export class SystemPorts implements NodePorts {
       },
     });
     this.#node = new Port("node", node.listener, nodeListener);
-    // People and tools that ask early wait a little, or are told what the node waits for.
+    // Admin clients that connect during the start wait briefly, or get the reason for the delay.
     const waitingRoom = new WaitingRoom(() => reasonToWait(conditions));
     const adminListener = new Listener({
       port: "admin",
@@ -62,7 +62,7 @@ export class SystemPorts implements NodePorts {
     await this.#admin.openTcp();
     const { mode } = this.#options.configuration.tls;
     const isEncrypted = mode === "prefer" || mode === "require";
-    // Other nodes go by it.
+    // Other nodes decide by the scheme of this URL whether to use TLS.
     return this.#node.advertisedUrl.replace(/^http:/, isEncrypted ? "https:" : "http:");
   }
 
@@ -110,7 +110,7 @@ export class SystemPorts implements NodePorts {
     await this.#node.listener.close();
   }
 
-  /** Where sockets are made; only once the cluster has locked the data directory. */
+  /** The folder for Unix sockets. Use it only after the cluster has locked the data directory. */
   get #folder(): SocketFolder {
     const { configuration, logger } = this.#options;
     const { baseFolder, folderName } = configuration.node;
@@ -119,8 +119,9 @@ export class SystemPorts implements NodePorts {
 }
 
 /**
- * Who serves the node port: HTTP/1 is for people and probes, HTTP/2 for nodes and tools, which
- * speak gRPC. Before the data directory is open the node does not know who it is.
+ * Returns the servers of the node port: HTTP/1 for people and probes, and HTTP/2 for nodes and
+ * tools, which use gRPC. Until the data directory is open, the node has no identity and no
+ * `transport`, and closes HTTP/2 connections.
  */
 export function nodeServers(endpoint: HttpServer, transport?: NodeTransport): PortServers {
   return {
@@ -136,7 +137,7 @@ export function nodeServers(endpoint: HttpServer, transport?: NodeTransport): Po
   };
 }
 
-/** Other nodes, the console and commands go by the URLs of a port. */
+/** Other nodes, the console and the CLI decide by the scheme of a port's URL whether to use TLS. */
 function schemeOf({ requiresTls }: { readonly requiresTls: boolean }): "http" | "https" {
   return requiresTls ? "https" : "http";
 }

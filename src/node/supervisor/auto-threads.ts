@@ -1,16 +1,19 @@
 import { availableParallelism, totalmem } from "node:os";
 import { operatingSystem } from "#async/operating-system";
 
-/** What a machine or container may use. */
+/** The CPU and memory that a machine or container may use. */
 export interface MachineSize {
-  /** Cores of the process; a limit of its container counts. */
+  /** The cores available to the process, taking a container's limit into account. */
   readonly coreCount: number;
   readonly memoryBytes: number;
 }
 
-/** A node takes 60 MB when idle and 200 MB when its caches are full, and needs some for calls. */
+/**
+ * A node takes 60 MB when idle and 200 MB when its caches are full, and needs more memory for
+ * calls.
+ */
 const BYTES_PER_NODE = 1024 ** 3;
-/** The setting takes no more. */
+/** The largest value that `worker.threads` accepts. */
 const NODES_MAX = 64;
 
 export function readMachineSize(): MachineSize {
@@ -19,8 +22,9 @@ export function readMachineSize(): MachineSize {
 }
 
 /**
- * How many nodes `worker.threads = "auto"` stands for: one on up to two cores, then four nodes for
- * five cores, since threads of V8 and of the store need the rest. Little memory allows fewer.
+ * Returns the number of nodes for `worker.threads = "auto"`: one on up to two cores, otherwise four
+ * nodes per five cores, since the threads of V8 and of the store need the rest. Each node also
+ * needs `BYTES_PER_NODE` of memory.
  */
 export function countAutoThreads({ coreCount, memoryBytes }: MachineSize): number {
   if (coreCount <= 2) return 1;

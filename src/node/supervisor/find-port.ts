@@ -5,13 +5,14 @@ import type { ListenerConfiguration } from "#platform/config/index";
 import { type Listening, Port } from "#platform/listener/port";
 import type { PortName } from "#platform/listener/ports";
 
-/** An earlier process may need a moment to let go of the port. */
+/** A previous process may need a moment to free the port. */
 const TRIES_MAX = 10;
 const PAUSE_MS = 100;
 
 /**
- * Makes sure that no other process has a port, and picks one for 0. Nodes that share a port would
- * let a second server join them, and silently take half of the connections.
+ * Checks that no other process listens on a port, and picks a free port if it is 0. Without this
+ * check, a second server could join the nodes that share the port, and silently take half of the
+ * connections.
  */
 export async function findPort(name: PortName, listener: ListenerConfiguration): Promise<number> {
   let found = listener.port;

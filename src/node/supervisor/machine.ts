@@ -1,4 +1,4 @@
-/** Runs several nodes on one machine, a process each, so that all of its cores work. */
+/** Runs several nodes on one machine, each in a child process, so that all cores are used. */
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertPresent } from "#base/assert";
@@ -11,25 +11,24 @@ import { NodeCountFile, type NodeCounts } from "./node-count.ts";
 import { type WorkerPlace, workerFolderOf, workerNameOf } from "./worker.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
-/** What a machine is run with. */
 export interface MachineOptions {
   readonly configuration: StetConfiguration;
   readonly logger: Logger;
-  /** Resolves at the signal to stop. */
+  /** Resolves when the process receives a stop signal. */
   readonly stopped: Promise<void>;
   /** Starts the process of a node. */
   readonly startWorker?: (worker: WorkerPlace) => WorkerProcess;
 }
 
-/** Pause before a node is started again: the first time none, then longer and longer. */
+/** Bounds of the backoff before a node is restarted. The first restart is immediate. */
 const RESTART_MS_MIN = 250;
 const RESTART_MS_MAX = 5_000;
-/** A node that ran for so long has recovered from what ended the one before. */
+/** The restart backoff is reset once a node has run for this long. */
 const RECOVERED_MS = 30_000;
 
 /**
- * True if this machine runs more than one node: as many as are configured, and those that have data
- * from a start with more.
+ * True if this machine runs more than one node: either several are configured, or nodes from an
+ * earlier start with a higher count still have data.
  */
 export function runsSeveralNodes(configuration: StetConfiguration, logger: Logger): boolean {
   const { node, ingress, worker } = configuration;
@@ -40,16 +39,24 @@ export function runsSeveralNodes(configuration: StetConfiguration, logger: Logge
   return hasTcp;
 }
 
-/** Runs the nodes until they are told to stop; resolves with the exit code. */
+/**
+ * Runs the nodes until the stop signal, or until a node fails to start. Resolves with the exit
+ * code.
+ */
 export function runMachine(options: MachineOptions): Promise<0 | 1> {
   return new Machine(options).run();
 }
 
+/**
+ * The supervisor in the parent process. It starts a child process for each node, and restarts nodes
+ * that exit. If `worker.threads` has been lowered, it also starts the surplus nodes that have data,
+ * and drains and removes them once all nodes are ready.
+ */
 class Machine {
   readonly #options: MachineOptions;
   readonly #counts: NodeCountFile;
   readonly #processes = new Map<number, WorkerProcess>();
-  /** Numbers of nodes that are not started again. */
+  /** Indexes of the nodes that are being removed, and must not be restarted. */
   readonly #leaving = new Set<number>();
   #isStopping = false;
 
@@ -71,9 +78,10 @@ class Machine {
     const wanted = worker.threadCount;
     const count = Math.max(wanted, before.present);
     this.#refuseStrangers(numbersBetween(before.present, wanted));
-    // Those that were about to go are told that they stay: by the next start, if this one dies.
+    // Keep the lower `wanted` until `#adjust` has reactivated the nodes whose removal had begun. If
+    // this start crashes before that, the next start reactivates them.
     this.#counts.write({ present: count, wanted: Math.min(wanted, before.wanted) });
-    // One that is to go and has no data was being removed, or never started.
+    // A surplus node without data was being removed, or never started, so it is not started.
     const leaving = numbersBetween(wanted, count);
     const withData = leaving.filter((index) => existsSync(workerFolderOf(node, index)));
     const indexes = [...numbersBetween(0, wanted), ...withData];
@@ -90,7 +98,10 @@ class Machine {
     return (await Promise.all(exitCodes)).some((code) => code !== 0) ? 1 : 0;
   }
 
-  /** A new node would take over the data of another server, and a later start may delete them. */
+  /**
+   * Throws if the folder for a new node already exists. The node would take over another server's
+   * data, and a later start might delete that data.
+   */
   #refuseStrangers(indexes: readonly number[]): void {
     const { node } = this.#options.configuration;
     const directory = indexes.map((index) => workerFolderOf(node, index)).find(existsSync);
@@ -102,7 +113,10 @@ class Machine {
     throw new ClusterError("DATA_DIRECTORY_MISMATCH", text, { details: { directory } });
   }
 
-  /** All nodes answer: takes away those without a core, and keeps those that have one again. */
+  /**
+   * Runs once all nodes are ready. Reactivates nodes whose removal had begun but that are wanted
+   * again, and removes the surplus nodes.
+   */
   async #adjust(before: NodeCounts, { present, wanted }: NodeCounts): Promise<void> {
     const { configuration, logger } = this.#options;
     logger.info("All nodes of this machine are ready", { nodes: present });
@@ -126,7 +140,7 @@ class Machine {
     this.#counts.write({ present: wanted, wanted });
   }
 
-  /** Keeps a node running; resolves with its exit code when it has ended for good. */
+  /** Runs a node and restarts it when it exits. Resolves with its exit code once it stays down. */
   async #keep(worker: WorkerPlace, onReady: () => void): Promise<number> {
     const { configuration, logger, stopped, startWorker = WorkerProcess.start } = this.#options;
     const name = workerNameOf(configuration.node.nodeName, worker.index);
@@ -142,7 +156,9 @@ class Machine {
       const isOver = () => this.#isStopping || this.#leaving.has(worker.index);
       if (isOver()) return exitCode;
       if (!running.wasReady && pauseMs === 0 && end.signal === null && isWanted) {
-        // It has said why, and would do so again. One that is to go holds up no other.
+        // The node failed at its first start and has logged why, so a restart would fail again.
+        // Stop the machine. A surplus node never does this, so that it cannot block the other
+        // nodes.
         this.#stop();
         return exitCode || 1;
       }
@@ -160,7 +176,7 @@ class Machine {
   }
 }
 
-/** The whole numbers above `low`, up to `high`. */
+/** Returns the integers from `low + 1` to `high`, inclusive. */
 function numbersBetween(low: number, high: number): readonly number[] {
   return Array.from({ length: Math.max(0, high - low) }, (_, at) => low + 1 + at);
 }

@@ -6,15 +6,14 @@ import type { StetConfiguration } from "#platform/config/index";
 import { workerFolderOf, workerNameOf } from "./worker.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
-/** What changing the number of nodes needs. */
 export interface NodeChangeOptions {
   readonly node: StetConfiguration["node"];
   readonly logger: Logger;
-  /** Asks the cluster. */
+  /** Returns the process of the first node, through which requests go to the cluster. */
   first(): Pick<WorkerProcess, "ask">;
-  /** Ends the process of a node; resolves when it has ended. */
+  /** Stops the process of a node. Resolves when it has exited. */
   stop(index: number): Promise<void>;
-  /** True once the machine stops: the next start goes on. */
+  /** True once the machine is stopping. The next start then continues the change. */
   isStopping(): boolean;
 }
 
@@ -22,10 +21,12 @@ type WorkerState = ListedNodeReply["workerState"];
 
 const LOOK_MS = 250;
 const RETRY_MS = 5_000;
-/** Looks after which the log says again what is left to move: once a minute. */
+/**
+ * The warning about replicas that have not moved is repeated after this many polls: once a minute.
+ */
 const LOOKS_PER_LINE = 240;
 
-/** Changes how many nodes a machine has, while all of them work. */
+/** Changes the number of nodes of a machine while the nodes are running. */
 export class NodeChange {
   readonly #options: NodeChangeOptions;
 
@@ -34,22 +35,25 @@ export class NodeChange {
   }
 
   /**
-   * Lets nodes work on that were about to go when the machine stopped. Resolves with false if the
-   * machine stops before that is done.
+   * Reactivates nodes whose removal had begun when the machine last stopped. Resolves with false if
+   * the machine stops before that is done.
    */
   async keep(indexes: readonly number[]): Promise<boolean> {
     await this.#insist(() => this.#setStates(indexes, "active"));
     return !this.#options.isStopping();
   }
 
-  /** Deletes what removals have left that ended with the machine; all of it was empty. */
+  /**
+   * Deletes the `.removed` folders that interrupted removals left. Those nodes were already
+   * drained.
+   */
   clean(indexes: readonly number[]): void {
     for (const index of indexes) rmSync(this.#remainsOf(index), { recursive: true, force: true });
   }
 
   /**
-   * Moves what nodes hold to the others, and removes them from the cluster and from the disk.
-   * Resolves with false if the machine stops before that is done.
+   * Moves the replicas of these nodes to other nodes, then removes the nodes from the cluster and
+   * from the disk. Resolves with false if the machine stops before that is done.
    */
   async retire(indexes: readonly number[]): Promise<boolean> {
     if (indexes.length === 0) return true;
@@ -63,7 +67,7 @@ export class NodeChange {
     return !isStopping();
   }
 
-  /** Tries until it has worked, or the machine stops. */
+  /** Retries a step until it succeeds or the machine stops. */
   async #insist(step: () => Promise<void>): Promise<void> {
     const { logger, isStopping } = this.#options;
     while (!isStopping()) {
@@ -99,16 +103,21 @@ export class NodeChange {
     }
   }
 
-  /** A folder under the name of a node belongs to a member, whenever this is interrupted. */
+  /**
+   * Removes a drained node. Its folder is renamed before it leaves the cluster, so that after any
+   * interruption a folder with a node's name still belongs to a cluster member.
+   */
   async #remove(index: number): Promise<void> {
     const { node, first, stop, isStopping } = this.#options;
-    // A replica may have been on its way here when it looked empty, and be the only copy by now.
+    // Check again: a replica may have been moving here when the node seemed empty, and may now be
+    // the only copy.
     await this.#setStates([index], "disabled");
     await this.#untilEmpty([index]);
     if (isStopping()) return;
     await stop(index);
     const folder = workerFolderOf(node, index);
-    // After a failure it may have been renamed already, and after a crash another may have begun.
+    // On a retry, the folder may be renamed already. After a crash, an older `.removed` folder may
+    // exist.
     if (existsSync(folder)) {
       this.clean([index]);
       renameSync(folder, this.#remainsOf(index));
@@ -122,14 +131,14 @@ export class NodeChange {
     if (indexes.length === 0) return [];
     const { node, first } = this.#options;
     const byName = new Map(indexes.map((index) => [this.#nameOf(index), index]));
-    // The list is what the first node knows. This read lets it learn of all earlier changes: the
-    // data of a node that looks empty, or is not there, are deleted.
+    // The list comes from the first node's view. This read makes it catch up on all earlier
+    // changes, which matters because the data of a node that seems empty or absent is deleted.
     await first().ask("metadata.get", { name: "nodes" });
     const { nodes } = await first().ask("nodes.list");
     return nodes.filter(({ nodeName, machine }) => {
       const index = byName.get(nodeName);
       if (index === undefined) return false;
-      // Where nodes of an earlier build edit the list, it may say nothing about machines.
+      // If nodes of an older version have edited the list, it may lack the `machine` field.
       return machine === undefined ? this.#hasData(index) : machine === node.nodeName;
     });
   }

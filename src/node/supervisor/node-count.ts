@@ -4,17 +4,17 @@ import { isDeepStrictEqual } from "node:util";
 import { ClusterError } from "#base/cluster-error";
 import type { StetConfiguration } from "#platform/config/index";
 
-/** Which nodes of a machine there are. */
+/** The node counts of a machine, as stored in `NodeCountFile`. */
 export interface NodeCounts {
-  /** Nodes that may have data. */
+  /** The number of nodes that may have data. */
   readonly present: number;
-  /** Those behind this number were about to go. */
+  /** The number of nodes to keep. Nodes with a higher index were being removed. */
   readonly wanted: number;
 }
 
 /**
- * Remembers the nodes of this machine, in a file beside the folder of the first one: a start with
- * fewer cores has to know of the others, and must take no other folder for theirs.
+ * Stores the node counts of this machine in a file beside the first node's folder. A start with
+ * fewer nodes needs it to find the surplus nodes, and to avoid mistaking other folders for theirs.
  */
 export class NodeCountFile {
   readonly #path: string;
@@ -24,9 +24,8 @@ export class NodeCountFile {
   }
 
   /**
-   * One node if there is no file.
-   *
-   * @throws ClusterError `DATA_DIRECTORY_MISMATCH` if it is damaged
+   * Reads the counts. A missing file means one node.
+   * @throws ClusterError `DATA_DIRECTORY_MISMATCH` if the file is damaged
    */
   read(): NodeCounts {
     try {
@@ -44,7 +43,7 @@ export class NodeCountFile {
   }
 
   write(counts: NodeCounts): void {
-    // A start that changes nothing needs no space on the disk.
+    // Skip the write, so that a start that changes nothing needs no free disk space.
     if (isDeepStrictEqual(counts, this.read())) return;
     mkdirSync(dirname(this.#path), { recursive: true });
     const draft = `${this.#path}.new`;

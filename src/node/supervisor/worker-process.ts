@@ -5,7 +5,7 @@ import type { WorkerPlace } from "./worker.ts";
 
 type Service = keyof OperatorReplies;
 
-/** What a node is told by the process that started it. */
+/** An IPC message from the parent process to a node. */
 type Order =
   | { readonly kind: "stop" }
   | {
@@ -15,13 +15,13 @@ type Order =
       readonly request: object;
     };
 
-/** What it tells that process. */
+/** An IPC message from a node to the parent process. */
 type News =
   | { readonly kind: "ready" }
   | { readonly kind: "answer"; readonly id: number; readonly reply: unknown }
   | { readonly kind: "failure"; readonly id: number; readonly reason: string };
 
-/** How the process of a node ended. */
+/** The exit status of a node's process. */
 export interface WorkerEnd {
   readonly exitCode: number | null;
   readonly signal: string | null;
@@ -29,9 +29,9 @@ export interface WorkerEnd {
 
 const HAS_ENDED = "The node has ended";
 
-/** The process of one node, as the process that started it sees it. */
+/** The parent's handle to the child process of one node. */
 export class WorkerProcess {
-  /** Resolves when the node answers calls. */
+  /** Resolves when the node is ready to serve calls. */
   readonly ready: Promise<void>;
   readonly ended: Promise<WorkerEnd>;
   readonly #child: ChildProcess;
@@ -40,13 +40,14 @@ export class WorkerProcess {
   readonly #questions = new Map<number, PromiseWithResolvers<unknown>>();
   #lastQuestion = 0;
 
-  /** Starts this program once more, with the same words and what is special about the worker. */
+  /** Spawns this program again with the same arguments, plus the worker's own settings. */
   static start(this: void, worker: WorkerPlace): WorkerProcess {
     const [, program = "", ...words] = process.argv;
     const parameters = [...process.execArgv, program, ...words, "--machine-part"];
     const child = spawn(process.execPath, [...parameters, JSON.stringify(worker)], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
-      // A terminal interrupts all processes of its session: only the first is to hear of it.
+      // A terminal signals all processes of its session, but only the parent should get that
+      // signal.
       detached: true,
     });
     return new WorkerProcess(child);
@@ -81,12 +82,15 @@ export class WorkerProcess {
     return this.#wasReady;
   }
 
-  /** Lets the node end gracefully. */
+  /** Requests a graceful shutdown of the node. */
   stop(): void {
     this.#send({ kind: "stop" });
   }
 
-  /** Has the node ask its cluster, as a command would, once it can; rejects if it ends before. */
+  /**
+   * Sends an operator request to the cluster through this node, once the node is ready. Rejects if
+   * the node exits first.
+   */
   async ask<S extends Service>(service: S, request: object = {}): Promise<OperatorReplies[S]> {
     await Promise.race([this.ready, this.ended]);
     if (this.#hasEnded || !this.#child.connected) throw new Error(HAS_ENDED);
@@ -98,21 +102,21 @@ export class WorkerProcess {
   }
 
   #send(order: Order): void {
-    // One that has just ended needs no order.
+    // Send errors are ignored: a child that has just exited needs no message.
     if (this.#child.connected) this.#child.send(order, () => undefined);
   }
 }
 
-/** Asks the cluster, as a command would. */
+/** Sends an operator request to the cluster, as the CLI does. */
 export type AskCluster = (service: Service, request: object) => Promise<unknown>;
 
-/** The other end: the process that started this one. */
+/** A child process's link to the parent process: the counterpart of `WorkerProcess`. */
 export class MachineLink {
   /** Resolves when this node is to stop gracefully. */
   readonly stopped: Promise<void>;
   #ask: AskCluster | undefined;
 
-  /** This process ends with the one that started it: no other could stop or replace it. */
+  /** Makes this process exit with its parent, since no other process could stop or replace it. */
   constructor() {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.stopped = promise;
@@ -121,13 +125,16 @@ export class MachineLink {
       if (order.kind === "stop") resolve();
       else void this.#answer(order);
     });
-    // A supervisor may send them to all processes, and the first one passes its own on.
+    // A service manager may signal every process. The parent also forwards its own stop signal.
     for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => resolve());
-    // The first one answers them. By default one ends a process, and the other opens its debugger.
+    // The parent handles these signals. By default, SIGHUP ends a process and SIGUSR1 opens its
+    // debugger.
     for (const signal of ["SIGHUP", "SIGUSR1"] as const) process.on(signal, () => undefined);
   }
 
-  /** The node answers calls, and asks its cluster for the first process. */
+  /**
+   * Reports to the parent that the node is ready. From then on, `ask` serves the parent's requests.
+   */
   open(ask: AskCluster): void {
     this.#ask = ask;
     this.#tell({ kind: "ready" });
@@ -142,7 +149,7 @@ export class MachineLink {
   }
 
   #tell(news: News): void {
-    // If that process has just died, this one hears of it in a moment, and ends.
+    // Send errors are ignored: if the parent has just died, `disconnect` ends this process shortly.
     process.send?.(news, () => undefined);
   }
 }

@@ -3,21 +3,23 @@ import { operatingSystem } from "#async/operating-system";
 import type { StetConfiguration } from "#platform/config/index";
 import { urlOf } from "#platform/listener/port";
 
-/** One of the nodes that a machine runs, each in a process of its own. */
+/** The index and ports of one of the nodes that a machine runs, each in a separate process. */
 export interface WorkerPlace {
-  /** From 1 on; the first one has the name, the folder and the ports that are configured. */
+  /** Starts at 1. The first node has the configured name, folder and ports. */
   readonly index: number;
-  /** How many there are to be. */
+  /** The number of nodes that the machine starts. */
   readonly count: number;
-  /** The port that all of them share. */
+  /** The ingress port, which all nodes of the machine share. */
   readonly ingressPort: number;
-  /** They share the port of streams too, if there is one. */
+  /** The port for streams, if configured. The nodes share it too. */
   readonly streamsPort?: number | undefined;
-  /** The node port of the first one. */
+  /** The node port of the first node. */
   readonly nodePort: number;
 }
 
-/** The names of a machine's nodes, and of their folders, are that of the first with a number. */
+/**
+ * Returns the name of a node or of its folder: `name` for the first node, then `name.2` and so on.
+ */
 export function workerNameOf(name: string, index: number): string {
   return index === 1 ? name : `${name}.${index}`;
 }
@@ -30,7 +32,7 @@ export function workerFolderOf(
   return join(baseFolder, workerNameOf(folderName, index));
 }
 
-/** The configuration of one node of several, from that of the machine. */
+/** Derives the configuration of one node from the configuration of its machine. */
 export function configureWorker(
   configuration: StetConfiguration,
   { index, count, ingressPort, streamsPort = 0, nodePort }: WorkerPlace,
@@ -70,21 +72,21 @@ export function configureWorker(
       folderName: workerNameOf(node.folderName, index),
       forceNodeId: undefined,
       autoProvision: false,
-      // They look for the cluster at the first one, however long it restores or replays. If that
-      // one gives up, the machine ends.
+      // Further nodes join through the first node, and wait however long it restores or replays. If
+      // the first node gives up, the machine stops.
       initializationTimeoutMs: Number.POSITIVE_INFINITY,
       seedAddresses: [urlOf(node.listener.host, nodePort), ...node.seedAddresses],
       listener: withoutSocket(portBehind(node.listener, index - 1)),
     },
     ingress: {
       ...shared.ingress,
-      // Where a port cannot be shared, the first node takes all calls and passes them on.
+      // If the OS cannot share a port, the first node receives all calls and forwards them.
       listener: sharesPorts
         ? withoutSocket(shared.ingress.listener)
         : { ...shared.ingress.listener, listenMode: "none" },
     },
     admin: { ...admin, listener: { ...admin.listener, listenMode: "none" } },
-    // They join the cluster of the first one, restored or not.
+    // Further nodes never restore: they join the first node's cluster.
     snapshots: { ...snapshots, restore: "off" },
   };
 }
@@ -95,7 +97,7 @@ function shareOf<T extends number | undefined>(total: T, count: number): T {
 
 type Listener = StetConfiguration["node"]["listener"];
 
-/** Sockets are in the folder of the first node, where clients look for them. */
+/** Only the first node has Unix sockets, since clients expect them in its folder. */
 function withoutSocket(listener: Listener): Listener {
   return { ...listener, listenMode: "tcp" };
 }
