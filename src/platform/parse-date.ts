@@ -1,8 +1,8 @@
 const DAY = /^\s*(\d{4})-(\d\d)-(\d\d)/;
 
 /**
- * `Date.parse` for times that people write. It returns NaN for a day that its month lacks, where
- * `Date.parse` takes February 30 for a day in March.
+ * Like `Date.parse`, for times that users enter, but returns NaN for a day that the month lacks.
+ * `Date.parse` would take February 30 as a day in March.
  */
 export function parseDateMs(text: string): number {
   const [, year, month, day] = DAY.exec(text) ?? [];

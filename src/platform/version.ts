@@ -4,16 +4,16 @@ import packageDescription from "../../package.json" with { type: "json" };
 /** The version of this build. */
 export const VERSION: string = packageDescription.version;
 
-/** The release of Restate whose clients and tools find here what they expect. */
+/** The Restate version with whose clients and tools Stet is compatible. */
 export const RESTATE_VERSION = "1.8.1";
 
 /**
- * The commit that this build was made of, ending in `-dirty` if files were changed since; empty if
- * that is not known, as when the sources run as they are.
+ * The commit of this build, ending in `-dirty` if there were uncommitted changes. Empty if it is
+ * unknown, as when running from the sources.
  */
 export const REVISION: string = readRevision();
 
-/** Version and revision for people. */
+/** The version and revision, for display. */
 export const BUILD: string = REVISION === "" ? VERSION : `${VERSION} (${REVISION})`;
 
 /** `make build` writes the file beside the bundle. */

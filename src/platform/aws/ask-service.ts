@@ -11,7 +11,7 @@ export interface ServiceRequest {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** It belongs to this machine: no proxy leads there, and it answers at once. */
+  /** True for a service on this machine: the request bypasses proxies and has a short timeout. */
   readonly isLocal: boolean;
 }
 
@@ -25,9 +25,8 @@ const TIMEOUT_MS = 10_000;
 const ANSWER_BYTES_MAX = 256 * 1024;
 
 /**
- * Sends a request; every status is an answer, and redirects are not followed.
- *
- * @throws CredentialsError if there is no answer
+ * Sends a request and returns the response, whatever its status. Redirects are not followed.
+ * @throws CredentialsError if there is no response
  */
 export async function askService(
   { origin, method, url, headers, body, isLocal }: ServiceRequest,
@@ -46,15 +45,14 @@ export async function askService(
   }
 }
 
-/** Whether a later request may get another answer. */
+/** Whether a request that failed with this HTTP status may succeed on a retry. */
 export function isTemporary(status: number): boolean {
   return status === 429 || status >= 500;
 }
 
 /**
- * Reads the address of a service.
- *
- * @param name of the variable that gives it
+ * Parses the HTTP or HTTPS URL of a service.
+ * @param name the variable that holds the URL, for the error message
  * @throws CredentialsError
  */
 export function serviceUrl(text: string, name: string): URL {

@@ -2,25 +2,31 @@ import { readFileSync } from "node:fs";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 
-/** Where credentials may be. Variables that are empty count as unset, as for the AWS tools. */
+/**
+ * The environment in which credentials are searched. Empty variables count as unset, as in the AWS
+ * tools.
+ */
 export interface AwsWorld {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /**
-   * Whether the instance metadata service may be asked at its well-known address. Only a server
-   * process sets it, so that a node inside a test never sends anything there.
+   * Whether the instance metadata service may be queried at its well-known address. Only a server
+   * process sets this, so that a node inside a test never sends anything there.
    */
   readonly mayAskInstance?: boolean | undefined;
 }
 
-/** What finding credentials takes from the process. */
+/** The dependencies of the search for credentials. */
 export interface AwsHost extends AwsWorld {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Reads a file; `undefined` when there is none. */
+  /** Reads a file. Returns undefined if it does not exist. */
   readFile(path: string): string | undefined;
 }
 
-/** The text of a file; `undefined` if it cannot be read. PowerShell writes UTF-16. */
+/**
+ * Returns the text of a file, or undefined if it cannot be read. Also decodes UTF-16, which
+ * PowerShell writes.
+ */
 export function readTextFile(path: string): string | undefined {
   try {
     const bytes = readFileSync(path);

@@ -17,7 +17,7 @@ export async function runCredentialProcess(
   { environment }: AwsWorld,
 ): Promise<IssuedCredentials> {
   const origin = `The credential_process of the profile "${profile}"`;
-  // All requests wait for its end, and a program may ignore SIGTERM.
+  // Use SIGKILL: all requests wait for this program to exit, and it may ignore SIGTERM.
   const limits = {
     timeout: TIMEOUT_MS,
     killSignal: "SIGKILL",

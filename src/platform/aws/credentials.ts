@@ -2,28 +2,31 @@ import type { AwsHost } from "./aws-host.ts";
 import type { Credentials } from "./sign-request.ts";
 
 interface Expiring {
-  /** Milliseconds since the epoch; absent if the source names no end. */
+  /** Milliseconds since the epoch. Absent if the source gives no expiry. */
   readonly expiresAtMs?: number | undefined;
 }
 
-/** Credentials as their source gives them. */
+/** Credentials with their expiry, as a source returns them. */
 export interface IssuedCredentials extends Credentials, Expiring {}
 
-/** Asks one source for credentials; rejects with `CredentialsError`. */
+/** Fetches credentials from one source. Rejects with `CredentialsError`. */
 export type CredentialSource = () => Promise<IssuedCredentials>;
 
-/** What clients sign their requests with. */
+/** Supplies the credentials with which clients sign their requests. */
 export interface CredentialProvider<Kept = Credentials> {
   /** @throws CredentialsError */
   get(): Promise<Kept>;
-  /** A service has said that these have expired: the next `get` asks for others. */
+  /**
+   * Discards credentials that a service has rejected as expired, so that the next `get` fetches new
+   * ones.
+   */
   forget(credentials: Kept): void;
 }
 
-/** There are no credentials; the message says why, and never contains a secret. */
+/** Credentials could not be obtained. The message says why, and never contains a secret. */
 export class CredentialsError extends Error {
   override readonly name = "CredentialsError";
-  /** A service did not answer, or was overloaded: a retry may help. */
+  /** True if a service did not respond or was overloaded, so that a retry may help. */
   readonly isTemporary: boolean;
 
   constructor(message: string, isTemporary = false) {
@@ -32,18 +35,18 @@ export class CredentialsError extends Error {
   }
 }
 
-/** Renewal starts this long before the end, or after half of a shorter lifetime. */
+/** Renewal starts this long before expiry, or after half of the lifetime if that is later. */
 const RENEWAL_MS = 5 * 60_000;
-/** A request has to arrive before the end of its credentials. */
+/** Credentials are not used this close to their expiry, since a request must arrive before it. */
 const MARGIN_MS = 30_000;
-/** Credentials without an end are looked up again after this time, since tools rewrite files. */
+/** Credentials without an expiry are reloaded after this time, since tools rewrite the files. */
 const LOOKUP_MS = 5 * 60_000;
-/** Least time between two questions to a source. */
+/** The minimum time between two fetches from a source. */
 const PAUSE_MS = 1_000;
-/** The same after a failed renewal, while the old credentials still work. */
+/** The delay before a failed renewal is retried, while the old credentials still work. */
 const RETRY_MS = 15_000;
 
-/** Keeps the credentials of a source, and renews them in the background before they expire. */
+/** Caches the credentials of a source, and renews them in the background before they expire. */
 export class CredentialCache<Kept extends object = Credentials>
   implements CredentialProvider<Kept>
 {
@@ -53,7 +56,7 @@ export class CredentialCache<Kept extends object = Credentials>
   #current: Kept | undefined;
   #renewAtMs = 0;
   #usableUntilMs = 0;
-  /** The latest question to the source. Callers share its answer, also a failure. */
+  /** The latest fetch from the source. Callers share its result, even a failure. */
   #loading: Promise<Kept> | undefined;
   #nextLoadAtMs = 0;
 
@@ -113,7 +116,7 @@ export class CredentialCache<Kept extends object = Credentials>
   }
 }
 
-/** Keys that are given as text; `undefined` unless both are. */
+/** Builds credentials from strings. Returns undefined unless both key id and secret are set. */
 export function keyPair(
   accessKeyId: string | undefined,
   secretAccessKey: string | undefined,
@@ -125,8 +128,7 @@ export function keyPair(
 
 /**
  * Reads credentials by the field names that all services and programs use for them.
- *
- * @param origin who has answered, for the error
+ * @param origin the name of the service or program, for error messages
  * @throws CredentialsError
  */
 export function readIssued(
@@ -145,7 +147,7 @@ export function readIssued(
   throw new CredentialsError(`${origin} answered with an Expiration that is not a date`);
 }
 
-/** The same from a JSON object. The error does not quote the text, which may contain keys. */
+/** Reads credentials from a JSON object. Errors do not quote the text, which may contain keys. */
 export function readIssuedJson(text: string, origin: string): IssuedCredentials {
   let fields: Readonly<Record<string, unknown>>;
   try {

@@ -9,13 +9,16 @@ const PARTITION_DOMAINS = [
   ["eu-isoe-", "cloud.adc-e.uk"],
 ] as const;
 
-/** The address of a service: what the variables of the AWS tools say, else that of the region. */
+/**
+ * Returns the URL of a service: from `AWS_ENDPOINT_URL` variables if set, else the regional
+ * endpoint.
+ */
 export function endpointOf(
   service: "lambda" | "s3" | "sts",
   region: string,
   environment: AwsWorld["environment"],
 ): string {
-  // Regions outside the commercial partition have domains of their own.
+  // Regions outside the commercial AWS partition have different domains.
   const domain = PARTITION_DOMAINS.find(([prefix]) => region.startsWith(prefix))?.[1];
   return (
     environment[`AWS_ENDPOINT_URL_${service.toUpperCase()}`] ||

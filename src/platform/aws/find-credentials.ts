@@ -11,14 +11,14 @@ import { profileSource, type Search, variableKeys } from "./profile-source.ts";
 import { readProfiles } from "./profiles.ts";
 import { assumeRoleWithToken } from "./sts.ts";
 
-/** What the configuration says about credentials. */
+/** The settings of the configuration that concern AWS credentials. */
 export interface CredentialSettings {
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
   readonly sessionToken?: string | undefined;
   /** Name of a profile in the files of the AWS tools. */
   readonly profile: string | undefined;
-  /** Whose endpoint of STS is asked for roles. */
+  /** The region whose STS endpoint is used to assume roles. */
   readonly region: string;
 }
 
@@ -27,12 +27,11 @@ const NONE =
   "profile with aws-profile, or give this container or instance a role";
 
 /**
- * Finds where credentials come from: the configuration, the variables of the AWS tools (unless
- * the configuration names a profile), the profile, a web identity, the container, the instance.
- * The first that is set up counts, even if it fails later: a node must not change its identity
- * because a service is down. Nothing is sent before the first `get`.
- *
- * @throws CredentialsError if there is none, or a profile cannot be used
+ * Selects the source of credentials, in this order: the configuration, the variables of the AWS
+ * tools (unless the configuration names a profile), the profile, a web identity, the container, the
+ * instance. The first source that is set up is used even if it fails later, since a node must not
+ * change its identity because a service is down. Nothing is sent before the first `get`.
+ * @throws CredentialsError if there is no source, or a profile cannot be used
  */
 export function findCredentials(settings: CredentialSettings, host: AwsHost): CredentialProvider {
   chooseSource(settings, host);
@@ -40,7 +39,7 @@ export function findCredentials(settings: CredentialSettings, host: AwsHost): Cr
   return new CredentialCache(() => chooseSource(settings, host)(), host);
 }
 
-/** The region that the variables or the profile name. */
+/** Returns the region from the environment variables, or else from the profile. */
 export function findRegion(profile: string | undefined, host: AwsHost): string | undefined {
   const { environment } = host;
   const name = profile || environment["AWS_PROFILE"] || "default";
@@ -77,7 +76,10 @@ function webIdentity({ host, region }: Search): CredentialSource | undefined {
   return () => assumeRoleWithToken(role, tokenFile, host);
 }
 
-/** Nothing tells whether this machine is an instance: most that get here just lack their keys. */
+/**
+ * Falls back to the EC2 instance role. This machine may not be an instance at all, and most users
+ * who get here just lack their keys, so errors start with advice on setting keys.
+ */
 function lastResort(host: AwsHost): CredentialSource {
   const source = instanceRole(host);
   if (source === undefined) throw new CredentialsError(NONE);

@@ -1,7 +1,7 @@
 /**
- * What every client of AWS needs: credentials, found as the AWS tools find them and renewed before
- * they expire; the addresses of services; signatures of requests. The object stores of Google and
- * Azure ask for their tokens, and keep them, with the same means.
+ * The basis of all AWS clients: credentials (found as the AWS tools find them, and renewed before
+ * they expire), service endpoints and request signatures. The object stores of Google and Azure use
+ * the same code to fetch and cache their tokens.
  */
 export { askService, isTemporary, type ServiceRequest, serviceUrl } from "./ask-service.ts";
 export type { AwsHost, AwsWorld } from "./aws-host.ts";

@@ -11,7 +11,7 @@ const ROLES_PATH = "/latest/meta-data/iam/security-credentials/";
 const CONTAINER = "The credentials endpoint of the container";
 const INSTANCE = "The instance metadata service";
 
-/** Where the variables say that the credentials of a container are. */
+/** Returns the container's credentials endpoint from the environment variables, if they name it. */
 export function containerUrl({ environment }: AwsWorld): URL | undefined {
   const path = environment["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"];
   const address = path ? ECS_ADDRESS + path : environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"];
@@ -22,7 +22,7 @@ export function containerUrl({ environment }: AwsWorld): URL | undefined {
   throw new CredentialsError(`${name} needs https:// for another machine, such as ${url.host}`);
 }
 
-/** The role of the container; `undefined` outside of one. */
+/** Returns the source for the container's role, or undefined if no endpoint is set. */
 export function containerRole(host: AwsHost): CredentialSource | undefined {
   const url = containerUrl(host);
   if (url === undefined) return undefined;
@@ -37,7 +37,7 @@ export function containerRole(host: AwsHost): CredentialSource | undefined {
   };
 }
 
-/** Where the instance metadata service is; `undefined` if it must not be asked. */
+/** Returns the URL of the instance metadata service, or undefined if it must not be queried. */
 export function instanceUrl({ environment, mayAskInstance }: AwsWorld): URL | undefined {
   if (environment["AWS_EC2_METADATA_DISABLED"]?.toLowerCase() === "true") return undefined;
   const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
@@ -48,7 +48,10 @@ export function instanceUrl({ environment, mayAskInstance }: AwsWorld): URL | un
   return new URL(INSTANCE_ADDRESSES[isIpv6 ? "ipv6" : "ipv4"]);
 }
 
-/** The role of the instance, by IMDSv2: every request shows a token that is asked for first. */
+/**
+ * Returns the source for the instance's role. It uses IMDSv2: it first fetches a token, which every
+ * further request carries.
+ */
 export function instanceRole(host: AwsHost): CredentialSource | undefined {
   const base = instanceUrl(host);
   if (base === undefined) return undefined;

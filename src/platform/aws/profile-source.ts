@@ -1,4 +1,4 @@
-/** What the settings of a profile say about its credentials. */
+/** Derives a source of credentials from the settings of an AWS profile. */
 import type { AwsHost } from "./aws-host.ts";
 import { runCredentialProcess } from "./credential-process.ts";
 import { type CredentialSource, CredentialsError, keyPair } from "./credentials.ts";
@@ -6,15 +6,15 @@ import { containerRole, instanceRole } from "./machine-roles.ts";
 import type { Profile, Profiles } from "./profiles.ts";
 import { assumeRole, assumeRoleWithToken } from "./sts.ts";
 
-/** What one search for credentials has read. */
+/** The inputs of one search for credentials. */
 export interface Search {
   readonly host: AwsHost;
   readonly profiles: Profiles;
-  /** Whose endpoint of STS is asked. */
+  /** The region whose STS endpoint is used. */
   readonly region: string;
 }
 
-/** The keys in the variables of the AWS tools. */
+/** Returns a source for the keys in `AWS_ACCESS_KEY_ID` and related variables, if they are set. */
 export function variableKeys({ environment }: AwsHost): CredentialSource | undefined {
   const keys = keyPair(
     environment["AWS_ACCESS_KEY_ID"]?.trim(),
@@ -31,10 +31,9 @@ const NAMED_SOURCES = new Map([
 ]);
 
 /**
- * The source of a profile; `undefined` if the profile says nothing about credentials.
- *
- * @param users the profiles that lead here by `source_profile`
- * @throws CredentialsError if it does not exist, or its settings cannot work
+ * Returns the credential source of a profile, or undefined if the profile configures none.
+ * @param users the chain of profiles that led here through `source_profile`
+ * @throws CredentialsError if the profile does not exist, or its settings cannot work
  */
 export function profileSource(
   name: string,
@@ -45,7 +44,7 @@ export function profileSource(
   const profile = profiles.byName.get(name);
   if (profile === undefined) throw unusable(name, `is not in ${profiles.places}`);
   const keys = keysOf(name, profile);
-  // A profile with keys ends a chain, and so it may be its own source.
+  // A profile with keys ends the chain, so it may name itself as its `source_profile`.
   if (keys !== undefined && users.length > 0) return keys;
   if (users.includes(name)) {
     throw unusable(name, `is its own source_profile: ${[...users, name].join(" → ")}`);

@@ -2,16 +2,16 @@
 import { join } from "node:path";
 import type { AwsHost } from "./aws-host.ts";
 
-/** The settings of a profile, by their names in lower case; none is empty. */
+/** The settings of a profile, by lower-case name. Empty values are left out. */
 export type Profile = ReadonlyMap<string, string>;
 
 export interface Profiles {
   readonly byName: ReadonlyMap<string, Profile>;
-  /** The two files, for messages. */
+  /** The paths of the two files, for error messages. */
   readonly places: string;
 }
 
-/** Reads both files; what the credentials file says counts more. */
+/** Reads both files. The credentials file takes precedence over the config file. */
 export function readProfiles(host: Pick<AwsHost, "environment" | "readFile">): Profiles {
   const { environment } = host;
   const pathOf = (variable: string, name: string) => {
@@ -37,8 +37,9 @@ export function readProfiles(host: Pick<AwsHost, "environment" | "readFile">): P
 }
 
 /**
- * The `name = value` lines of each section. Comments begin with `#` or `;` after a blank. Lines
- * that are indented below a name without a value, as in `s3 =`, concern one service only.
+ * Parses the `name = value` lines of each section. Comments begin with `#` or `;`, at the start of
+ * a line or after whitespace. Lines indented below a name without a value, as in `s3 =`, concern
+ * only one service and are skipped.
  */
 function readSections(text: string): ReadonlyMap<string, Profile> {
   const sections = new Map<string, Map<string, string>>();
@@ -57,7 +58,7 @@ function readSections(text: string): ReadonlyMap<string, Profile> {
     if (name === undefined || indent > blockIndent) continue;
     blockIndent = value === "" ? indent : Infinity;
     const key = name.toLowerCase();
-    // Keys are often pasted with the quotes of a shell; only a command needs its own.
+    // Strip the shell quotes with which keys are often pasted. Only a command needs its quotes.
     const plain = key === "credential_process" ? value : value.replace(/^(["'])(.*)\1$/, "$2");
     if (plain !== "") values.set(key, plain);
   }

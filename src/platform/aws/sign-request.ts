@@ -16,24 +16,24 @@ export interface UnsignedRequest {
   /** Encoded path, as it is sent. */
   readonly path: string;
   readonly query: Readonly<Record<string, string>>;
-  /** By name in lower case; `host` among them. All of them are signed. */
+  /** Headers by lower-case name, including `host`. All of them are signed. */
   readonly headers: Readonly<Record<string, string>>;
   /** SHA-256 of the body in hexadecimal. */
   readonly bodySha256: string;
 }
 
-/** What signing takes besides the request. */
+/** The inputs of a signature other than the request. */
 export interface SigningFacts {
   readonly credentials: Credentials;
   readonly service: "kafka-cluster" | "lambda" | "s3" | "sts";
   readonly region: string;
-  /** Milliseconds since the epoch; services refuse what is 15 minutes off. */
+  /** Milliseconds since the epoch. AWS rejects requests whose time is 15 minutes off. */
   readonly nowMs: number;
 }
 
 const ALGORITHM = "AWS4-HMAC-SHA256";
 
-/** All headers to send: those of the request, and what proves who sends it. */
+/** Returns all headers to send: those of the request, plus the signature headers. */
 export function signRequest(request: UnsignedRequest, facts: SigningFacts): Record<string, string> {
   const { credentials, service } = facts;
   const { time, scope } = scopeOf(facts);
@@ -51,7 +51,9 @@ export function signRequest(request: UnsignedRequest, facts: SigningFacts): Reco
   return headers;
 }
 
-/** The query with which anyone may GET the root of a host, for so many seconds. */
+/**
+ * Returns the query of a presigned URL, with which anyone may GET the root of `host` for `seconds`.
+ */
 export function presignQuery(
   wanted: {
     readonly host: string;
@@ -101,7 +103,7 @@ function sign(request: UnsignedRequest, facts: SigningFacts) {
   return { signedHeaders, signature: createHmac("sha256", key).update(text).digest("hex") };
 }
 
-/** A query as it is sent and signed: encoded, in order of the names. */
+/** Encodes a query for sending and signing, sorted by name. */
 export function encodeQuery(query: Readonly<Record<string, string>>): string {
   return Object.keys(query)
     .sort()
@@ -109,7 +111,9 @@ export function encodeQuery(query: Readonly<Record<string, string>>): string {
     .join("&");
 }
 
-/** A path as it is sent and signed: all but letters, digits, `-._~` and slashes encoded. */
+/**
+ * Encodes a path for sending and signing. Only letters, digits, `-._~` and slashes stay unescaped.
+ */
 export function encodePath(path: string): string {
   return path.split("/").map(encodeText).join("/");
 }
@@ -121,7 +125,7 @@ function encodeText(text: string): string {
   );
 }
 
-/** Derived from the secret by each part of the scope in turn. */
+/** Derives the signing key from the secret, with one HMAC for each part of the scope. */
 function signingKey(secret: string, scope: string): Buffer {
   const derive = (key: Buffer, part: string) => createHmac("sha256", key).update(part).digest();
   return scope.split("/").reduce(derive, Buffer.from(`AWS4${secret}`));

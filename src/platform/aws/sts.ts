@@ -7,10 +7,10 @@ import { endpointOf } from "./endpoints.ts";
 import { type Credentials, encodeQuery, signRequest } from "./sign-request.ts";
 import { textOfElement } from "./xml-text.ts";
 
-/** A role, and how to ask for it. */
+/** A role to assume, with the parameters for STS. */
 export interface RoleRequest {
   readonly roleArn: string;
-  /** Whose endpoint of STS is asked. */
+  /** The region whose STS endpoint is used. */
   readonly region: string;
   readonly sessionName?: string | undefined;
   readonly externalId?: string | undefined;
@@ -49,7 +49,7 @@ export async function assumeRoleWithToken(
 
 interface Question {
   readonly fields: Readonly<Record<string, string>>;
-  /** Without them, the request is not signed. */
+  /** The credentials that sign the request. Without them, it is sent unsigned. */
   readonly credentials?: Credentials;
 }
 
@@ -64,7 +64,7 @@ async function askSts(
     ...fields,
     Version: "2011-06-15",
     RoleArn: roleArn,
-    // The name that the original gives, which trust policies may ask for.
+    // The default is Restate's session name, which trust policies may require.
     RoleSessionName: sessionName || `restate-${Math.floor(nowMs / 1_000)}`,
     ...(durationSeconds ? { DurationSeconds: durationSeconds } : {}),
   });
@@ -81,7 +81,8 @@ async function askSts(
   const { status, text } = await askService(request, host);
   if (status === 200) return readIssued((name) => textOfElement(text, name)?.trim(), "STS");
   const code = textOfElement(text, "Code") ?? `status ${status}`;
-  // After a wrong signature, STS quotes the request with its session token.
+  // Keep only the first line: after a wrong signature, STS quotes the request with its session
+  // token.
   const [message = ""] = (textOfElement(text, "Message") ?? "").split("\n", 1);
   throw new CredentialsError(
     `STS refused the role ${roleArn}: ${code} ${message}`.trim(),

@@ -1,6 +1,7 @@
 /**
- * Reads the few elements that S3 and STS answer with. No parser of XML: names are known, elements
- * that are read hold text only, and nothing of it is kept or executed.
+ * Extracts the few elements that Stet needs from S3 and STS responses. This is not a full XML
+ * parser: the names are known, the elements that are read hold only text, and nothing is stored or
+ * executed.
  */
 
 const ENTITIES: Readonly<Record<string, string>> = {
@@ -19,7 +20,7 @@ export function textOfElement(xml: string, name: string): string | undefined {
   return end < 0 ? undefined : unescapeText(xml.slice(start + name.length + 2, end));
 }
 
-/** What is inside all elements of that name, which do not hold each other. */
+/** Returns the raw content of every element with this name. Such elements must not be nested. */
 export function insideElements(xml: string, name: string): string[] {
   const found: string[] = [];
   let position = 0;
@@ -32,7 +33,7 @@ export function insideElements(xml: string, name: string): string[] {
   }
 }
 
-/** Whether the root element of that name ends, so that no element before it is missing. */
+/** Whether the root element is closed, which shows that the document is not truncated. */
 export function hasEnd(xml: string, root: string): boolean {
   return new RegExp(`</(\\w+:)?${root}\\s*>|<(\\w+:)?${root}\\b[^<>]*/>`).test(xml);
 }

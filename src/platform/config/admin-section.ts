@@ -3,7 +3,7 @@ import { byteSize, duration, integer, list, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimit } from "./listener-section.ts";
 import { rolesByName } from "./roles-leaf.ts";
 
-/** `[admin]`: operations, and SQL over live state. */
+/** The `[admin]` section: the admin port, and SQL over live state. */
 export const adminSection = z
   .strictObject({
     ...listenerShape("admin"),

@@ -3,7 +3,7 @@ import { byteSize, duration, toggle } from "./leaf.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 
-/** `[audit]`: who has changed what. */
+/** The `[audit]` section: the log of who changed what. */
 export const auditSection = z
   .strictObject({
     enable: toggle()

@@ -4,7 +4,7 @@ import { bucketShape, destination } from "./snapshots-section.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 
-/** `[backup]`: copies of the whole cluster, each of one moment. */
+/** The `[backup]` section: point-in-time copies of the whole cluster. */
 export const backupSection = z
   .strictObject({
     destination: destination()

@@ -1,7 +1,7 @@
-/** The configuration cannot be used; names every problem that was found, not just the first. */
+/** The configuration is invalid. Lists every problem that was found, not just the first. */
 export class ConfigurationError extends Error {
   override readonly name = "ConfigurationError";
-  /** The code that the original reports for the same situation. */
+  /** The code that Restate reports for the same situation. */
   readonly code = "RT0002";
   readonly problems: readonly string[];
 

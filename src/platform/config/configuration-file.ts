@@ -4,26 +4,25 @@ import { ConfigurationError } from "./configuration-error.ts";
 import type { Setting } from "./layers.ts";
 import type { ConfigurationNotice } from "./load.ts";
 
-/** The text of a configuration file; undefined if it says nothing. */
+/** The text of a configuration file (undefined if it is empty or absent), and notices about it. */
 export interface ConfigurationFile {
   readonly text: string | undefined;
   readonly notices: readonly ConfigurationNotice[];
 }
 
-/** What there is without a file. */
+/** The value to use when there is no configuration file. */
 export const NO_FILE: ConfigurationFile = { text: undefined, notices: [] };
 
-/** Places in which only this server is configured, unlike variables such as HTTP_PROXY. */
+/** Matches origins that configure only this server, unlike variables such as HTTP_PROXY. */
 const OWN_ORIGIN = /^flag |^environment variable (?:STET|RESTATE)_/;
 
 /**
  * Reads the file in the encoding in which it was saved.
  *
- * An empty file is what a failed save or a failed template leaves behind: on its own it would start
- * another, empty node beside the one that it configured, so it is refused. Where the server is
- * configured elsewhere too, an empty file may be mounted on purpose, and is only named.
- *
- * @throws {ConfigurationError} when it cannot be read, or not without a guess
+ * A failed save or a failed template can leave an empty file. That would start a new, empty node
+ * instead of the configured node, so it is refused. If flags or variables also configure the
+ * server, an empty file may be mounted on purpose, and causes only a warning.
+ * @throws {ConfigurationError} if the file cannot be read, or cannot be decoded without guessing
  */
 export function readConfigurationFile(
   path: string,
@@ -49,7 +48,7 @@ function readText(path: string, readFile: (path: string) => Uint8Array | string)
   try {
     const file = readFile(path);
     const text = typeof file === "string" ? file : decodeText(file);
-    // Some editors still end lines as old Macs did, which TOML does not know.
+    // Some editors still end lines with a lone CR, as old Macs did, which TOML does not allow.
     return text.replace(/\r(?!\n)/g, "\n");
   } catch (error) {
     const reason = errorMessage(error);

@@ -4,7 +4,7 @@ import { PORTS, resolveListener } from "./listener.ts";
 import { accessFolderOf } from "./own-certificate.ts";
 import type { FileValues } from "./schema.ts";
 
-/** The whole configuration, frozen: numbers with units in their names, nothing left to parse. */
+/** The whole configuration, parsed and frozen. Numbers have their units in their names. */
 export type StetConfiguration = ReturnType<typeof toConfiguration>;
 export type FeatureConfiguration = StetConfiguration["features"];
 
@@ -39,20 +39,20 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       contractsFolder: values.ingress["contracts-dir"],
       kafkaClusters: values.ingress["kafka-clusters"] ?? [],
       http2StreamsMax: values.ingress["http2-max-concurrent-streams"],
-      // Undefined: a moment if there are other nodes, else none.
+      // If undefined, there is a short delay when the cluster has other nodes, and none otherwise.
       shutdownDelayMs: values.ingress["shutdown-delay"],
     },
     admin: toAdmin(values),
     streams: toStreams(values),
     audit: {
-      // Undefined: as soon as the cluster has tokens.
+      // If undefined, auditing starts as soon as the cluster has tokens.
       isEnabled: values.audit.enable,
       includesCalls: values.audit["include-calls"],
       retentionMs: values.audit.retention,
       bytesMax: values.audit["max-size"],
     },
     worker: {
-      // Nodes that this machine runs, one per core.
+      // The number of nodes that this machine runs, each in a separate process.
       threadCount: Math.max(1, threads === "auto" ? autoThreads : threads),
       cleanupIntervalMs: values.worker["cleanup-interval"],
     },
@@ -124,7 +124,7 @@ function toTls(values: FileValues) {
     lifetimeMs: values.tls["certificate-lifetime"],
     accessFolder: accessFolderOf(values),
     joinToken: values["join-token"],
-    // Undefined: an open node starts, and with --production reports that it is open.
+    // If undefined, an unprotected node starts, and with --production reports its open ports.
     isProtectionRequired: values["require-protection"],
   };
 }
@@ -188,7 +188,7 @@ function toNode(values: FileValues) {
     baseFolder: values["base-dir"],
     // The node's own folder is `<baseFolder>/<folderName>`.
     folderName: folderOf(values["node-name"] ?? "localhost"),
-    // Undefined when nothing is said: nodes that know each other choose who creates the cluster.
+    // If undefined, the nodes that can reach each other choose which of them creates the cluster.
     autoProvision: values["auto-provision"],
     seedAddresses: values["metadata-client"].addresses,
     defaultPartitionCount: values["default-num-partitions"],
@@ -254,9 +254,11 @@ function toBackup({ backup, worker }: FileValues) {
     archiveIntervalMs: backup.continuous ? backup["archive-interval"] : undefined,
     keptCount: backup["keep-last"],
     keptMs: backup["keep-for"],
-    // All or nothing: the key of one store must not go to the address of another.
+    // Take all access settings from one section: one store's key must not be sent to another's
+    // endpoint.
     ...(Object.values(access).some(Boolean) ? access : toBucket(worker.snapshots)),
-    // Asking for encryption must not move the backups to another endpoint.
+    // Encryption is inherited separately, so that setting it does not move backups to another
+    // endpoint.
     ...toEncryption(Object.values(own).some(Boolean) ? backup : worker.snapshots),
   };
 }
@@ -305,11 +307,11 @@ function toInvoker(values: FileValues) {
     memoryBytesMax: invoker["memory-limit"],
     awaitedFutureDepthMax: invoker["max-awaited-future-depth"],
     connectTimeoutMs: invoker["connect-timeout"],
-    // 0 sends no pings.
+    // 0 disables pings.
     keepAliveIntervalMs: invoker["http2-keep-alive-interval"],
     keepAliveTimeoutMs: invoker["http2-keep-alive-timeout"],
     streamsPerConnectionMax: invoker["http2-streams-per-connection-limit"],
-    // 0 never closes an unused connection.
+    // 0 keeps idle connections open forever.
     idleConnectionTimeoutMs: invoker["http2-idle-connection-timeout"],
     streamWindowBytes: invoker["http2-initial-stream-window-size"],
     connectionWindowBytes: invoker["http2-initial-connection-window-size"],

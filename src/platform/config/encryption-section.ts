@@ -2,7 +2,9 @@ import { z } from "zod";
 import { text } from "./leaf.ts";
 import { secretCommand } from "./secret-leaf.ts";
 
-/** `[encryption]`: of what users' calls and objects contain, on disks and in backups. */
+/**
+ * The `[encryption]` section: encrypts the contents of calls and objects, on disk and in backups.
+ */
 export const encryptionSection = z
   .strictObject({
     "master-key-file": text()

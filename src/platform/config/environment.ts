@@ -107,7 +107,7 @@ class LiteralReader {
     while (this.#text[this.#position] === " ") this.#position += 1;
   }
 
-  /** Quotes nothing: any variable may hold a secret. */
+  /** The error does not quote the input, since any variable may hold a secret. */
   #fail(expected: string): never {
     throw new ValueError(`${expected} at character ${this.#position + 1}`, HIDDEN);
   }

@@ -1,9 +1,9 @@
 /**
- * Keys of the original that this server accepts without using them, with the reason. They never
- * stop a start, since charts and test harnesses set them; each is reported once.
+ * Restate keys that Stet accepts but ignores, with the reason. They never prevent a start, since
+ * charts and test harnesses set them. Each is reported once.
  *
- * A name stands for itself and for everything below it, so that tables such as retry policies need
- * one line. `loud` reasons are warnings: who set the key expects something that does not happen.
+ * A name also covers all keys below it, so that a table such as a retry policy needs one entry.
+ * `loud` reasons are logged as warnings, because the user expects an effect that does not happen.
  */
 export interface IgnoredKeys {
   readonly reason: string;
@@ -61,7 +61,7 @@ const OTHER_DESIGN = words(`
   experimental-enable-inconsistent-state-mutation-cleanup
 `);
 
-/** Removed from the original in one release or another, and still set by old charts and tools. */
+/** Keys that Restate has removed in some version, but that old charts and tools still set. */
 const REMOVED = words(`
   admin.log-trim-check-interval admin.log-trim-threshold
   worker.experimental-partition-driven-log-trimming worker.invoker.retry-policy
@@ -94,7 +94,9 @@ const NOT_YET = words(`
   experimental-enable-gcp-workload-identity-federation
 `);
 
-/** Knobs that the original takes at the root and in the section of each of its databases. */
+/**
+ * Storage settings that Restate accepts at the root and in the section of each of its databases.
+ */
 const SHARED_STORAGE_KNOBS = words(`
   rocksdb-block-size rocksdb-compaction-readahead-size rocksdb-disable-direct-io-for-reads
   rocksdb-disable-direct-io-for-flush-and-compactions rocksdb-disable-statistics
@@ -156,11 +158,11 @@ export const IGNORED_KEYS: readonly IgnoredKeys[] = [
   },
 ];
 
-/** Former or misplaced spellings and the keys that they set today. */
+/** Maps former or misplaced spellings of keys to the current keys. */
 export const RENAMED_KEYS: ReadonlyMap<string, string> = new Map([
   ["networking.max-message-size", "networking.message-size-limit"],
   ["worker.snapshots.experimental-num-retained", "worker.snapshots.num-retained"],
-  // One section serves all groups here, the metadata group included.
+  // In Stet, `[raft]` configures all Raft groups, including the metadata group.
   ["metadata-server.raft-election-tick", "raft.election-ticks"],
   ["metadata-server.raft-heartbeat-tick", "raft.heartbeat-ticks"],
   ["metadata-server.raft-tick-interval", "raft.tick-interval"],

@@ -1,19 +1,22 @@
 /**
- * Keys of earlier releases of Restate, from 0.x on, and what the node says about each. The plain
- * ones that Stet has always accepted are in `foreign-keys.ts`.
+ * Keys of older Restate versions, from 0.x on, and the message that the node gives for each. The
+ * simple cases, which Stet has always accepted, are in `foreign-keys.ts`.
  */
 import { findIgnored } from "./foreign-keys.ts";
 import type { Setting } from "./layers.ts";
 import { findKey } from "./schema.ts";
 
 interface FormerKeys {
-  /** Each stands for everything below it as well. */
+  /** Keys separated by whitespace. Each also covers all keys below it. */
   readonly keys: string;
-  /** The key that does the job today. Once that is set, the former one is harmless. */
+  /** The current key that replaces these keys. If it is set, a former key is harmless. */
   readonly successor?: string;
-  /** What happens without the successor. */
+  /** The consequence if the successor is not set, as worded in the message. */
   readonly risk?: string;
-  /** The node does not start without the successor. Never for a key that a release has accepted. */
+  /**
+   * The node refuses to start without the successor. Never set this for a key that a published
+   * version has accepted.
+   */
   readonly stops?: true;
 }
 
@@ -131,9 +134,9 @@ const RESPELLED = new RegExp(
 let byName: ReadonlyMap<string, FormerKeys> | undefined;
 
 /**
- * What to say about a setting of an earlier release; undefined if it is none.
- *
- * @param isSet tells whether the user has set a key of today, or one below it
+ * Returns the warning or refusal for a key of an older Restate version, or undefined for any other
+ * key.
+ * @param isSet whether the user has set a given current key, or any key below it
  */
 export function judgeFormerKey(
   { key, value, origin }: Setting,
@@ -163,7 +166,7 @@ function findFormer(written: string): FormerKeys | undefined {
   byName ??= new Map(
     FORMER_KEYS.flatMap((row) => row.keys.split(/\s+/).map((name) => [name, row] as const)),
   );
-  // Releases before 0.9 have underscores, and so have some release notes.
+  // Restate versions before 0.9 use underscores, and so do some release notes.
   const key = written.replaceAll("_", "-");
   if (RESPELLED.test(written)) {
     return { keys: key, successor: key.includes(".") ? key : `worker.invoker.${key}` };
@@ -176,7 +179,7 @@ function findFormer(written: string): FormerKeys | undefined {
     .replace(/^metadata-store\./, "metadata-server.")
     .replace(/^worker\.(?=rocksdb-)/, "worker.storage.");
   const isIgnored = moved !== written && findIgnored(moved) !== undefined;
-  // The notes of 1.7 put its experiments into a section that no release has read.
+  // The release notes of Restate 1.7 put experimental flags under `common`, which no version reads.
   const flag = /^common\.(experimental-.*)/.exec(key)?.[1];
   const isFlag = flag !== undefined && (findKey(flag) ?? findIgnored(flag)) !== undefined;
   return isIgnored || isFlag || STORAGE_KNOB.test(moved) ? { keys: key } : undefined;

@@ -2,8 +2,9 @@ import { existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 
 /**
- * Whether a file may be there. A file in a folder that the process may not enter counts: a node
- * whose certificate another user has created must fail to read it, and not start without TLS.
+ * Whether a file exists or may exist. It returns true if the process may not enter the file's
+ * folder: a node whose certificate another user created must fail to read it, rather than start
+ * without TLS.
  */
 export function hasFile(path: string): boolean {
   try {

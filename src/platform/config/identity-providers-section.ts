@@ -5,7 +5,9 @@ import { roleRules } from "./role-rules-leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
-/** Without TLS, anyone in between could replace the keys. */
+/**
+ * Requires HTTPS except on loopback, since otherwise a man in the middle could replace the keys.
+ */
 function issuerAddress(): ReturnType<typeof leaf<string>> {
   const accepted = "an https:// address; http:// only on this machine";
   return leaf(accepted, (value) => {
@@ -16,7 +18,9 @@ function issuerAddress(): ReturnType<typeof leaf<string>> {
   });
 }
 
-/** Unlike names of headers, those of claims differ by their capitals. */
+/**
+ * A table of claims and their accepted values. Unlike header names, claim names are case-sensitive.
+ */
 function valuesByClaim(): ReturnType<typeof leaf<Readonly<Record<string, readonly string[]>>>> {
   const accepted = "a table of claims, each with a value or a list of values";
   const isValue = (value: unknown) => ["string", "number", "boolean"].includes(typeof value);
@@ -115,7 +119,10 @@ const identityProvider = z
     error: "must be set, or audiences: tokens for other services must not work here",
   });
 
-/** `[identity-providers.company]`: who else says who asks; the name is free. */
+/**
+ * The `[identity-providers.NAME]` sections: OIDC providers that authenticate clients, under any
+ * name.
+ */
 export const identityProvidersSection = z
   .record(
     z.string().regex(/^[a-z0-9-]{1,40}$/, "The name needs small letters, digits and dashes"),

@@ -1,10 +1,10 @@
 /**
- * The configuration of a node: schema by section, defaults, and the layers of file, environment and
- * flags. Key names are those of the original; units are parsed here, so that inside there are only
- * numbers with the unit in their name.
+ * The configuration of a node: the schema by section, the defaults, and the layers of file,
+ * environment and flags. Key names are Restate's. Units are parsed here, so that other code sees
+ * only numbers with the unit in their name.
  *
- * It reads nothing by itself: the caller hands over the environment and a function that reads the
- * file, once, and passes the result down in pieces.
+ * This module does no I/O itself. The caller supplies the environment and a function that reads the
+ * file, loads the configuration once, and passes its sections to the components.
  */
 export { formatByteSize, parseByteSize } from "./byte-size.ts";
 export type { FeatureConfiguration, StetConfiguration } from "./configuration.ts";

@@ -4,7 +4,7 @@ import { byteSize, choice, duration, integer, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimit, requireTls } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
 
-/** `[ingress]`: how requests enter. */
+/** The `[ingress]` section: the port on which clients call handlers. */
 export const ingressSection = z
   .strictObject({
     ...listenerShape("ingress"),

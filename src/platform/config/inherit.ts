@@ -5,13 +5,12 @@ import { type Surroundings, settleTls } from "./own-certificate.ts";
 import type { FileValues } from "./schema.ts";
 import { CLUSTER_NAME_HEADER } from "./secret-leaf.ts";
 
-/** Levels of awaited combinators that every part of the server can walk down. */
+/** The deepest nesting of awaited combinators that every part of the server can traverse. */
 const AWAITED_FUTURE_DEPTH_MAX = 1_000;
 
 /**
- * Fills what one section takes from another when it is not set: listeners inherit from the root,
- * message limits from `[networking]`, which also caps them. What no node can do is cut to what it
- * can.
+ * Fills unset values from other sections: listeners inherit from the root, and message limits from
+ * `[networking]`, which also caps them. Values above a node's hard limits are clamped.
  */
 export function inherit(given: FileValues, surroundings: Surroundings): FileValues {
   const nodeName = given["node-name"] ?? surroundings.hostName;
@@ -58,7 +57,10 @@ export function inherit(given: FileValues, surroundings: Surroundings): FileValu
   };
 }
 
-/** Says which values are above what any node can do, and what holds instead. */
+/**
+ * Returns a warning for each value above a node's hard limit, naming the value that applies
+ * instead.
+ */
 export function noticesOfCuts(values: FileValues): ConfigurationNotice[] {
   const bytes = values.networking["message-size-limit"];
   const depth = values.worker.invoker["max-awaited-future-depth"];

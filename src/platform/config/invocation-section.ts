@@ -31,13 +31,13 @@ const retryPolicySchema = z.strictObject({
     ),
 });
 
-/** A ceiling for something that deployments may choose. */
+/** Returns the description of a setting that caps a duration that deployments may choose. */
 function ceiling(subject: string): string {
   const rule = "Stet reduces longer ones to this. No limit when unset.";
   return `Longest ${subject} that a deployment can request; ${rule}`;
 }
 
-/** Defaults and limits for invocations whose deployment does not say otherwise; root section. */
+/** Root-level keys: the defaults and maxima for invocation options that deployments may set. */
 export const invocationShape = {
   "default-retry-policy": retryPolicySchema.prefault({}),
   "max-retry-policy-max-attempts": integer({ min: 1 })

@@ -3,7 +3,7 @@ import { byteSize, choice, decimal, duration, integer, text } from "./leaf.ts";
 import { hostPatterns, proxyAddress, proxyExemptions } from "./proxy-leaf.ts";
 import { secret, secretHeaders } from "./secret-leaf.ts";
 
-/** `[worker.invoker]`: streams to deployments. */
+/** The `[worker.invoker]` section: connections and requests to deployments. */
 export const invokerSection = z
   .strictObject({
     transport: choice(["own", "node"])

@@ -12,7 +12,10 @@ export interface ConfiguredCluster {
   readonly properties: GuardedOptions;
 }
 
-/** `[[ingress.kafka-clusters]]`. It prints only properties that are known to be no secret. */
+/**
+ * The codec of `[[ingress.kafka-clusters]]`. It prints only properties that are known not to be
+ * secret.
+ */
 export function kafkaClusters(): ReturnType<typeof leaf<readonly ConfiguredCluster[]>> {
   return leaf<readonly ConfiguredCluster[]>(
     ACCEPTED,
@@ -27,7 +30,7 @@ export function kafkaClusters(): ReturnType<typeof leaf<readonly ConfiguredClust
   );
 }
 
-// Errors quote no table, since it may hold a password.
+// Errors never quote the table, since it may hold a password.
 function readCluster(table: unknown): ConfiguredCluster {
   const { name, brokers, ...others } = (table ?? {}) as Record<string, unknown>;
   if (typeof name !== "string" || name === "") throw new ValueError(ACCEPTED, "one without name");
@@ -39,7 +42,10 @@ function readCluster(table: unknown): ConfiguredCluster {
   return { name, properties: guardOptions(properties) };
 }
 
-/** TOML reads `sasl.username = …` without quotes as a table in a table. */
+/**
+ * Flattens nested tables into dotted names, since TOML reads unquoted `sasl.username = …` as
+ * nested.
+ */
 function flatten(table: object, prefix: string): [string, string][] {
   return Object.entries(table).flatMap(([name, value]): [string, string][] => {
     if (typeof value === "object" && value !== null && !Array.isArray(value)) {

@@ -5,20 +5,20 @@ import { PRESET_PREFIX } from "./presets.ts";
 import { describeTomlProblem } from "./toml-problem.ts";
 import { ValueError } from "./value-error.ts";
 
-/** One value as it was written, and where. */
+/** One configuration value as the user wrote it, with its origin. */
 export interface Setting {
   /** Dotted key, such as `worker.cleanup-interval`. */
   readonly key: string;
   readonly value: unknown;
-  /** Names the place in messages: a file, a variable, a flag. */
+  /** The file, variable or flag that set the value, as named in messages. */
   readonly origin: string;
-  /** Name of the variable, if it comes from one. */
+  /** The name of the environment variable, if the value comes from a variable. */
   readonly variable?: string;
   /** True if an unknown key may belong to another program that reads the same variables. */
   readonly mayBeForeign: boolean;
 }
 
-/** Variables outside of the prefixes that the original reads too. */
+/** Environment variables without a prefix that Restate also reads, and the keys that they set. */
 export const WELL_KNOWN_VARIABLES: ReadonlyMap<string, string> = new Map([
   ["RUST_LOG", "log-filter"],
   ["MEMORY_LIMIT", "rocksdb-total-memory-size"],
@@ -32,7 +32,10 @@ export const WELL_KNOWN_VARIABLES: ReadonlyMap<string, string> = new Map([
   ["DO_NOT_TRACK", "disable-telemetry"],
 ]);
 
-/** Read elsewhere (the file's path) or by other tools, not configuration keys. */
+/**
+ * Variables that are not configuration keys. Other code (such as for the file's path) or other
+ * tools read them.
+ */
 const NOT_KEYS = new Set([
   "STET_CONFIG",
   "RESTATE_CONFIG",
@@ -41,15 +44,18 @@ const NOT_KEYS = new Set([
   "STET_IMPORT_TOKEN",
 ]);
 
-/** Commands read these. The manual has users export them, and start nodes in the same shell. */
+/**
+ * Variables of the CLI. The manual tells users to export them, and to start nodes in the same
+ * shell.
+ */
 const OF_COMMANDS =
   /^RESTATE_((ADMIN|INGRESS)_URL|AUTH_TOKEN|ENVIRONMENT|HOST(_SCHEME)?|CLI_CONFIG(_HOME)?)$/;
 
-/** Kubernetes announces a service called `stet` or `restate` with such variables. */
+/** Matches the variables that Kubernetes sets for a Service called `stet` or `restate`. */
 const SERVICE_LINK =
   /^(?:STET|RESTATE)(?:_[A-Z0-9_]+)?_(?:SERVICE_(?:HOST|PORT.*)|PORT(?:_\d+_.*)?)$/;
 
-/** Reads the settings of a TOML file; values keep the shape they have there. */
+/** Reads the settings of a TOML file. Values keep their TOML types. */
 export function readFileLayer(source: string, path: string, isLeaf: KeyTest): Setting[] {
   const origin = `file "${path}"`;
   try {
@@ -59,14 +65,13 @@ export function readFileLayer(source: string, path: string, isLeaf: KeyTest): Se
   }
 }
 
-/** Tells that what lies below a key is its value and not further keys. */
+/** Returns true if a table below `key` is that key's value, rather than further keys. */
 export type KeyTest = (key: string) => boolean;
 
 /**
- * Reads the settings of the environment: `STET_WORKER__INVOKER__ABORT_TIMEOUT`, then the same under
- * `RESTATE_`, then a few names without prefix. Later settings win, so `STET_` comes last.
- *
- * @param prefixes of the variables to read, in that order; `""` stands for those without one
+ * Reads settings from environment variables such as `STET_WORKER__INVOKER__ABORT_TIMEOUT`. Later
+ * settings win, so the default order is `RESTATE_`, a few names without a prefix, and then `STET_`.
+ * @param prefixes the prefixes to read, in order; `""` stands for `WELL_KNOWN_VARIABLES`
  */
 export function readEnvironmentLayer(
   environment: Readonly<Record<string, string | undefined>>,
@@ -111,12 +116,14 @@ export function readEnvironmentLayer(
   return settings;
 }
 
-/** What other programs read as well is no literal of ours: `NO_PROXY=[::1],10.0.0.1`. */
+/**
+ * Variables that other programs also read do not use Stet's list syntax: `NO_PROXY=[::1],10.0.0.1`.
+ */
 function isCommonList(variable: string, text: string): boolean {
   return WELL_KNOWN_VARIABLES.has(variable) && text.trimStart().startsWith("[");
 }
 
-/** Turns flags, which the command line has already named by key, into settings. */
+/** Converts flags to settings. The command line has already mapped each flag to its key. */
 export function readFlagLayer(flags: Readonly<Record<string, unknown>>): Setting[] {
   return Object.entries(flags).map(([key, value]) => ({
     key,

@@ -4,18 +4,19 @@ import { formatByteSize, parseByteSize } from "./byte-size.ts";
 import { parseDurationMs } from "./duration.ts";
 import { ValueError } from "./value-error.ts";
 
-/** What file systems allow. */
+/** The longest folder name that file systems allow. */
 const FOLDER_NAME_MAX = 255;
 
-// One codec per kind of value: decoding reads what people write in files, variables and flags;
-// encoding gives it back for `--dump-config`. Variables and flags are text, so all kinds read text.
+// The codec for one kind of configuration value. Decoding reads the values in files, variables and
+// flags, and encoding prints them for `--dump-config`. Variables and flags are strings, so every
+// kind accepts strings.
 
 export type Leaf<T> = z.ZodCodec<z.ZodUnknown, z.ZodType<T>>;
 
-/** What each kind of value takes, in words for people. */
+/** A human-readable description of the values that each codec accepts. */
 const ACCEPTED = new WeakMap<z.ZodType, string>();
 
-/** What a key takes, such as `a duration of at least 10ms`. */
+/** Describes the values that a key accepts, such as `a duration of at least 10ms`. */
 export function acceptedBy(schema: z.ZodType): string {
   const isWrapped = schema instanceof z.ZodDefault || schema instanceof z.ZodOptional;
   return isWrapped ? acceptedBy(schema.unwrap() as z.ZodType) : (ACCEPTED.get(schema) ?? "");
@@ -26,7 +27,7 @@ interface Bounds {
   readonly max?: number;
 }
 
-/** A length of time; milliseconds inside. */
+/** A duration, decoded to milliseconds. */
 export function duration(bounds: Bounds = {}): Leaf<number> {
   return leaf(
     describeRange("a duration", bounds, formatDuration),
@@ -35,7 +36,7 @@ export function duration(bounds: Bounds = {}): Leaf<number> {
   );
 }
 
-/** An amount of memory or disk; bytes inside. */
+/** An amount of memory or disk space, decoded to bytes. */
 export function byteSize(bounds: Bounds = {}): Leaf<number> {
   return leaf(
     describeRange("a size", bounds, formatByteSize),
@@ -60,7 +61,7 @@ export function decimal(bounds: Bounds = {}): Leaf<number> {
   });
 }
 
-/** A whole number, or the word `unlimited`, which is `undefined` inside an object. */
+/** A whole number, or the word `unlimited`, which is decoded to `Infinity`. */
 export function integerOrUnlimited(bounds: Bounds = {}): Leaf<number> {
   const bounded = integer(bounds);
   return leaf(
@@ -78,7 +79,10 @@ export function integerOrAuto(bounds: Bounds = {}): Leaf<number | "auto"> {
   );
 }
 
-/** A word that names a folder as well: no separators, and not the folder itself or its parent. */
+/**
+ * A name that is also used for a folder: it has no control characters, and its encoding by
+ * `folderOf` must be short enough.
+ */
 export function folderName(): Leaf<string> {
   const accepted = "a text without control characters, short enough for the name of a folder";
   return leaf(accepted, (value) => {
@@ -88,7 +92,7 @@ export function folderName(): Leaf<string> {
   });
 }
 
-/** The folder that has a name: slashes and whatever else is no plain character are encoded. */
+/** Returns the folder name for a name. Slashes and other special characters are percent-encoded. */
 export function folderOf(name: string): string {
   const isDots = name === "." || name === "..";
   return name.replace(isDots ? /\./g : /[^A-Za-z0-9._-]/gu, (character) =>
@@ -122,7 +126,10 @@ export function choice<const Word extends string>(words: readonly Word[]): Leaf<
   });
 }
 
-/** A list; a single value is not taken for one, since a forgotten bracket is a likely mistake. */
+/**
+ * A list. A single value is rejected rather than wrapped, since a forgotten bracket is a likely
+ * mistake.
+ */
 export function list<T>(item: Leaf<T>): Leaf<readonly T[]> {
   const accepted =
     acceptedBy(item) === "a text" ? "a list of texts" : `a list: ${acceptedBy(item)}`;
@@ -133,8 +140,7 @@ export function list<T>(item: Leaf<T>): Leaf<readonly T[]> {
 }
 
 /**
- * A list of addresses, or of something else without commas; text may name several, separated by
- * them.
+ * A list of addresses or other items without commas. It also accepts one comma-separated string.
  */
 export function texts(what = "addresses"): Leaf<readonly string[]> {
   const several = list(text());
@@ -158,9 +164,8 @@ export function textMap(): Leaf<Readonly<Record<string, string>>> {
 }
 
 /**
- * Wraps a parser and its inverse; `ValueError` becomes an issue of the schema.
- *
- * @param accepted  what it takes, in words for people
+ * Builds a codec from a parser and its inverse. A `ValueError` becomes a zod issue.
+ * @param accepted a human-readable description of the accepted values
  */
 export function leaf<T>(
   accepted: string,

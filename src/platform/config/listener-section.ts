@@ -58,7 +58,7 @@ export function listenerShape(port: keyof typeof PORTS) {
   };
 }
 
-/** Requests that a port serves at a time: `[admin]` and `[ingress]`. */
+/** The setting for the number of concurrent requests, in `[admin]` and `[ingress]`. */
 export function requestsLimit() {
   return integer({ min: 1 })
     .optional()

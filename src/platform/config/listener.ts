@@ -1,21 +1,21 @@
 import type { LISTEN_MODES } from "./listener-section.ts";
 
-/** Ports when none is configured, as in the original. */
+/** The default ports, which are the same as Restate's. */
 export const PORTS = { node: 5_122, ingress: 8_080, admin: 9_070 } as const;
 
-/** Where to listen and what to tell others. */
+/** The address on which a port listens, and the address that it advertises. */
 export interface ListenerConfiguration {
-  /** Interface; `::` takes IPv4 too, where the system has IPv6. */
+  /** The interface to bind. `::` also accepts IPv4, if the system has IPv6. */
   readonly host: string;
   /** 0 lets the system choose. */
   readonly port: number;
-  /** `none`: the port belongs to another node of this machine. */
+  /** `none` means that another node of this machine serves the port. */
   readonly listenMode: (typeof LISTEN_MODES)[number] | "none";
   /** Other nodes of this machine listen on the same port, and take their share of connections. */
   readonly isShared?: boolean;
-  /** Host part of the URL that is handed out; `undefined` when it is to be detected. */
+  /** The host of the advertised URL. If undefined, the node detects it. */
   readonly advertisedHost: string | undefined;
-  /** The whole URL that is handed out; wins over `advertisedHost`. */
+  /** The whole advertised URL. It overrides `advertisedHost`. */
   readonly advertisedAddress: string | undefined;
 }
 
@@ -30,7 +30,9 @@ export interface ListenerValues {
   readonly "advertised-address"?: string | undefined;
 }
 
-/** Settles the keys of one section: `bind-address` wins over `bind-ip` and `bind-port`. */
+/**
+ * Resolves the listener keys of one section. `bind-address` overrides `bind-ip` and `bind-port`.
+ */
 export function resolveListener(
   values: ListenerValues,
   defaultPort: number,

@@ -21,22 +21,25 @@ import { hasNoEffect } from "./without-effect.ts";
 export interface ConfigurationSources extends Surroundings {
   /** Path given by `--config-file`; wins over `STET_CONFIG` and `RESTATE_CONFIG`. */
   readonly configFile?: string | undefined;
-  /** Values by configuration key that hold until the file, the environment or a flag says more. */
+  /** Default values by configuration key. The file, the environment and flags override them. */
   readonly defaults?: Readonly<Record<string, unknown>>;
   /** Values of flags by configuration key. */
   readonly flags?: Readonly<Record<string, unknown>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Keys that count only as flags and defaults, not in the file or the environment. */
+  /**
+   * Selects keys that are ignored in the file and the environment. Flags and defaults still set
+   * them.
+   */
   readonly omits?: ((key: string) => boolean) | undefined;
-  /** Lets presets win as they did in earlier packages: to find the data of those times. */
+  /** Gives presets the precedence that they had in older packages, to find data from that time. */
   readonly formerRank?: FormerRank | undefined;
-  /** What `worker.threads = "auto"` stands for; default 1. */
+  /** The number of nodes for `worker.threads = "auto"`. The default is 1. */
   readonly autoThreads?: number;
-  /** Reads the configuration file as it was saved, or as text; called at most once. */
+  /** Reads the configuration file, as raw bytes or as text. Called at most once. */
   readFile(path: string): Uint8Array | string;
 }
 
-/** Something the operator should know about a key that was accepted. */
+/** A message to the operator about a key that was accepted. */
 export interface ConfigurationNotice {
   readonly level: "info" | "warn";
   readonly key: string;
@@ -45,10 +48,10 @@ export interface ConfigurationNotice {
 
 export interface LoadedConfiguration {
   readonly configuration: StetConfiguration;
-  /** The same values under the keys of the file, for `dumpConfiguration`. */
+  /** The parsed values under their keys in the file, for `dumpConfiguration`. */
   readonly values: FileValues;
   readonly notices: readonly ConfigurationNotice[];
-  /** Keys that were set, and left out as `omits` asks. */
+  /** Keys that were set, but ignored because of `omits`. */
   readonly omitted: readonly string[];
 }
 
@@ -74,7 +77,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const sorted = sortKeys([...readFlagLayer(sources.defaults ?? {}), ...kept, ...flags]);
   const isRequired = isTrue(sorted.used.get("require-protection")?.value);
   const production = sources.production === true || isRequired;
-  // Compiling a parser takes longer than its only use.
+  // `jitless`: compiling a parser would take longer than this single use.
   const parsed = fileSchema.safeParse(nest(sorted.used, production), { jitless: true });
   if (!parsed.success) {
     sorted.problems.push(...parsed.error.issues.map((issue) => describe(issue, sorted.used)));
@@ -113,7 +116,9 @@ function noticesOfFiles({ configFile, environment }: ConfigurationSources): Conf
   return [{ level: "warn", key: "", message }];
 }
 
-/** With its local log, Restate needed no role log-server. */
+/**
+ * Warns if a single node lacks the role log-server, which Restate did not need with its local log.
+ */
 function noticesOfRoles({ roles, "metadata-client": client }: FileValues): ConfigurationNotice[] {
   const isAlone = client.addresses.length === 0;
   if (!isAlone || !roles.includes("worker") || roles.includes("log-server")) return [];
@@ -123,7 +128,10 @@ function noticesOfRoles({ roles, "metadata-client": client }: FileValues): Confi
   return [{ level: "warn", key: "roles", message }];
 }
 
-/** Reports keys that one layer sets twice, to different values. Values may be secret. */
+/**
+ * Reports keys that one layer sets twice, to different values. It omits the values, which may be
+ * secret.
+ */
 function noticesOfSpellings(
   layer: readonly Setting[],
   used: ReadonlyMap<string, Setting>,
@@ -143,13 +151,13 @@ function noticesOfSpellings(
   });
 }
 
-/** The same for values that differ only in how they are written, such as `1m` and `60s`. */
+/** Returns a canonical form of a setting's value, so that `1m` and `60s` compare equal. */
 function meaningOf(setting: Setting): string {
   const { data } = fileSchema.safeParse(nest(new Map([[setting.key, setting]]), false));
   return data === undefined ? JSON.stringify(setting.value) : printAt(data, setting.key);
 }
 
-/** Former spellings of a key are left out with it. */
+/** Drops the settings that `omits` selects, including former spellings of those keys. */
 function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
   const omitted = new Set<string>();
   const kept = settings.filter((setting) => {
@@ -161,7 +169,10 @@ function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
   return { kept, omitted: [...omitted] };
 }
 
-/** People save a dump as their file, and the node would then take the stars for the secret. */
+/**
+ * Warns about values that contain the mask for secrets. Users save a dump as their file, and the
+ * node would then use the asterisks as the secret.
+ */
 function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotice[] {
   const text = `has ${HIDDEN}, which --dump-config prints for a secret: put the secret there`;
   return [...used.values()]
@@ -169,7 +180,9 @@ function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotic
     .map(({ key }) => ({ level: "warn", key, message: `"${key}" ${text}` }));
 }
 
-/** A value in vain is worth a word, unless it is the default. */
+/**
+ * Warns about settings that have no effect in this version, unless they have their default value.
+ */
 function noticesWithoutEffect(
   used: ReadonlyMap<string, Setting>,
   values: FileValues,
@@ -268,7 +281,9 @@ function* suggestions(): Iterable<string> {
   for (const { keys } of IGNORED_KEYS) yield* keys;
 }
 
-/** True for a key inside a table of free names, such as `tracing-headers.authorization`. */
+/**
+ * True for a key inside a table with user-chosen names, such as `tracing-headers.authorization`.
+ */
 function isTableKey(key: string): boolean {
   for (let end = key.lastIndexOf("."); end > 0; end = key.lastIndexOf(".", end - 1)) {
     if (findKey(key.slice(0, end))?.isTable === true) return true;

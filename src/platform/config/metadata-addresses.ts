@@ -1,4 +1,7 @@
-/** Where clouds tell their machines secrets, which whoever may register a deployment could read. */
+/**
+ * The addresses of cloud metadata services. They hand out secrets, which anyone who may register a
+ * deployment could otherwise read.
+ */
 export const METADATA_ADDRESSES: readonly string[] = [
   // Link-local: AWS, Azure, Google, Oracle and most others.
   "169.254.0.0/16",
@@ -6,7 +9,7 @@ export const METADATA_ADDRESSES: readonly string[] = [
   // AWS and Google over IPv6.
   "fd00:ec2::254",
   "fd20:ce::254",
-  // Alibaba; the agents of machines in Azure; older machines of Oracle.
+  // Alibaba, the VM agent endpoint of Azure, and older Oracle machines.
   "100.100.100.200",
   "168.63.129.16",
   "192.0.0.192",

@@ -3,7 +3,7 @@ import { listenerShape } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
-/** Components that a process may run, by the names of the original. */
+/** The components that a process may run, under Restate's names. */
 export const ROLES = ["http-ingress", "admin", "worker", "log-server", "metadata-server"] as const;
 
 export type Role = (typeof ROLES)[number];
@@ -20,7 +20,7 @@ const nodeId = leaf("a node id from 1, such as 3 or N3", (value) => {
   return Number(match[1]);
 });
 
-/** Copies that are durable before a record counts. */
+/** The number of copies that must be durable before a record is committed. */
 export interface ReplicationValue {
   readonly nodeCopies: number;
   /** Zones over which the copies are spread; 1 when zones do not matter. */
@@ -49,7 +49,10 @@ const replication = leaf(
     zoneCopies === 1 ? nodeCopies : `{zone: ${zoneCopies}, node: ${nodeCopies}}`,
 );
 
-/** Copies by scope, from a number, a table, or either as text. */
+/**
+ * Reads the number of copies per node, zone or region, from a number, a table, or either as a
+ * string.
+ */
 function readCopies(value: unknown): ReadonlyMap<string, number> | undefined {
   if (typeof value === "object" && value !== null) return asCounts(Object.entries(value));
   const text = String(value).trim();
@@ -72,7 +75,10 @@ function asCounts(parts: readonly (readonly unknown[])[]): ReadonlyMap<string, n
   return counts;
 }
 
-/** Who this node is. Node scope, except where the text says that it is fixed at provisioning. */
+/**
+ * The keys that identify this node. They apply per node, unless the description says that they are
+ * fixed at provisioning.
+ */
 export const nodeShape = {
   roles: list(role)
     .default([...ROLES])

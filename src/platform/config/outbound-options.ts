@@ -1,14 +1,14 @@
 import { AddressRules, ProxyRules, trustSystemCertificates } from "#platform/outbound/index";
 import type { StetConfiguration } from "./index.ts";
 
-/** How deployments are reached, for invocations and discovery alike. */
+/** The network rules for reaching deployments, for both invocations and discovery. */
 export interface OutboundOptions {
   readonly addresses: AddressRules;
   readonly proxies: ProxyRules;
   readonly trustSystem: () => void;
 }
 
-/** @param environment says where the system keeps its certificates */
+/** @param environment used to locate the system's trusted certificates */
 export function outboundOptions(
   { invoker }: Pick<StetConfiguration, "invoker">,
   environment: Readonly<Record<string, string | undefined>>,

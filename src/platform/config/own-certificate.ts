@@ -2,26 +2,31 @@ import { join } from "node:path";
 import { folderOf } from "./leaf.ts";
 import type { FileValues } from "./schema.ts";
 
-/** What settings of TLS depend on, beside other settings. */
+/** Inputs from outside the configuration on which the node name and the TLS settings depend. */
 export interface Surroundings {
   /** Default of `node-name`. */
   readonly hostName: string;
   readonly production?: boolean | undefined;
-  /** Whether there is a file; left out: there is none. */
+  /** Whether a file exists. If this is omitted, no file is assumed to exist. */
   hasFile?(path: string): boolean;
 }
 
-/** Where `stet access` keeps the certificate of a node: beside its data. */
+/**
+ * Returns the folder, beside a node's data, in which `stet access` keeps the node's certificate.
+ */
 export function accessFolderOf(values: Pick<FileValues, "base-dir" | "node-name">): string {
   return join(values["base-dir"], `${folderOf(values["node-name"] ?? "")}.access`);
 }
 
-/** In that folder while other nodes of the cluster have no certificate. */
+/**
+ * A marker file that exists in the access folder while other nodes of the cluster lack a
+ * certificate.
+ */
 export const OPEN_PEERS_FILE = "open-peers";
 
 /**
- * Fills what `[tls]` leaves open. A node with a certificate of `stet access` speaks TLS without
- * further settings, and trusts the authority that has issued it.
+ * Fills in the unset keys of `[tls]`. A node with a certificate from `stet access` uses TLS without
+ * further settings, and trusts the authority that issued the certificate.
  */
 export function settleTls(values: FileValues, { production, hasFile }: Surroundings): FileValues {
   const { tls, admin } = values;
@@ -33,7 +38,8 @@ export function settleTls(values: FileValues, { production, hasFile }: Surroundi
   const isEarly = () =>
     values["require-protection"] !== true && hasFile?.(join(folder, OPEN_PEERS_FILE)) === true;
   const mode = tls.mode ?? (isOwn ? (production && !isEarly() ? "require" : "prefer") : "off");
-  // Its certificate shows that the node has a cluster, and it knows no node that could say so.
+  // The certificate shows that the node already belongs to a cluster, but there is no seed node to
+  // confirm that. Such a node does not provision a new cluster by default.
   const isStray =
     isOwn &&
     values["metadata-client"].addresses.length === 0 &&
@@ -63,7 +69,7 @@ export function settleTls(values: FileValues, { production, hasFile }: Surroundi
   };
 }
 
-/** What `[tls]` lacks, with the key that it concerns. */
+/** Yields the missing or inconsistent TLS settings, each as a key and a message. */
 export function* findTlsProblems({ tls, admin }: FileValues): Generator<readonly [string, string]> {
   if (tls.mode !== "off" && !(tls["cert-file"] && tls["key-file"])) {
     yield [

@@ -7,15 +7,17 @@ import type { Setting } from "./layers.ts";
 export const PRESET_PREFIX = "STET_PRESET_";
 
 /**
- * The rank that these values had in earlier packages, which set them as `STET_` variables: above
- * every setting but flags and other `STET_` variables, or above all but flags.
+ * The precedence that presets had in older packages, which set them as `STET_` variables: above
+ * everything except flags and other `STET_` variables, or above everything except flags.
  */
 export type FormerRank = "below-own-variables" | "below-flags";
 
-/** A preset of the first key would take the effect from the user's setting of the second. */
+/**
+ * A preset for the first key would override the user's setting of the second key, so it is dropped.
+ */
 const HIDES: ReadonlyMap<string, string> = new Map([["advertised-address", "advertised-host"]]);
 
-/** Puts presets among the settings of file and environment; later settings win. */
+/** Merges presets into the settings of the file and the environment. Later settings win. */
 export function withPresets(
   settings: readonly Setting[],
   {
@@ -37,11 +39,14 @@ export function withPresets(
   return [...presets.filter(({ key }) => !given.has(HIDES.get(key) ?? "")), ...settings];
 }
 
-/** The ranks that the presets in this environment may have had; none without presets. */
+/**
+ * Returns the precedences that this environment's presets may have had. Empty if it has no presets.
+ */
 export function formerRanksOf(environment: object): readonly FormerRank[] {
   const names = Object.keys(environment).filter((name) => name.startsWith(PRESET_PREFIX));
   if (names.length === 0) return [];
-  // The chart and the Compose file name the node. Their variables beat envFrom and env_file, too.
+  // The Helm chart and the Compose file set the node name. Their variables also override `envFrom`
+  // and `env_file`.
   const namesNode = names.includes(`${PRESET_PREFIX}NODE_NAME`);
   return namesNode ? ["below-own-variables", "below-flags"] : ["below-own-variables"];
 }

@@ -14,7 +14,7 @@ export function proxyAddress(): ReturnType<typeof secretAddress> {
   return secretAddress(leaf(accepted, parse));
 }
 
-/** Targets that need no proxy: a list, or a text with commas. */
+/** Targets that bypass the proxy, as a list or a comma-separated string. */
 export function proxyExemptions(): ReturnType<typeof leaf<string>> {
   const accepted = "names, addresses and networks, such as .internal,10.0.0.0/8";
   return leaf(accepted, (value) => {
@@ -24,7 +24,7 @@ export function proxyExemptions(): ReturnType<typeof leaf<string>> {
   });
 }
 
-/** Where a connection may lead; the words are those of `no-proxy`. */
+/** A list of host patterns (names, addresses and networks), in the syntax of `no-proxy`. */
 export function hostPatterns(): ReturnType<typeof texts> {
   const accepted = "names, addresses and networks, such as .internal,10.0.0.0/8";
   const several = texts("names, addresses and networks");

@@ -12,7 +12,7 @@ import { ValueError } from "./value-error.ts";
 const KINDS: readonly string[] = Object.values(LIMIT_KINDS);
 const PATTERNS_MAX = 100;
 
-/** Roles by name, each with limits or without. */
+/** A table that maps names to roles, each with optional limits. */
 export function roleRules(): Leaf<RoleRules> {
   const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")}), which may have limits`;
   return leaf(accepted, (value) => {

@@ -3,7 +3,7 @@ import { ROLE_NAMES } from "#core/model/role-names";
 import { leaf } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
-/** Roles by name. Unlike names of headers, these differ by their capitals. */
+/** A table that maps names to roles. Unlike header names, these names are case-sensitive. */
 export function rolesByName(): ReturnType<typeof leaf<RolesByName>> {
   const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")})`;
   return leaf(accepted, (value) => {

@@ -20,7 +20,7 @@ import { streamsSection } from "./streams-section.ts";
 import { telemetryShape } from "./telemetry-section.ts";
 import { workerSection } from "./worker-section.ts";
 
-/** The whole configuration file, section by section, with the key names of the original. */
+/** The schema of the whole configuration file, section by section, with Restate's key names. */
 export const fileSchema = z
   .strictObject({
     ...nodeShape,
@@ -52,15 +52,15 @@ export type FileValues = z.output<typeof fileSchema>;
 /** A key of the file that holds one value. */
 export interface KnownKey {
   readonly key: string;
-  /** What it does, and when to change it. */
+  /** Explains what the key does, and when to change it. */
   readonly description: string;
-  /** What it takes, such as `a duration of at least 10ms`. */
+  /** The accepted values, such as `a duration of at least 10ms`. */
   readonly accepted: string;
-  /** True for tables of free names, such as headers: deeper keys belong to the value. */
+  /** True for tables with user-chosen names, such as headers. Deeper keys are part of the value. */
   readonly isTable: boolean;
 }
 
-/** Stands for the names that operators choose. */
+/** The placeholder for section names that operators choose, as in `identity-providers.company`. */
 const EXAMPLE = "company";
 
 const TABLES = new Set([
@@ -75,7 +75,7 @@ export const KNOWN_KEYS: ReadonlyMap<string, KnownKey> = new Map(
   collectKeys(fileSchema, "").map((known) => [known.key, known]),
 );
 
-/** The key of this name, also in sections whose names operators choose. */
+/** Looks up a key by its dotted name, including keys in sections whose names operators choose. */
 export function findKey(key: string): KnownKey | undefined {
   return KNOWN_KEYS.get(key.replace(/^(identity-providers)\.[^.]+/, `$1.${EXAMPLE}`));
 }

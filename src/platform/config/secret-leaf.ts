@@ -1,6 +1,6 @@
 /**
- * Settings that are secrets, or have some in them. Their values print as `***`, in `--dump-config`
- * as everywhere else, and no error quotes them.
+ * Codecs for settings that are or contain secrets. Their values print as `***`, in `--dump-config`
+ * and everywhere else, and no error quotes them.
  */
 import { HIDDEN, maskAddress, Secret } from "#base/secret";
 import { acceptedBy, type Leaf, leaf, text, textMap, texts } from "./leaf.ts";
@@ -11,10 +11,12 @@ export function secret(): Leaf<Secret> {
   return guarded(text(), (value) => new Secret(value), String);
 }
 
-/** Nodes send it to deployments unless they are told otherwise. It is no secret. */
+/** The default header of requests to deployments. Its value is not a secret. */
 export const CLUSTER_NAME_HEADER = "x-restate-cluster-name";
 
-/** Any other header may prove who sends it, so only the names are printed. */
+/**
+ * A table of headers. Any header but the cluster name may hold credentials, so its value is masked.
+ */
 export function secretHeaders(): Leaf<Readonly<Record<string, Secret>>> {
   return guarded(
     textMap(),
@@ -27,15 +29,16 @@ export function secretHeaders(): Leaf<Readonly<Record<string, Secret>>> {
   );
 }
 
-/** An address that may have a user, a password or a query; the rest is printed. */
+/** An address whose user, password and query are masked when it is printed. */
 export function secretAddress(address: Leaf<string> = text()): Leaf<Secret> {
-  // People leave out the scheme of a proxy, and do not escape the slashes in a password.
+  // Mask everything up to the last `@`: users omit a proxy's scheme, and leave slashes in passwords
+  // unescaped.
   const mask = (value: string) =>
     maskAddress(value.replace(/^([\w+.-]+:\/\/)?.*@/s, `$1${HIDDEN}@`));
   return guarded(address, (value) => new Secret(value, mask(value)), String);
 }
 
-/** A program, whose arguments may have a token in them. */
+/** A command line. Its arguments may contain a token, so only the program is printed. */
 export function secretCommand(): Leaf<readonly Secret[]> {
   return guarded(
     texts("words"),

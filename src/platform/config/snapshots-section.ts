@@ -4,11 +4,14 @@ import { choice, decimal, duration, integer, leaf, text, toggle } from "./leaf.t
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
-/** The forms of a destination, for messages. */
+/** The accepted forms of a destination URL, for messages. */
 export const STORE_URLS =
   "s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or file:///path";
 
-/** Hides credentials, also in a connection string of Azure. Its containers only look like users. */
+/**
+ * Masks the credentials in a destination, including an Azure connection string. In
+ * `az://container@account…` the container only resembles a user name, so it stays visible.
+ */
 export function maskDestination(text: string): string {
   const [container = ""] = /^az:\/\/[\w-]+@(?=[^/@]+\.core\.windows\.net)/.exec(text) ?? [];
   const rest = maskAddress(text.slice(container.length));
@@ -42,7 +45,7 @@ const retryPolicy = z.strictObject({
     .describe("Longest pause between two requests, with the type exponential."),
 });
 
-/** How a bucket is reached. */
+/** The keys that configure access to a bucket. */
 export const bucketShape = {
   "aws-profile": text()
     .optional()
@@ -146,7 +149,7 @@ export const snapshotsSection = z
 function moment() {
   const expected = "a time with its zone, such as 2026-03-01T14:05:00+01:00";
   return leaf(expected, (value) => {
-    // TOML has times without quotes.
+    // An unquoted TOML date-time arrives as a `Date`.
     const written = value instanceof Date ? value.toISOString().replace(".000", "") : value;
     const time = typeof written === "string" ? written.trim().replace(" ", "T") : "";
     const withSeconds = time.replace(/(T\d\d:\d\d)(?=[Z+-])/, "$1:00");

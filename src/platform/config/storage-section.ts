@@ -1,6 +1,6 @@
 import { byteSize, decimal } from "./leaf.ts";
 
-/** Memory of the key-value engine; root section. */
+/** Root-level keys for the memory of the key-value engine. */
 export const storageShape = {
   "rocksdb-total-memory-size": byteSize({ min: 67_108_864 })
     .default(2_147_483_648)

@@ -1,8 +1,8 @@
 /**
- * Finds the known key that was probably meant.
+ * Finds the known key that the user probably meant.
  *
- * Separators do not count (`worker-cleanup-interval` means `worker.cleanup-interval`); up to two
- * typing mistakes are forgiven, and a key that was put into the wrong section is found too.
+ * All separators count as equal (`worker-cleanup-interval` means `worker.cleanup-interval`). Up to
+ * two typos are tolerated, and a key in the wrong section is found too.
  */
 export function suggestKey(key: string, knownKeys: Iterable<string>): string | undefined {
   const wanted = flatten(key);

@@ -2,7 +2,7 @@ import { choice, decimal, leaf, text, toggle } from "./leaf.ts";
 import { secretAddress, secretHeaders } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
-/** Logs, metrics and traces; root section. */
+/** Root-level keys for logs, metrics and traces. */
 export const telemetryShape = {
   "log-filter": text()
     .default("warn,stet=info")

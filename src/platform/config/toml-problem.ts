@@ -10,7 +10,7 @@ const LOOKALIKES: readonly (readonly [RegExp, string])[] = [
   [/^\s*```/u, "the fence of a quoted example; remove the line"],
 ];
 
-/** Says why a file is no TOML, and what to do where the cause cannot be seen. */
+/** Explains why a file is not valid TOML, with advice if the cause is a lookalike character. */
 export function describeTomlProblem(error: unknown, text: string): string {
   const reason = errorMessage(error);
   if (!(error instanceof TomlError)) return reason;

@@ -1,15 +1,19 @@
 import { ServerError } from "#core/errors/index";
 import type { FollowedDocumentName } from "./document-table.ts";
 
-/** How far the copies of a document outside of the cluster have followed its last change. */
+/** Reports which external copies of a document (backups, snapshots) lack its latest change. */
 export interface CopyReport {
-  /** Copies that the cluster keeps up and that are still behind; a sentence for each. */
+  /** Copies that the cluster maintains and that are still behind, each described in a sentence. */
   readonly pending: readonly string[];
-  /** Places that may have an earlier version, and to which the cluster does not write. */
+  /** Locations that may hold an older version, and to which the cluster does not write. */
   readonly notReached: readonly string[];
 }
 
-/** @throws ServerError `BACKUP_PENDING` */
+/**
+ * Throws if a copy that the cluster maintains is still behind.
+ * @param done describes the change, as the start of the error message
+ * @throws ServerError `BACKUP_PENDING`
+ */
 export function requireFollowed({ pending }: CopyReport, done: string): void {
   if (pending.length === 0) return;
   const places = pending.join(", ");
@@ -17,15 +21,16 @@ export function requireFollowed({ pending }: CopyReport, done: string): void {
   throw new ServerError("BACKUP_PENDING", text);
 }
 
-/** Backups and snapshots, for a command that must not report success before they have followed. */
+/**
+ * Lets a command wait until backups and snapshots contain its change, before it reports success.
+ */
 export interface DocumentCopies {
   /**
    * Waits until no copy is pending, but only for a few seconds. Never rejects.
-   *
-   * @param looksOnce for a caller that asks again by itself
+   * @param looksOnce checks only once, for a caller that polls itself
    */
   follow(name: FollowedDocumentName, looksOnce?: boolean): Promise<CopyReport>;
 }
 
-/** Folders that the cluster keeps up, by location, with the reason if one is behind. */
+/** Maps each folder that the cluster maintains to the reason why it is behind, or to undefined. */
 export type KeptCopies = ReadonlyMap<string, string | undefined>;

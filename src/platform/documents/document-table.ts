@@ -1,12 +1,12 @@
 /**
- * Every document that features keep in the metadata, and what a restore makes of it. A document
- * without a row here does not compile.
+ * Every document that features store in the metadata, and which version of it a restore uses. A
+ * document without a row here does not compile.
  *
- * - `moment`: the version of the restored moment.
- * - `newest`: the last version that the cluster had, whatever the moment. What an operator has
- *   withdrawn must not return with a restore.
- * - `merged`: the version of the moment, with the secrets of the last one.
- * - `dropped`: no backup has it.
+ * - `moment`: the version at the restored point in time.
+ * - `newest`: the last version that the cluster had, whatever the point in time. A restore must not
+ *   bring back something that an operator has revoked.
+ * - `merged`: the version at the point in time, with the secrets of the last version.
+ * - `dropped`: backups do not contain the document.
  */
 const ON_RESTORE = {
   "schema/registry": "moment",
@@ -24,14 +24,16 @@ const ON_RESTORE = {
   "access/signing-keys": "newest",
   "access/sessions": "dropped",
 } as const satisfies {
-  // Backups find the documents of a moment by this prefix.
+  // Backups use this prefix to find the documents that are restored to a point in time.
   readonly [name: `schema/${string}`]: "moment" | "merged" | "newest";
   readonly [name: `access/${string}`]: "newest" | "dropped";
 };
 
 export type DocumentName = keyof typeof ON_RESTORE;
 
-/** No route or command shows these, not even to an admin: the reader could sign anything. */
+/**
+ * No route or command shows these documents, even to an admin, since a reader could sign anything.
+ */
 export const SECRET_DOCUMENTS: readonly DocumentName[] = ["access/signing-keys"];
 
 /** The registry of deployments. */
@@ -43,14 +45,16 @@ type NameWith<Policy> = {
 
 export type MergedDocumentName = NameWith<"merged">;
 
-/** A document of which backups keep the newest version. */
+/** The name of a document whose newest version backups keep. */
 export type FollowedDocumentName = NameWith<"newest" | "merged">;
 
 export const FOLLOWED_DOCUMENTS = (Object.keys(ON_RESTORE) as DocumentName[]).filter(
   (name): name is FollowedDocumentName => ["newest", "merged"].includes(ON_RESTORE[name]),
 );
 
-/** Whether a restore takes only the newest version of a document, so that no other is saved. */
+/**
+ * Whether a restore uses only the newest version of a document, so that no other version is saved.
+ */
 export function takesNewest(name: string): boolean {
   return ON_RESTORE[name as DocumentName] === "newest";
 }

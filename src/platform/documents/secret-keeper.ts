@@ -1,30 +1,30 @@
-/** How documents of the metadata store their secrets. */
+/** Encrypts and decrypts the secrets in metadata documents. */
 import { Secret } from "#base/secret";
 import { hasCode, ServerError } from "#core/errors/index";
 import { allows, NEWEST_FORMAT } from "#core/records/formats";
 import type { DocumentName } from "./document-table.ts";
 
-/** The keys of a cluster, for secrets. Decrypting throws `SEALED_DATA_DAMAGED`. */
+/** Encrypts secrets with the cluster's keys. Decryption may throw `SEALED_DATA_DAMAGED`. */
 export interface SecretCipher {
-  /** The cluster encrypts: all nodes have the keys. */
+  /** True once encryption is active, which means that all nodes have the keys. */
   readonly isActive: boolean;
-  /** The result decrypts only for the same purpose, and never as a payload. */
+  /** The result can be decrypted only for the same purpose, and never as a payload. */
   encrypt(purpose: string, text: string): string;
   decrypt(purpose: string, encrypted: string): string;
-  /** The form of format 4, which is that of contents. */
+  /** Encrypts in the form that format 4 uses: the same marked text as for encrypted contents. */
   encryptAsText(text: string): string;
-  /** Returns a text that the cluster has not encrypted as it is. */
+  /** Reverses `encryptAsText`. Text that this cluster has not encrypted is returned unchanged. */
   decryptText(text: string): string;
 }
 
 export interface SecretKeeperOptions {
-  /** Undefined on a node without a master key. */
+  /** Returns undefined on a node without a master key. */
   cipher(): SecretCipher | undefined;
-  /** Format that the cluster has released. */
+  /** Returns the data format version that the cluster has enabled. */
   format(): number;
 }
 
-/** A copy of the content in which each secret is changed. */
+/** Returns a copy of the content with `change` applied to each secret. */
 export type SecretPlaces<Content> = (
   content: Content,
   change: (secret: Secret) => Secret,
@@ -32,15 +32,20 @@ export type SecretPlaces<Content> = (
 
 /** Turns the secrets of one kind of document into their stored form, and back. */
 export interface SecretCodec<Content> {
-  /** From parsed JSON. It decrypts nothing yet, so it needs no keys. */
+  /** Converts parsed JSON to content. Secrets are decrypted lazily, so this needs no keys. */
   read(stored: unknown): Content;
-  /** What goes into the JSON. */
+  /** Converts content to the value that is stored as JSON. */
   write(content: Content): unknown;
-  /** With each secret encrypted as it should be by now; the same object if they all are. */
+  /**
+   * Returns the content with every secret encrypted in the current form, or the same object if none
+   * needed a change.
+   */
   settle(content: Content): Content;
 }
 
-/** Users give only texts, so nothing that they give can pass for the encrypted form. */
+/**
+ * A secret as it is stored. Users can supply only strings, so they cannot forge the object form.
+ */
 type StoredSecret = string | { readonly encrypted: string };
 
 /** The documents in which format 4 encrypts secrets, as marked texts. */
@@ -52,10 +57,16 @@ const WITH_TEXTS: ReadonlySet<DocumentName> = new Set([
 
 const WITHOUT_KEYS: SecretKeeperOptions = { cipher: () => undefined, format: () => NEWEST_FORMAT };
 
-/** How a document has each secret, so that a change of something else leaves it alone. */
+/**
+ * The stored form of each secret, so that a change to other fields rewrites the secret unchanged.
+ */
 const storedForms = new WeakMap<Secret, StoredSecret>();
 
-/** Encrypts the secrets of all documents of a node. */
+/**
+ * Encrypts the secrets of all metadata documents on a node. The owner of a document gets a codec
+ * from `codecFor`, and registers with `onRenew` so that secrets stored in an older form are
+ * encrypted later.
+ */
 export class SecretKeeper {
   readonly #options: SecretKeeperOptions;
   readonly #renewals: (() => Promise<void>)[] = [];
@@ -65,7 +76,7 @@ export class SecretKeeper {
   }
 
   codecFor<Content>(name: DocumentName, places: SecretPlaces<Content>): SecretCodec<Content> {
-    // The stored form has the shape of the content, with other values in the places of secrets.
+    // The stored form has the same shape as the content, with a `StoredSecret` for each secret.
     const convert = places as (content: unknown, change: (value: never) => unknown) => Content;
     return {
       read: (stored) => convert(stored, (value: StoredSecret) => this.#read(name, value)),
@@ -90,7 +101,10 @@ export class SecretKeeper {
     this.#renewals.push(renew);
   }
 
-  /** Encrypts the secrets that are stored in an earlier form, if the cluster is ready for that. */
+  /**
+   * Re-encrypts secrets that are stored in an older form, if encryption is active and the format
+   * allows it.
+   */
   async renew(): Promise<void> {
     if (!this.#encrypts) return;
     const outcomes = await Promise.allSettled(this.#renewals.map((renew) => renew()));
@@ -127,7 +141,8 @@ export class SecretKeeper {
     try {
       return this.#read(name, { encrypted: cipher.encrypt(name, secret.reveal()) });
     } catch (error) {
-      // It is encrypted, and fails where it is used. The others must not wait for it.
+      // This secret is encrypted but damaged, and fails where it is used. It must not block the
+      // other secrets.
       if (hasCode(error, "SEALED_DATA_DAMAGED")) return secret;
       throw error;
     }

@@ -2,7 +2,10 @@ import type { Logger } from "#base/logger";
 import { ServerError } from "#core/errors/index";
 import type { DocumentName } from "./document-table.ts";
 
-/** The part of the metadata store that the registry needs; `Metadata` of `#cluster` fits. */
+/**
+ * The part of the metadata store that `VersionedDocument` needs. `Metadata` of `#cluster`
+ * implements it.
+ */
 export interface DocumentStore {
   getLatest(name: string): Promise<StoredDocument | undefined>;
   put(
@@ -19,31 +22,41 @@ export interface StoredDocument {
   readonly contents: Uint8Array;
 }
 
-/** How a document is read and written. */
+/** The name, size limit and codec of one document. */
 export interface DocumentFormat<Content> {
   readonly name: DocumentName;
   readonly empty: Content;
   readonly bytesMax: number;
   encode(content: Content): Uint8Array | Promise<Uint8Array>;
-  /** Undefined if it cannot be read any more, since a newer version is there. */
+  /**
+   * Returns undefined if this version is no longer readable because a newer version has replaced
+   * it.
+   */
   decode(contents: Uint8Array): Decoded<Content>;
-  /** The content with its secrets encrypted as they should be; the same object if they are. */
+  /**
+   * Returns the content with its secrets encrypted in the current form, or the same object if they
+   * already are.
+   */
   settle?(content: Content): Content;
-  /** What counts for `bytesMax`, if it is more than the document. */
+  /**
+   * Returns the size that counts against `bytesMax`, if that is more than the document's length.
+   */
   weigh?(contents: Uint8Array): number;
-  /** Called after each write, with what it was to replace. */
+  /**
+   * Called after each write attempt, whether it succeeded or not, with the old and new contents.
+   */
   onWritten?(before: Uint8Array | undefined, after: Uint8Array, isWritten: boolean): void;
 }
 
 type Decoded<Content> = Content | Promise<Content | undefined>;
 
-/** From the latest content to the next one, and what the caller learns. */
+/** Computes the next content from the latest content, and a result for the caller. */
 type Change<Content, Result> = (
   content: Content,
   version: number,
 ) => { readonly content: Content; readonly result: Result };
 
-/** A change that waits for its turn, and its caller. */
+/** A queued change, with the callbacks that settle its caller's promise. */
 interface WaitingChange<Content> {
   readonly change: Change<Content, unknown>;
   readonly resolve: (result: unknown) => void;
@@ -51,21 +64,22 @@ interface WaitingChange<Content> {
 }
 
 const UNREADABLE = "A metadata document cannot be read";
-/** A version that is not read yet. */
+/** A version that the store has announced, but that has not been decoded yet. */
 interface Announced {
   readonly version: number;
   readonly contents: Uint8Array | undefined;
 }
 
-/** Changes that are written at once. */
+/** The maximum number of changes in one write. */
 const BATCH_MAX = 256;
-/** Writes tried before a change gives up because others keep changing the document. */
+/** A change fails after this many attempts if other nodes keep changing the document. */
 const WRITE_ATTEMPTS_MAX = 20;
 
 /**
- * A document of the metadata store, held in memory and changed by compare-and-set.
+ * A document of the metadata store, cached in memory and changed by compare-and-set.
  *
- * Readers see a change when the store announces it, writers at once.
+ * The node that writes a change sees it immediately. Other nodes see it when the store notifies
+ * their watch.
  */
 export class VersionedDocument<Content> {
   readonly #store: DocumentStore;
@@ -76,7 +90,10 @@ export class VersionedDocument<Content> {
   #content: Content;
   readonly #waiting: WaitingChange<Content>[] = [];
   #isChanging = false;
-  /** What is being written: the store may announce it before it says that it is written. */
+  /**
+   * The write in progress. The watch may deliver it before `put` returns, and then needs no
+   * decoding.
+   */
   #written: { readonly encoded: Uint8Array; readonly content: Content } | undefined;
   #announced: Announced | undefined;
   #isReading = false;
@@ -88,7 +105,7 @@ export class VersionedDocument<Content> {
     readonly store: DocumentStore;
     readonly format: DocumentFormat<Content>;
     readonly logger: Logger;
-    /** Called with newer versions, in order, the first one included. */
+    /** Called with the initial version and then with newer versions, in order. */
     readonly onChange: (content: Content, version: number) => void;
   }) {
     this.#store = options.store;
@@ -99,10 +116,9 @@ export class VersionedDocument<Content> {
   }
 
   /**
-   * Reads the document, and follows it from then on. While the store has no leader, what this node
-   * knows has to do: newer versions come by themselves.
-   *
-   * @returns whether it is the latest version
+   * Reads the document, and watches it from then on. If the metadata has no leader, this starts
+   * with the local replica's version, and the watch delivers newer versions later.
+   * @returns whether the version read is known to be the latest
    */
   async open(): Promise<boolean> {
     const { name } = this.#format;
@@ -114,7 +130,7 @@ export class VersionedDocument<Content> {
         error,
       });
     });
-    // Tells the present document first.
+    // The watch first delivers the current document.
     let first: Promise<void> | undefined;
     this.#unwatch = this.#store.watch(this.#format.name, (changed) => {
       const accepted = this.#accept(changed?.version ?? 0, changed?.contents);
@@ -134,7 +150,7 @@ export class VersionedDocument<Content> {
     return this.change((content) => ({ content, result: undefined }));
   }
 
-  /** Stores the document again if it has secrets in an earlier form. */
+  /** Rewrites the document if it has secrets that are stored in an older form. */
   async renew(): Promise<void> {
     const present = this.#content;
     if (present === this.#settled) return;
@@ -151,15 +167,14 @@ export class VersionedDocument<Content> {
   }
 
   /**
-   * Applies a change to the latest content and stores the result. The change runs again when
-   * another node wrote in between; a result equal to its input is not written. What is asked for
-   * while another change is written goes into the next write together.
-   *
+   * Applies a change to the latest content and stores the result. The change runs again if another
+   * node wrote in between. If it returns its input, nothing is written. Changes that arrive during
+   * a write are batched into the next write.
    * @throws ServerError `REGISTRY_BUSY`, `REGISTRY_FULL`, or whatever the change throws
    */
   change<Result>(change: Change<Content, Result>): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
-    // The result that comes back is the one of this very change.
+    // The cast is safe: `resolve` receives the result of this same change.
     this.#waiting.push({ change, resolve: (result) => resolve(result as Result), reject });
     if (!this.#isChanging) void this.#changeWaiting();
     return promise;
@@ -193,7 +208,7 @@ export class VersionedDocument<Content> {
       const encoded = await this.#format.encode(content);
       const { bytesMax, name } = this.#format;
       const weight = this.#weigh(encoded);
-      // A change that makes room is no reason to refuse it.
+      // A change that does not grow the document is allowed even above the limit.
       if (weight > bytesMax && weight > this.#weigh(document?.contents)) {
         this.#format.onWritten?.(document?.contents, encoded, false);
         if (batch.length > 1) return await this.#changeOneByOne(batch);
@@ -215,7 +230,9 @@ export class VersionedDocument<Content> {
     throw new ServerError("REGISTRY_BUSY", `${this.#format.name} keeps changing; try again`);
   }
 
-  /** Tells the changes that fit from the one that does not. */
+  /**
+   * Applies the changes of an oversized batch separately, so that only those that do not fit fail.
+   */
   async #changeOneByOne(batch: readonly WaitingChange<Content>[]): Promise<void> {
     for (const waiting of batch) {
       await this.#changeTogether([waiting]).catch((error: unknown) => waiting.reject(error));
@@ -233,7 +250,10 @@ export class VersionedDocument<Content> {
     return this.#format.decode(document.contents);
   }
 
-  /** Takes a version that the store announces; if reading takes a while, only the newest ones. */
+  /**
+   * Installs a version from the watch. If several arrive during decoding, only the newest is
+   * decoded next.
+   */
   async #accept(version: number, contents: Uint8Array | undefined): Promise<void> {
     this.#announced = { version, contents };
     if (this.#isReading) return;
@@ -270,7 +290,10 @@ export class VersionedDocument<Content> {
   }
 }
 
-/** Applies changes one after the other; those that are refused leave the content as it was. */
+/**
+ * Applies changes in order. A change that throws leaves the content unchanged. The returned
+ * `answer` settles the callers' promises.
+ */
 function applyAll<Content>(
   batch: readonly WaitingChange<Content>[],
   present: Content,

@@ -6,14 +6,16 @@
 import { CONNECTION_FIELDS, VALID_FIELD_NAME } from "./head-decoder.ts";
 import { STATIC_TABLE } from "./hpack-static-table.ts";
 
-/** Cached field names; when full, names are encoded every time. */
+/** The maximum number of cached field names. Further names are encoded every time. */
 const CACHED_NAMES_MAX = 1024;
-/** Size of one header block; beyond, the head is refused. */
+/** The maximum size of a header block. A larger block throws `InvalidHeadError`. */
 export const HEADER_BLOCK_BYTES_MAX = 256 * 1024;
-/** Most bytes an integer of ours takes: lengths stay below `HEADER_BLOCK_BYTES_MAX`. */
+/**
+ * The most bytes that an encoded integer takes, since lengths stay below `HEADER_BLOCK_BYTES_MAX`.
+ */
 const INTEGER_BYTES_MAX = 4;
 
-/** Tells intermediaries and the peer never to keep the value (section 6.2.3). */
+/** Forbids intermediaries and the peer to add the value to their tables (section 6.2.3). */
 const NEVER_INDEXED = 0x10;
 const SECRET_NAME = /^(authorization|proxy-authorization|cookie|set-cookie|x-restate-jwt.*)$/;
 /** Values that cannot break out of their field. */
@@ -25,18 +27,18 @@ const STATIC_NAME_INDEX: ReadonlyMap<string, number> = new Map(
     .reverse(),
 );
 
-/** Refused before anything is sent: the head could not be expressed or would be unsafe. */
+/** Thrown before anything is sent, if the headers cannot be encoded or would be unsafe. */
 export class InvalidHeadError extends Error {
   override readonly name = "InvalidHeadError";
 }
 
-/** A header block in the making, in memory that is reused for the next one. */
+/** Builds one header block at a time, in a buffer that is reused for the next block. */
 export class FieldWriter {
   readonly #names = new Map<string, Buffer>();
   #scratch = Buffer.allocUnsafeSlow(4096);
   #length = 0;
 
-  /** Starts a block, with bytes that an earlier one had. */
+  /** Starts a new block, optionally with a prefix of already encoded fields. */
   start(beginning?: Buffer): void {
     this.#length = 0;
     if (beginning === undefined) return;
@@ -50,7 +52,7 @@ export class FieldWriter {
     return this.#scratch.subarray(0, this.#length);
   }
 
-  /** Writes a field that the static table has whole. */
+  /** Writes a field whose name and value are both in the static table. */
   writeIndexed(index: number): void {
     this.#reserve(1);
     this.#scratch[this.#length++] = 0x80 | index;
@@ -75,7 +77,7 @@ export class FieldWriter {
     this.#writeText(value);
   }
 
-  /** Writes a string as it is (section 5.2). */
+  /** Writes a string literal without Huffman coding (section 5.2). */
   #writeText(value: string): void {
     this.#reserve(INTEGER_BYTES_MAX + value.length);
     const at = writeInteger(this.#scratch, this.#length, 0x7f, value.length);
@@ -113,7 +115,10 @@ export class FieldWriter {
   }
 }
 
-/** Writes an integer with a prefix (section 5.1) whose other bits are zero; returns the end. */
+/**
+ * Writes a prefixed integer (section 5.1), leaving the bits above the prefix zero. Returns the end
+ * offset.
+ */
 function writeInteger(target: Buffer, offset: number, prefixMask: number, value: number): number {
   if (value < prefixMask) {
     target[offset] = value;

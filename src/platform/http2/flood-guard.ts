@@ -1,16 +1,17 @@
 /**
- * Limits frames that cost us work and bring nothing: pings, settings, empty frames, frames for
- * streams that are over, and so on (RFC 9113, section 10.5).
+ * Limits unproductive frames, which cost work but carry no data: pings, settings, empty frames,
+ * frames for closed streams, and so on (RFC 9113, section 10.5).
  *
- * A peer starts with an allowance and earns more by what we ask of it. When it has used that up,
- * the clock decides: a fresh allowance once per interval, otherwise the connection ends.
+ * A peer starts with an allowance, and earns more whenever we do something that legitimately causes
+ * such frames. An exhausted allowance is refilled at most once per interval. If it runs out sooner,
+ * the connection is closed.
  */
 
 import { ConnectionFault, HTTP2_ERROR } from "./protocol.ts";
 
 /** Unproductive frames that are always fine within one interval. */
 const ALLOWANCE = 2000;
-/** Most allowance that can be saved up, in intervals. */
+/** The largest allowance that a peer can accumulate, in intervals. */
 const INTERVALS_MAX = 10;
 const INTERVAL_MS = 1000;
 
@@ -31,7 +32,10 @@ export class FloodGuard {
     this.#refilledAtMs = nowMs();
   }
 
-  /** We asked for something that legitimately brings up to `frames` such frames. */
+  /**
+   * Raises the allowance after we did something that legitimately causes up to `frames` such
+   * frames.
+   */
   earn(frames: number): void {
     this.#allowance = Math.min(this.#allowance + frames, this.#perInterval * INTERVALS_MAX);
   }

@@ -40,7 +40,7 @@ export class FrameParser {
     this.#payloadBytesMax = payloadBytesMax;
   }
 
-  /** No frame is delivered any more, not even from the chunk that is being parsed. */
+  /** Stops delivering frames, even those of the chunk that is being parsed. */
   stop(): void {
     this.#stopped = true;
     this.#carry = undefined;
@@ -58,7 +58,7 @@ export class FrameParser {
       const end = position + FRAME_HEADER_BYTES + this.#payloadBytes(chunk, position);
       if (end > length) break;
       const start = position;
-      // Moves on before the call, so that a throwing sink does not see the frame again.
+      // Advance before the call, so that a sink that throws does not get the frame again.
       position = end;
       this.#deliver(chunk, start, end);
     }

@@ -1,9 +1,9 @@
 /**
- * Checks every received frame against RFC 9113, section 6, and reports what it means. Knows the
- * rules of frames and header blocks; which streams exist is the connection's business.
+ * Validates every received frame against RFC 9113, section 6, and turns it into an event. This file
+ * enforces the rules for frames and header blocks, while the connection tracks which streams exist.
  *
- * Faults of the peer that concern the connection are thrown as `ConnectionFault`; faults of one
- * stream are reported through `onStreamFault`.
+ * Connection errors are thrown as `ConnectionFault`. Stream errors are reported through
+ * `onStreamFault`.
  */
 
 import { FloodGuard } from "./flood-guard.ts";
@@ -19,14 +19,16 @@ import {
   UINT31_MAX,
 } from "./protocol.ts";
 
-/** Compressed size of a header block, over all its frames; beyond, the connection ends. */
+/**
+ * The maximum compressed size of a header block over all its frames. More closes the connection.
+ */
 const HEADER_BLOCK_BYTES_MAX = 128 * 1024;
-/** Text kept of a GOAWAY's debug data. */
+/** At most this many bytes of a GOAWAY frame's debug data are kept. */
 const DEBUG_DATA_BYTES_MAX = 256;
 const SETTING_BYTES = 6;
 const PRIORITY_FIELD_BYTES = 5;
 
-/** Settings of the peer; undefined where the frame did not say. */
+/** The peer's settings. A field is undefined if the SETTINGS frame omitted it. */
 export interface PeerSettings {
   readonly concurrentStreamsMax: number | undefined;
   readonly initialWindowBytes: number | undefined;
@@ -38,12 +40,12 @@ export interface ReceivedData {
   readonly streamId: number;
   /** Valid only during the call. */
   readonly chunk: Buffer;
-  /** What flow control counts: padding included. */
+  /** The bytes that count for flow control, including padding. */
   readonly flowBytes: number;
   readonly endStream: boolean;
 }
 
-/** What the connection learns. */
+/** The callbacks through which `FrameReceiver` reports frames to its connection. */
 export interface FrameEvents<Head> {
   /** True for a stream that was not opened: no frame may refer to it. */
   isIdle(streamId: number): boolean;
@@ -82,18 +84,18 @@ function requireSize(frame: Frame, bytes: number, name: string): void {
   }
 }
 
-/** Priorities are read for nothing but this: a stream cannot depend on itself (RFC 7540, 5.3.1). */
+/** Rejects a stream that depends on itself (RFC 7540, 5.3.1). Priorities are otherwise ignored. */
 function requireOtherParent(frame: Frame, at: number): void {
   const parentId = frame.buffer.readUInt32BE(at) & UINT31_MAX;
   if (parentId === frame.streamId) throw protocolError(`Stream ${parentId} depends on itself`);
 }
 
 export interface FrameReceiverOptions<Head> {
-  /** What we are; only clients open streams. */
+  /** The role of this end of the connection. Only clients open streams. */
   readonly role: "client" | "server";
   readonly heads: HeadDecoder<Head>;
   readonly nowMs: () => number;
-  /** Frames that bring nothing, per second; beyond, the connection ends. */
+  /** The number of unproductive frames allowed per second. More close the connection. */
   readonly idleFramesMax?: number;
 }
 
@@ -187,7 +189,9 @@ export class FrameReceiver<Head> implements FrameSink {
     throw protocolError(`HEADERS frame on stream ${streamId}, which was not opened`);
   }
 
-  /** Where the payload ends once the padding is cut off; `start` is behind the pad length. */
+  /**
+   * Returns the end of the payload without its padding. `start` points past the pad length byte.
+   */
   #endWithoutPadding(frame: Frame, start: number): number {
     if ((frame.flags & FLAG.PADDED) === 0) return frame.end;
     const end = frame.end - (frame.buffer[frame.start] ?? 0);
@@ -248,7 +252,8 @@ export class FrameReceiver<Head> implements FrameSink {
   }
 
   #addToBlock(part: Buffer): void {
-    // Small parts are how a header block is made endless at no cost for the sender.
+    // Count small fragments, since with them a sender could prolong a header block endlessly at no
+    // cost.
     if (part.length < FRAME_PAYLOAD_BYTES_MAX) this.guard.spend();
     this.#blockBytes += part.length;
     if (this.#blockBytes > HEADER_BLOCK_BYTES_MAX) {

@@ -1,11 +1,11 @@
 /**
- * Turns header blocks into validated heads, and remembers the latest: a peer sends the same bytes
- * again and again.
+ * Decodes header blocks into validated heads. Recent blocks are cached, since peers repeat the same
+ * bytes.
  */
 
 import { HpackDecoder } from "./hpack-decoder.ts";
 
-/** Blocks remembered per connection; the oldest gives way. */
+/** The number of cached blocks per connection. The oldest is evicted first. */
 const CACHED_BLOCKS_MAX = 8;
 /** Larger blocks are decoded every time. */
 const CACHED_BLOCK_BYTES_MAX = 1024;
@@ -26,9 +26,8 @@ export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
 export interface HeadDecoderOptions<Head> {
   readonly headerListBytesMax: number;
   /**
-   * Checks a block and makes a head of it, which is shared by all that had the same block.
-   *
-   * @param pairs names and values alternating; undefined if they are too many
+   * Validates the fields and builds a head. Streams with the same block share that object.
+   * @param pairs alternating names and values; undefined if the header list is too large
    */
   readonly toHead: (pairs: readonly string[] | undefined) => Head;
 }
@@ -38,17 +37,22 @@ interface CachedBlock<Head> {
   readonly head: Head;
 }
 
-/** Repeated blocks have few bytes, for which a loop is faster than `Buffer.compare`. */
+/**
+ * Whether `source` has `bytes` at `start`. Repeated blocks are short, so a loop beats
+ * `Buffer.compare`.
+ */
 function isAt(bytes: Buffer, source: Buffer, start: number): boolean {
   for (let i = 0; i < bytes.length; i++) if (bytes[i] !== source[start + i]) return false;
   return true;
 }
 
-/** One per connection, fed with every block in order. */
+/** Each connection has one decoder, which must receive every header block in order. */
 export class HeadDecoder<Head> {
   readonly #decoder: HpackDecoder;
   readonly #toHead: HeadDecoderOptions<Head>["toHead"];
-  /** Blocks that leave the dynamic table as it is, and mean the same until it changes. */
+  /**
+   * Blocks that did not modify the dynamic table. They decode the same way until the table changes.
+   */
   #cache: CachedBlock<Head>[] = [];
   #nextPlace = 0;
 

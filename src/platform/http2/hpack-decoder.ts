@@ -1,21 +1,21 @@
 /**
- * Decoder of HPACK header blocks (RFC 7541), one per connection: complete, with Huffman strings
- * and the dynamic table, although we ask peers not to use the latter.
+ * Decodes HPACK header blocks (RFC 7541), with one decoder per connection. It supports Huffman
+ * strings and the dynamic table, although we request that peers not use that table.
  *
- * We announce a table of zero bytes, which makes blocks independent of each other and lets
- * `HeadDecoder` cache them. A peer that has not seen the setting yet, or ignores it, may
- * go on using the default table, and is understood.
+ * We announce a table size of zero, which makes blocks independent of each other and lets
+ * `HeadDecoder` cache them. A peer that has not seen that setting yet, or ignores it, can still use
+ * the default table.
  */
 
 import { decodeHuffman } from "./hpack-huffman.ts";
 import { STATIC_TABLE } from "./hpack-static-table.ts";
 import { ConnectionFault, HTTP2_ERROR } from "./protocol.ts";
 
-/** What a field costs in the dynamic table beside its text (section 4.1). */
+/** The size that an entry takes in the dynamic table in addition to its text (section 4.1). */
 const ENTRY_OVERHEAD_BYTES = 32;
-/** Size of the dynamic table that every peer may use without asking. */
+/** The default size of the dynamic table, which every peer may use without negotiation. */
 const TABLE_BYTES_MAX = 4096;
-/** Bits of an integer after which it is taken for an attack. */
+/** An integer that needs a larger shift than this is rejected as an attack. */
 const INTEGER_SHIFT_MAX = 28;
 
 interface TableEntry {
@@ -39,7 +39,7 @@ function fault(message: string): ConnectionFault {
 export class HpackDecoder {
   readonly #listBytesMax: number;
   readonly #tableLimitBytes: number;
-  /** Newest last; the first `#evicted` places are already free. */
+  /** The dynamic table, newest entry last. The first `#evicted` slots are already evicted. */
   #entries: TableEntry[] = [];
   #evicted = 0;
   #tableBytes = 0;
@@ -60,7 +60,9 @@ export class HpackDecoder {
     this.#tableBytesMax = this.#tableLimitBytes;
   }
 
-  /** Counts changes of the dynamic table: a block that leaves it alone decodes the same again. */
+  /**
+   * Counts changes of the dynamic table. A block decodes the same way as long as this is unchanged.
+   */
   get changes(): number {
     return this.#changes;
   }
@@ -148,7 +150,7 @@ export class HpackDecoder {
       : this.#source.toString("latin1", start, this.#position);
   }
 
-  /** Looks up the address space of both tables (section 2.3.3). */
+  /** Looks up an index in the combined static and dynamic table (section 2.3.3). */
   #entryAt(index: number): TableEntry {
     const fixed = STATIC_ENTRIES[index];
     if (fixed !== undefined) return fixed;
@@ -180,7 +182,7 @@ export class HpackDecoder {
       this.#evicted += 1;
       this.#changes += 1;
     }
-    // Compaction is put off until half of the places are free, so that it costs O(1) per entry.
+    // Compact only when half of the slots are evicted, so that it costs O(1) per entry.
     if (this.#evicted > 16 && this.#evicted * 2 > this.#entries.length) {
       this.#entries = this.#entries.slice(this.#evicted);
       this.#evicted = 0;

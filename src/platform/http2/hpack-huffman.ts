@@ -48,7 +48,7 @@ function canonicalCodes(): number[] {
   return codes;
 }
 
-/** Children of each node, two per node: a node index, or minus one minus the symbol for a leaf. */
+/** Builds the code tree. Each node has two children: a node index, or `-1 - symbol` for a leaf. */
 function buildTree(): Int32Array {
   const children = new Int32Array(NODE_COUNT * 2);
   const codes = canonicalCodes();
@@ -88,7 +88,9 @@ function buildTransitions(children: Int32Array): Uint32Array {
   return transitions;
 }
 
-/** Nodes in which a string may end: up to seven bits, all ones, into a code (the start of EOS). */
+/**
+ * Marks the nodes at which a string may end: those reached by up to seven 1-bits (a prefix of EOS).
+ */
 function buildAccepting(children: Int32Array): Uint8Array {
   const accepting = new Uint8Array(NODE_COUNT);
   let node = 0;
@@ -99,7 +101,7 @@ function buildAccepting(children: Int32Array): Uint8Array {
   return accepting;
 }
 
-/** Built with the first string: a start does without. */
+/** Built on first use, so that startup does not pay for them. */
 let tables: { readonly transitions: Uint32Array; readonly accepting: Uint8Array } | undefined;
 
 function buildTables(): NonNullable<typeof tables> {

@@ -1,22 +1,24 @@
 /**
- * Gathers the frames of one event-loop turn, so that they leave in one write.
+ * Gathers the frames of one event-loop turn, so that they are sent in one write.
  *
- * Small frames are copied side by side into a block; large payloads are referenced. A DATA frame
- * that still lies in the block can grow (the next write of the same stream is appended to it) and
- * can be given its END_STREAM flag afterwards, which saves the peer most of its frames.
+ * Small frames are copied into a block, and large payloads are referenced. A DATA frame that is
+ * still in the block can grow (the next write of the same stream is appended to it) and can get its
+ * END_STREAM flag afterwards. The peer thus has far fewer frames to process.
  *
- * At most one `take` may be outstanding: the memory it returned is reused after `release`.
+ * At most one `take` may be outstanding: the memory that it returned is reused after `release`.
  */
 
 import { FLAG, FRAME, FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX } from "./protocol.ts";
 
 const BLOCK_BYTES = 32 * 1024;
-/** Payloads from this size on are referenced: a copy would cost more than one more vector. */
+/**
+ * Payloads of at least this size are referenced, since a copy costs more than another write vector.
+ */
 const REFERENCE_BYTES_MIN = 8 * 1024;
 /** Blocks kept for reuse per connection. */
 const FREE_BLOCKS_MAX = 3;
 
-/** The place of a frame header, valid until the next `take`. */
+/** The position of a frame header in the output buffer, valid until the next `take`. */
 export interface FramePlace {
   block: Buffer | undefined;
   offset: number;
@@ -31,16 +33,19 @@ export interface ByteRange {
 
 export class OutputBuffer {
   #block: Buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-  /** Bytes of the block before this are already in `#chunks` or taken. */
+  /** Bytes of the block before this offset are already in `#chunks`, or were taken. */
   #start = 0;
   #position = 0;
   #chunks: Uint8Array[] = [];
   #chunkBytes = 0;
   #free: Buffer[] = [];
-  /** Full blocks that `#chunks` refers to, and those that the outstanding take refers to. */
+  /** Full blocks that `#chunks` refers to. `take` moves them to `#taken` until `release`. */
   #retired: Buffer[] = [];
   #taken: Buffer[] = [];
-  /** The DATA frame at the very end of the block, if the last thing written was a copied one. */
+  /**
+   * These three fields locate the DATA frame that can still grow: a copied frame at the very end of
+   * the block.
+   */
   #tailStreamId = 0;
   #tailOffset = 0;
   #tailEnd = -1;
@@ -85,9 +90,9 @@ export class OutputBuffer {
   }
 
   /**
-   * Writes body bytes: at most `FRAME_PAYLOAD_BYTES_MAX`, as one frame or as part of the previous.
-   *
-   * @param place is set to where the frame's header lies, for `endStream`
+   * Writes at most `FRAME_PAYLOAD_BYTES_MAX` body bytes, as a new frame or appended to the previous
+   * frame.
+   * @param position is set to the position of the frame's header, for `endStream`
    */
   writeData(streamId: number, range: ByteRange, place: FramePlace): void {
     const { source, start, end } = range;
@@ -109,7 +114,10 @@ export class OutputBuffer {
     this.#setPlace(place, offset);
   }
 
-  /** Ends the request: on the frame at `place` if it is still here, else with an empty frame. */
+  /**
+   * Ends a stream: sets END_STREAM on its last frame if that is still buffered, or else writes an
+   * empty frame.
+   */
   endStream(streamId: number, place: FramePlace): void {
     const { block, offset, epoch } = place;
     if (block !== undefined && epoch === this.#epoch) {
@@ -133,7 +141,7 @@ export class OutputBuffer {
     return chunks;
   }
 
-  /** What the last `take` returned is written: its memory may be reused. */
+  /** Frees the memory of the last `take` for reuse. Call it once those chunks have been written. */
   release(): void {
     for (const block of this.#taken) {
       if (this.#free.length < FREE_BLOCKS_MAX) this.#free.push(block);
@@ -165,7 +173,10 @@ export class OutputBuffer {
     place.epoch = this.#epoch;
   }
 
-  /** Writes a frame header and makes room for `roomBytes` of payload behind it. */
+  /**
+   * Writes a frame header, and reserves `reservedBytes` for the payload after it. Returns the
+   * header's offset.
+   */
   #writeHeader(
     frame: { type: number; flags: number; streamId: number; bytes: number },
     roomBytes = frame.bytes,
@@ -185,7 +196,9 @@ export class OutputBuffer {
     return offset;
   }
 
-  /** Makes room for bytes side by side; a frame always fits into an empty block. */
+  /**
+   * Reserves contiguous bytes and returns their offset. A frame always fits into an empty block.
+   */
   #reserve(bytes: number): number {
     if (this.#position + bytes > BLOCK_BYTES) {
       this.#sealBlock();
@@ -200,7 +213,7 @@ export class OutputBuffer {
     return offset;
   }
 
-  /** Moves what the block holds to the chunks. The memory stays writable until taken. */
+  /** Moves the block's pending bytes to `#chunks`. Their memory stays writable until `take`. */
   #sealBlock(): void {
     if (this.#start === this.#position) return;
     this.#chunks.push(this.#block.subarray(this.#start, this.#position));

@@ -53,12 +53,12 @@ export const HTTP2_ERROR = {
 
 const ERROR_NAMES: readonly string[] = Object.keys(HTTP2_ERROR);
 
-/** The name of an error code for messages; undefined codes print as a number. */
+/** Returns the name of an error code for messages. Unknown codes print as a number. */
 export function http2ErrorName(code: number): string {
   return ERROR_NAMES[code] ?? `error ${code}`;
 }
 
-/** What a client sends before its first frame. */
+/** The bytes that a client sends before its first frame. */
 export const CONNECTION_PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /** Size update to zero (RFC 7541, 6.3): our encoder keeps no table, whatever the peer allows. */
@@ -70,7 +70,7 @@ export const FRAME_HEADER_BYTES = 9;
 /** Largest frame payload, both ways: we never announce more and never use more. */
 export const FRAME_PAYLOAD_BYTES_MAX = 16_384;
 
-/** Flow-control window of a connection, and of a stream, until settings say otherwise. */
+/** The initial flow-control window of a connection and of a stream, before any settings apply. */
 export const DEFAULT_WINDOW_BYTES = 65_535;
 
 /** Largest window, stream identifier and increment. */
@@ -102,7 +102,7 @@ export function encodeSettings(
   return payload;
 }
 
-/** Payload of a GOAWAY frame without further words. */
+/** Encodes the payload of a GOAWAY frame without debug data. */
 export function goawayPayload(lastStreamId: number, http2Code: number): Buffer {
   const payload = Buffer.alloc(8);
   payload.writeUInt32BE(lastStreamId, 0);

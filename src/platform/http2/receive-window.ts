@@ -1,16 +1,16 @@
 /**
- * What the peer may send on a connection: returns bytes half a window at a time, and becomes larger
- * when the peer uses it up faster than the path can bring the news (delay times bandwidth).
+ * The receive window of a connection. It returns credit half a window at a time, and grows when the
+ * peer uses it up faster than a WINDOW_UPDATE can arrive (the bandwidth-delay product).
  *
- * Bytes of a stream that is not read at the moment are lent back, up to a bound: they wait in
- * memory either way, and the other streams must not wait with them.
+ * Bytes of streams that are not being read are credited too, up to a bound: they are in memory
+ * anyway, and must not block the other streams.
  */
 
 import { DEFAULT_WINDOW_BYTES } from "./protocol.ts";
 
-/** Windows that streams which are not read may hold before they slow down the connection. */
+/** Unread streams may hold this many windows of data before they slow down the connection. */
 const LENT_WINDOWS_MAX = 4;
-/** Shorter round trips never make a window too small. */
+/** The window never grows if the round trip is shorter than this. */
 const GROWTH_ROUND_TRIP_MS_MIN = 5;
 
 export class ReceiveWindow {
@@ -22,7 +22,7 @@ export class ReceiveWindow {
   #heldBytes = 0;
   #creditedAtMs = 0;
 
-  /** @param bytesMax growth ends here; a window that is larger from the start stays as it is */
+  /** @param bytesMax the limit of growth; a window that starts larger keeps its size */
   constructor(windowBytes: number, bytesMax: number) {
     this.#windowBytes = Math.max(windowBytes, DEFAULT_WINDOW_BYTES);
     this.#lentBytesMax = this.#windowBytes * LENT_WINDOWS_MAX;
@@ -30,19 +30,25 @@ export class ReceiveWindow {
     this.#remainingBytes = this.#windowBytes;
   }
 
-  /** What the first WINDOW_UPDATE adds to the window that every connection starts with. */
+  /**
+   * The increment of the first WINDOW_UPDATE, which raises the default window to the configured
+   * size.
+   */
   get initialIncrement(): number {
     return this.#windowBytes - DEFAULT_WINDOW_BYTES;
   }
 
-  /** Bytes arrived. Returns false if the peer was not allowed to send them. */
+  /** Accounts for received bytes. Returns false if the peer has exceeded the window. */
   receive(bytes: number): boolean {
     this.#remainingBytes -= bytes;
     this.#uncreditedBytes += bytes;
     return this.#remainingBytes >= 0;
   }
 
-  /** Some of them are held until their stream is read; negative when they are, or are dropped. */
+  /**
+   * Accounts for bytes that are buffered until their stream is read. Pass a negative number when
+   * they are read or dropped.
+   */
   hold(bytes: number): void {
     this.#heldBytes += bytes;
   }
@@ -66,8 +72,8 @@ export class ReceiveWindow {
 }
 
 /**
- * The window to use from now on, when half of the present one was used up in `elapsedMs`: twice as
- * large if that took less than a round trip, for then the peer waits for us.
+ * Returns the new window size, given that half of the current window was used up in `elapsedMs`.
+ * The window doubles if that took less than a round trip, since the peer then waits for credit.
  */
 export function grownWindow(
   windowBytes: number,

@@ -1,30 +1,33 @@
-/** Writes frames to the socket: what one turn of the event loop gathers leaves in one write. */
+/** Writes frames to the socket. All frames of one event-loop turn are sent in one write. */
 
 import type { Duplex } from "node:stream";
 import { OutputBuffer } from "./output-buffer.ts";
 
-/** Output that waits for the socket; DATA beyond stays with the streams. */
+/** The limit of buffered output. Further DATA stays with its streams. */
 const OUTPUT_BYTES_MAX = 1024 * 1024;
-/** Control frames have no other bound: a peer that makes us answer without reading is cut off. */
+/**
+ * Control frames have no other bound, so a peer that triggers responses without reading them is
+ * disconnected at this size.
+ */
 const OUTPUT_BYTES_FATAL = 8 * OUTPUT_BYTES_MAX;
-/** How long a connection that closes after a fault may take to send its last frames. */
+/** The time that a connection may take to send its last frames when it closes after a fault. */
 const CLOSE_TIMEOUT_MS = 1000;
 
-/** A socket, or what behaves like one. */
+/** A socket, or a stream that behaves like a socket. */
 export type ByteSocket = Duplex & { destroySoon(): void };
 
-/** What the connection hears. */
+/** The callbacks through which `SocketWriter` notifies its connection. */
 export interface WriterOwner {
-  /** There is room for DATA again. */
+  /** A write has completed, so the buffer has capacity for DATA again. */
   onWritten(): void;
-  /** The peer does not read what it asks for. */
+  /** The output exceeds `OUTPUT_BYTES_FATAL` because the peer does not read it. */
   onOverflow(): void;
-  /** Everything is written after `finish`: ends the socket. */
+  /** Called after `finish`, once everything is written. The owner then ends the socket. */
   onFinished(): void;
 }
 
 export class SocketWriter {
-  /** Where frames are put; `schedule` has to be called afterwards. */
+  /** The buffer for outgoing frames. Call `schedule` after writing to it. */
   readonly output = new OutputBuffer();
   bytesSent = 0;
   readonly #owner: WriterOwner;
@@ -38,7 +41,7 @@ export class SocketWriter {
     this.#owner = owner;
   }
 
-  /** True while the socket has not taken what it was given. */
+  /** True while a write to the socket has not completed. */
   get isWriting(): boolean {
     return this.#isWriting;
   }
@@ -48,7 +51,7 @@ export class SocketWriter {
     return OUTPUT_BYTES_MAX - this.output.bytes;
   }
 
-  /** Sees to it that what was put into the buffer is written. */
+  /** Ensures that the buffered frames will be written. */
   schedule(): void {
     if (this.#isScheduled) return;
     if (this.#isWriting) {
@@ -59,7 +62,10 @@ export class SocketWriter {
     setImmediate(flushWriter, this);
   }
 
-  /** Sends what is left, then closes the socket; also if the peer has not read it all in time. */
+  /**
+   * Sends the remaining output, then closes the socket. After `timeoutMs` it closes the socket
+   * regardless.
+   */
   finish(timeoutMs = CLOSE_TIMEOUT_MS): void {
     this.#closesWhenWritten = true;
     const timer = setTimeout(() => this.#socket.destroy(), timeoutMs).unref();
@@ -67,13 +73,13 @@ export class SocketWriter {
     this.#write();
   }
 
-  /** Writes what the turn gathered. */
+  /** Writes the frames that this event-loop turn has buffered. */
   flush(): void {
     this.#isScheduled = false;
     this.#write();
   }
 
-  /** At most one write is under way; the rest follows it. */
+  /** At most one write is in progress. Its completion starts the next write. */
   #write(): void {
     if (this.#isWriting) return;
     if (this.output.bytes === 0) {

@@ -1,12 +1,15 @@
 /** A stream that may have something to send. */
 export interface Sender {
-  /** True while it stands in the line. */
+  /** True while the stream is queued in `WaitingSenders`. */
   isParked: boolean;
-  /** Sends as far as windows and output allow; a sender that cannot go on parks again. */
+  /**
+   * Sends as much as the windows and the output buffer allow. A sender that is blocked parks itself
+   * again.
+   */
   pump(): void;
 }
 
-/** Streams that wait for the window or the output of their connection, in order of arrival. */
+/** A FIFO queue of streams that wait for their connection's send window or output buffer. */
 export class WaitingSenders {
   #line: Sender[] = [];
 
@@ -16,7 +19,7 @@ export class WaitingSenders {
     this.#line.push(sender);
   }
 
-  /** Lets them send, one after the other, while there is room. */
+  /** Lets the queued streams send, in order, while the connection has capacity. */
   release(hasRoom: () => boolean): void {
     if (this.#line.length === 0) return;
     const line = this.#line;

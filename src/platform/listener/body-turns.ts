@@ -1,11 +1,14 @@
 import { setImmediate as nextRound, setTimeout as sleep } from "node:timers/promises";
 
-/** Less work than this needs no turn: it costs about as much as any request. */
+/** Bodies up to this size are not throttled, since they cost about as much as any request. */
 export const FREE_BYTES = 1024;
-/** A turn that is shorter needs no pause behind it. */
+/** A time slice shorter than this needs no pause after it. */
 const SHORT_MS = 2;
 const PAUSE_MS_MAX = 50;
-/** Each holds its request in memory, also when its client has left. */
+/**
+ * Bounds the queue, since each entry holds its request in memory even after the client has
+ * disconnected.
+ */
 const WAITING_MAX = 1_000;
 const STRANGERS_MAX = 100;
 
@@ -15,8 +18,9 @@ let lastStranger: Promise<unknown> = Promise.resolve();
 let strangerCount = 0;
 
 /**
- * Waits for the first turn of a request; undefined if too many wait. Those that need no proof have
- * a line of their own, which sends on one at a time, so they cannot crowd out the others.
+ * Waits for a request's first time slice. Returns undefined if too many requests are waiting.
+ * Requests that need no authentication have a separate queue, which admits one at a time, so that
+ * they cannot crowd out other requests.
  */
 export function joinLine(isStranger: boolean): Promise<unknown> | undefined {
   if (!isStranger) return waitingCount < WAITING_MAX ? takeTurn() : undefined;
@@ -27,9 +31,10 @@ export function joinLine(isStranger: boolean): Promise<unknown> | undefined {
 }
 
 /**
- * Waits for a turn to work on a body, or on a piece of one. The requests of all clients get their
- * turns one after the other, and each turn is followed by a pause of twice its length. So however
- * many bodies come at once, calls wait for one turn only.
+ * Waits for a time slice in which to process a request body, or a part of it. The requests of all
+ * clients get their slices in sequence, and a long slice is followed by a pause of twice its
+ * length, up to `PAUSE_MS_MAX`. However many bodies arrive concurrently, calls are thus delayed by
+ * only one slice.
  */
 export function takeTurn(): Promise<unknown> {
   const turn = last;

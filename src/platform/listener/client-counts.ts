@@ -1,10 +1,13 @@
 import { isIPv6 } from "node:net";
 import { withoutMapping } from "./connection-facts.ts";
 
-/** Groups of an IPv6 address that a network has: one client often has all addresses below them. */
+/**
+ * The 16-bit groups of an IPv6 network prefix (/64). One client often owns all addresses in such a
+ * network.
+ */
 const NETWORK_GROUPS = 4;
 
-/** Counts what each client has open. */
+/** Counts the open connections of each client, up to a limit. */
 export class ClientCounts {
   readonly #max: number;
   readonly #counts = new Map<string, number>();
@@ -13,7 +16,10 @@ export class ClientCounts {
     this.#max = max;
   }
 
-  /** Counts one more, unless there are too many; to be given back with `release`. */
+  /**
+   * Increments a client's count, or returns false at the limit. Call `release` after a successful
+   * call.
+   */
   take(client: string): boolean {
     const count = this.#counts.get(client) ?? 0;
     if (count >= this.#max) return false;
@@ -28,7 +34,7 @@ export class ClientCounts {
   }
 }
 
-/** What limits take for one client: an address, or the network of one that it may choose. */
+/** Returns the key by which limits identify a client: its IPv4 address, or its IPv6 /64 network. */
 export function clientOf(remoteAddress: string): string {
   const address = withoutMapping(remoteAddress);
   if (!isIPv6(address)) return address;

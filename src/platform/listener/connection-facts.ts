@@ -2,19 +2,17 @@ import type { Socket } from "node:net";
 import { isLoopback } from "#base/loopback";
 import type { PortName } from "./ports.ts";
 
-/**
- * What is known of a connection, whatever is said on it. Requests carry it to their handlers.
- */
+/** Protocol-independent information about a connection. Requests carry it to their handlers. */
 export interface ConnectionFacts {
-  /** The port of this node that it came to. */
+  /** The name of the port that accepted the connection. */
   readonly port: PortName;
-  /** Number of that port; undefined on a Unix socket. */
+  /** The local port number. Undefined on a Unix socket. */
   readonly localPort: number | undefined;
   /** IP address of the other end; undefined on a Unix socket. */
   readonly remoteAddress: string | undefined;
   /** The client uses TLS. */
   readonly isEncrypted?: boolean;
-  /** The certificate that a person or program has shown, if the port asks for one. */
+  /** The certificate that the client has presented, if the port requests certificates. */
   readonly certificate?: ClientCertificate | undefined;
 }
 
@@ -23,10 +21,13 @@ export interface ClientCertificate {
   readonly expiresAtMs: number;
 }
 
-/** What a port that takes IPv6 and IPv4 puts before addresses of the latter. */
+/** The prefix of IPv4 addresses on a dual-stack socket. */
 const MAPPED_IPV4 = "::ffff:";
 
-/** Reads the facts of a connection as it arrives: a socket that was closed has forgotten them. */
+/**
+ * Reads a connection's information. Call it on accept, since a closed socket no longer has its
+ * address.
+ */
 export function readFacts(
   { remoteAddress }: Socket,
   address: Pick<ConnectionFacts, "port" | "localPort">,
@@ -34,7 +35,7 @@ export function readFacts(
   return { ...address, remoteAddress: remoteAddress && withoutMapping(remoteAddress) };
 }
 
-/** The address of a client as it would write it. */
+/** Strips the `::ffff:` prefix from an IPv4-mapped address. */
 export function withoutMapping(address: string): string {
   const isMapped = address.startsWith(MAPPED_IPV4) && address.includes(".");
   return isMapped ? address.slice(MAPPED_IPV4.length) : address;

@@ -3,7 +3,7 @@ import type { ConnectionFacts } from "./connection-facts.ts";
 import type { IdleConnection } from "./idle-connection.ts";
 import type { IngressResponse } from "./server-exchange.ts";
 
-/** What a connection begins with. */
+/** The HTTP version of a connection, as detected from its first bytes. */
 export type Protocol = "http1" | "http2";
 
 export interface ConnectionTaker {
@@ -16,22 +16,31 @@ export interface ConnectionTaker {
 }
 
 export interface PortServers extends Readonly<Record<Protocol, ConnectionTaker>> {
-  /** Connections that may be closed to make room for others; without it, none. */
+  /**
+   * Returns idle connections that may be closed to admit new ones. If it is omitted, none are
+   * closed.
+   */
   idle?(): readonly IdleConnection[];
-  /** The port is closed, and so are its connections. */
+  /** Called after the port and its connections have been closed. */
   close?(): void;
 }
 
-/** Speaks one protocol on connections, and leaves them in good order. */
+/** Serves one protocol on accepted connections, and shuts them down gracefully. */
 export interface ConnectionServer extends ConnectionTaker {
-  /** From now on answers end their connections. Idle ones stay if a request may be lost on them. */
+  /**
+   * From now on, each response closes its connection. Idle connections stay open if closing them
+   * could lose a request.
+   */
   retire(): void;
-  /** Tells clients to go away: idle connections are closed now, others after their responses. */
+  /** Closes idle connections now, and the other connections after their responses. */
   drain(): void;
-  /** Connections that it speaks on. */
+  /** The number of connections that this server is serving. */
   readonly connectionCount: number;
-  /** Those on which nothing is under way. */
+  /** Returns the connections without a request in progress. */
   idle(): readonly IdleConnection[];
-  /** Answers what is still under way, for the server cannot wait; later answers are dropped. */
+  /**
+   * Sends `response` to all unfinished requests, when the server can wait no longer. Their own
+   * responses are dropped.
+   */
   abandon(response: IngressResponse): void;
 }

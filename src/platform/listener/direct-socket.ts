@@ -17,8 +17,9 @@ interface Handle {
 const reads = Buffer.allocUnsafeSlow(64 * 1024);
 
 /**
- * With `onread`, a socket's own methods start and stop reading however much its stream holds: each
- * `resume` adds a read, and `pause` hides that the client has left. These keep the stream's bound.
+ * The plain stream methods, which respect the stream's buffer limit. With `onread`, a socket's own
+ * methods start and stop reading regardless of that buffer: each `resume` adds a read, and `pause`
+ * hides that the client has disconnected.
  */
 const { pause, read, resume } = Readable.prototype;
 
@@ -28,8 +29,8 @@ function plainHandleOf(socket: Socket): Handle | undefined {
 }
 
 /**
- * Listens for "data". This sets what the option `onread` sets, which Node offers only for outgoing
- * connections.
+ * Like `socket.on("data", receive)`, but bypasses the stream where possible. It sets the same
+ * internals as the option `onread`, which Node offers only for outgoing connections.
  */
 export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): void {
   socket.on("data", receive);
@@ -42,7 +43,7 @@ export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): 
     const room = briefBytes(count);
     const bytes = Buffer.from(room.buffer, room.byteOffset, count);
     reads.copy(bytes, 0, 0, count);
-    // What the stream has read earlier comes first.
+    // Preserve the order: if the stream has buffered data or is paused, pass the bytes through it.
     if (socket.readableLength > 0 || socket.readableFlowing !== true) return socket.push(bytes);
     receive(bytes);
     return true;
@@ -51,7 +52,7 @@ export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): 
   handle.useUserBuffer(reads);
 }
 
-/** Like `socket.write`, but the caller may reuse the bytes at once. */
+/** Like `socket.write`, but the caller may reuse the bytes as soon as it returns. */
 export function writeDirectly(socket: Socket, bytes: Uint8Array): boolean {
   const fd = plainHandleOf(socket)?.fd ?? -1;
   let written = 0;
@@ -59,7 +60,8 @@ export function writeDirectly(socket: Socket, bytes: Uint8Array): boolean {
     try {
       written = writeSync(fd, bytes, 0, bytes.length);
     } catch {
-      // The connection is full or broken. The stream waits for room, or reports the error.
+      // The send buffer is full or the connection is broken. `socket.write` below waits, or reports
+      // the error.
     }
   }
   return written === bytes.length || socket.write(Buffer.from(bytes.subarray(written)));

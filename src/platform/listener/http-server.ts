@@ -23,20 +23,20 @@ export type HttpRequest = IncomingMessage | Http2ServerRequest;
 /** A response of either version of HTTP. */
 export type HttpResponse = ServerResponse | Http2ServerResponse;
 
-/** Answers a request that came over a connection; never throws. */
+/** Handles a request. It must not throw. */
 export type HttpHandler = (
   request: HttpRequest,
   response: HttpResponse,
   connection: ConnectionFacts,
 ) => void;
 
-/** A connection on which nothing has moved for that long is closed. */
+/** A connection without any traffic for this long is closed. */
 const IDLE_TIMEOUT_MS = 300_000;
 const HEADERS_BYTES_MAX = 64 * 1024;
-/** How long a client may go on sending behind the end of its connection, in milliseconds. */
+/** After the server has ended a connection, the client may keep sending for this long. */
 const LINGER_MS = 5_000;
 
-/** A connection, and whether something is under way on it. */
+/** Tracks whether a connection has requests in progress. */
 class ServedConnection {
   readonly #facts: ConnectionFacts;
   #requestCount = 0;
@@ -46,7 +46,7 @@ class ServedConnection {
     this.#facts = facts;
   }
 
-  /** Undefined while a request is under way. */
+  /** The time at which the connection became idle. Undefined while a request is in progress. */
   get idleSinceMs(): number | undefined {
     return this.#requestCount === 0 ? this.#endedAtMs : undefined;
   }
@@ -61,7 +61,10 @@ class ServedConnection {
   }
 }
 
-/** HTTP/1.1, and HTTP/2 with prior knowledge, as Node speaks them: for ports asked now and then. */
+/**
+ * Serves HTTP/1.1, and HTTP/2 with prior knowledge, with Node's built-in servers. It is meant for
+ * ports with little traffic.
+ */
 export class HttpServer implements PortServers {
   readonly http1: ConnectionTaker;
   readonly http2: ConnectionTaker;
@@ -76,28 +79,29 @@ export class HttpServer implements PortServers {
   constructor(handle: HttpHandler) {
     this.#handle = handle;
     this.#http1 = createHttp1Server(
-      // Probes of HAProxy send no host, unless told to.
+      // HAProxy's health checks send no `Host` header by default.
       { maxHeaderSize: HEADERS_BYTES_MAX, requestTimeout: 0, requireHostHeader: false },
       (request, response) => {
         const { method = "", url = "" } = request;
-        // Clients of a proxy name the whole address (RFC 9112, section 3.2.2).
+        // Clients that use a proxy send an absolute URL (RFC 9112, section 3.2.2).
         request.url = originForm(method, url) ?? url;
         const connection = this.#connections.get(request.socket);
         if (connection !== undefined) handle(request, response, connection.begin(response));
       },
     );
     this.#http1.setTimeout(IDLE_TIMEOUT_MS);
-    // Between two requests, too: proxies keep connections for a minute and longer.
+    // Use the same timeout between requests, since proxies keep connections for a minute or longer.
     this.#http1.keepAliveTimeout = IDLE_TIMEOUT_MS;
-    // The server watches its connections only once it listens, which this one leaves to others.
+    // Node tracks connections only after `listening`, but this server never listens: `Listener`
+    // does.
     this.#http1.emit("listening");
     this.http1 = {
       accept: (socket, first, connection) => {
         this.#note(socket, connection);
-        // How Node ends a connection with its response.
+        // Node calls `destroySoon` to close a connection after a response. Linger instead.
         socket.destroySoon = () => linger(socket);
         this.#http1.emit("connection", socket);
-        // The server took the handle over; what was read before has to reach its parser first.
+        // The server has taken over the handle. The bytes already read must reach its parser first.
         socket.unshift(first);
       },
     };
@@ -118,9 +122,9 @@ export class HttpServer implements PortServers {
     connection.on("close", () => this.#connections.delete(connection));
   }
 
-  /** Ends connections that wait for a request, and the others with their answers. */
+  /** Closes idle connections now, and the other connections after their responses. */
   close(): void {
-    // That nothing listens is no error here.
+    // Ignore the error that the server is not listening.
     this.#http1.close(() => undefined);
     for (const session of this.#sessions) session.close();
   }
@@ -131,7 +135,7 @@ export class HttpServer implements PortServers {
       stream.once("prefinish", () => stopUpload(stream));
       const session = request.stream.session as ServerHttp2Session | undefined;
       const connection = session && this.#connections.get(session);
-      // A stream that was reset at once does not know its session, and no client waits there.
+      // A stream that was reset immediately has no session, and no client waits for its response.
       if (connection !== undefined) this.#handle(request, response, connection.begin(response));
     });
   }
@@ -145,7 +149,7 @@ export class HttpServer implements PortServers {
       onStandstill(session, IDLE_TIMEOUT_MS, () => session.destroy());
     };
     this.#http2 ??= this.#openHttp2();
-    // The session begins while the event is handled.
+    // Node emits `session` synchronously while it handles `connection`.
     this.#http2.once("session", open);
     this.#http2.emit("connection", unread(socket, first));
     this.#http2.off("session", open);
@@ -153,8 +157,8 @@ export class HttpServer implements PortServers {
 }
 
 /**
- * Ends a connection without a reset, which would overtake the response where an upload still
- * arrives: its client would hear nothing of why it is refused.
+ * Closes a connection without a TCP reset. If an upload is still arriving, a reset would overtake
+ * the response, and the client would not see why it was refused.
  */
 function linger(socket: Socket): void {
   socket.end();

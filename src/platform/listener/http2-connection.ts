@@ -1,4 +1,4 @@
-/** What every user of `node:http2` has to tell it. */
+/** Options and workarounds that every server based on `node:http2` needs. */
 import {
   constants,
   type ServerHttp2Session,
@@ -10,38 +10,45 @@ import type { Socket } from "node:net";
 /**
  * Options of `node:http2` that let many callers share a connection.
  *
- * Its defaults are made for one browser behind a connection. Behind that of a gateway are many
- * callers, and seven answers of 1.5 MB that one of them does not read, or 33 cancelled calls per
- * second, would end the calls of all others. What bytes and streams may take is bounded elsewhere:
- * streams by the setting, unread answers by a budget over all connections.
+ * The defaults assume one browser per connection, but a gateway multiplexes many callers. With the
+ * defaults, seven unread responses of 1.5 MB, or 33 cancelled calls per second, would end the calls
+ * of all other callers. Other limits apply instead: a setting bounds the streams, and a budget over
+ * all connections bounds the unread responses.
  */
 export const HTTP2_SESSION_LIMITS: ServerOptions = {
-  /** In megabytes: what a session may hold before it refuses streams. */
+  /** The megabytes that a session may hold before it refuses streams. */
   maxSessionMemory: 1_000_000,
-  /** Cancelled calls per second that go on for long, and at once. */
+  /** The sustained rate per second, and the burst, of cancelled calls. */
   streamResetRate: 10_000,
   streamResetBurst: 100_000,
-  /** Streams beyond the setting, which a client opens before it has read the setting. */
+  /**
+   * Tolerates streams above the concurrency limit, which a client opens before it has received that
+   * setting.
+   */
   maxSessionRejectedStreams: 100_000,
 };
 
-/** Gives back what was read of a connection, for servers of HTTP/2 that read it themselves. */
+/**
+ * Pushes the bytes already read back into a socket, for HTTP/2 servers that read the socket
+ * themselves.
+ */
 export function unread(socket: Socket, first: Buffer): Socket {
-  // Such a server takes over the handle and what the socket has buffered; a socket that flows
-  // would emit the bytes instead of buffering them.
+  // The server takes over the handle and the socket's buffer. A flowing socket would emit the bytes
+  // instead of buffering them.
   socket.pause();
-  // A session does not notice that its client has shut down: only this closes the socket then.
+  // A session does not notice when its client half-closes, so the socket must close itself then.
   socket.allowHalfOpen = false;
   socket.unshift(first);
-  // Some proxies speak HTTP/2 over TLS without having said so, which such a server refuses.
+  // Some proxies use HTTP/2 over TLS without ALPN, which `node:http2` would refuse.
   if ("alpnProtocol" in socket && socket.alpnProtocol === false) socket.alpnProtocol = "h2";
   return socket;
 }
 
 /**
- * Calls back when nothing has moved on a connection for that long, and up to twice as long.
+ * Calls `callback` once a connection has had no traffic for between one and two times
+ * `standstillMs`.
  *
- * `session.setTimeout` would do it, but keeps a session that has ended in memory for all that time.
+ * `session.setTimeout` would also work, but keeps a closed session in memory for the whole timeout.
  */
 export function onStandstill(
   session: ServerHttp2Session,
@@ -51,7 +58,7 @@ export function onStandstill(
   const { socket } = session;
   let movedBytes = 0;
   const timer = setInterval(() => {
-    // Between its end and `close` it has no socket.
+    // A destroyed session has no socket, even before it emits `close`.
     if (session.destroyed) return;
     const bytes = socket.bytesRead + socket.bytesWritten;
     if (bytes === movedBytes) callback();
@@ -60,14 +67,14 @@ export function onStandstill(
   session.on("close", () => clearInterval(timer));
 }
 
-/** How long a client may read a response before its upload is reset, in milliseconds. */
+/** The time that a client gets to read a response before its upload is reset. */
 const READING_MS = 500;
 
 /**
- * Refuses what is left of an upload that is not read, behind the response.
+ * Resets the rest of an unread upload, shortly after the response has been sent.
  *
- * curl 7 and nginx drop a response that a reset follows at once, and `node:http2` sends one unless
- * the upload is read.
+ * curl 7 and nginx drop a response that is immediately followed by a reset, and `node:http2` sends
+ * such a reset unless the upload is read.
  */
 export function stopUpload(stream: ServerHttp2Stream): void {
   if (stream.readableEnded || stream.endAfterHeaders) return;

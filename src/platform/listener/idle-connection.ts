@@ -1,14 +1,14 @@
-/** A connection whose client has asked for nothing since its last answer. */
+/** A connection that has had no request since its last response. */
 export interface IdleConnection {
   readonly idleMs: number;
-  /** Closes it at once; what is written leaves first. */
+  /** Closes the connection now. Data that was already written is sent first. */
   close(): void;
 }
 
-/** Clients send the next request within this time, or may wait for long. */
+/** Connections idle for less than this are not closed, since their next request may be imminent. */
 const IDLE_MS_MIN = 1_000;
 
-/** Closes those that have been idle for longest, at most so many; tells how many. */
+/** Closes up to `countMax` connections, longest idle first. Returns how many it closed. */
 export function closeLongestIdle(idle: readonly IdleConnection[], countMax: number): number {
   const closed = idle
     .filter(({ idleMs }) => idleMs >= IDLE_MS_MIN)

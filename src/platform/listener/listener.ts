@@ -9,13 +9,13 @@ import { areFilesShort, connectionsMaxOf } from "./open-files.ts";
 import { PORTS, type PortName } from "./ports.ts";
 import { WaitingRoom } from "./waiting-room.ts";
 
-/** Where to listen: a TCP address, or the path of a Unix socket. */
+/** An address to listen on: a TCP address, or the path of a Unix socket. */
 export type ListenAddress =
   | {
       readonly host: string;
       readonly port: number;
       readonly reusePort?: boolean;
-      /** The process may end while it listens, and while others are connected. */
+      /** If true, neither the listener nor its connections keep the process alive. */
       readonly isBackground?: boolean;
     }
   | { readonly path: string };
@@ -23,9 +23,11 @@ export type ListenAddress =
 export type BoundAddress = ListenAddress;
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
-/** What a client of TLS begins with. */
+/** The first byte that a TLS client sends. */
 const TLS_HANDSHAKE = 0x16;
-/** Clients of TLS understand that none is spoken here; people who look at the bytes, too. */
+/**
+ * A plain-text response, from which both TLS clients and people can see that the port has no TLS.
+ */
 const NO_TLS = refusalOf("This port has no TLS: use http.");
 const ONLY_TLS = refusalOf("This port takes TLS only: use https.");
 const TOO_MANY =
@@ -36,9 +38,12 @@ const BACKLOG = 1_024;
 const SHORT_TURN_MS = 1;
 const SHORT_TURN_WAIT_MS = 500;
 const SEARCH_PAUSE_MS = 250;
-/** Clients far away have finished the handshake of TLS by then. */
+/** The time within which even distant clients finish a TLS handshake. */
 const HANDSHAKE_MS = 1_000;
-/** Part of the connections that is closed when another one has no room, if so many are idle. */
+/**
+ * When a new connection finds no capacity, idle connections are closed, up to this share of the
+ * limit.
+ */
 const YIELDING_SHARE = 0.01;
 
 /** An address on which a listener accepts connections. */
@@ -47,43 +52,46 @@ interface ListeningPlace {
   openCount: number;
 }
 
-/** How a port speaks TLS. */
+/** The TLS layer of a port. */
 export interface PortTls {
-  /** What is refused without TLS, but on Unix sockets. */
+  /** The protocols that are refused without TLS, except on Unix sockets. */
   readonly refuses: readonly Protocol[];
   /**
-   * Sets who takes connections whose handshake is over, each with the one that carries it, and with
-   * the certificate of its client.
+   * Sets the callback for completed handshakes. It gets the TLS socket, the underlying socket
+   * (`carrier`), and the client's certificate.
    */
   onOpen(take: (socket: Socket, carrier: Socket, certificate?: ClientCertificate) => void): void;
-  /** Takes a connection that begins with TLS. */
+  /** Takes over a connection that begins with a TLS handshake. */
   accept(socket: Socket, first: Buffer): void;
 }
 
 export interface ListenerOptions {
   readonly port: PortName;
-  /** The servers of the port; a `WaitingRoom` until the node can answer. */
+  /** The servers of the port. This is a `WaitingRoom` until the node can serve requests. */
   readonly servers: PortServers;
-  /** Connections open at once on each address, if not as many as there are files for. */
+  /**
+   * The limit of open connections per address. By default it is derived from the open-file limit.
+   */
   readonly connectionsMax?: number | undefined;
   /** Connections that one client may have open; no limit if left out. */
   readonly connectionsPerClientMax?: number | undefined;
   readonly conditions?: Conditions | undefined;
-  /** Speaks TLS with clients that begin so; without it, there is none. */
+  /** Serves clients that begin with a TLS handshake. If it is omitted, the port has no TLS. */
   readonly tls?: PortTls | undefined;
-  /** A client has begun TLS with these bytes, and the port has none. */
+  /** Called with the ClientHello when a client starts TLS on a port without TLS. */
   readonly onTlsInVain?: (hello: Buffer) => void;
   readonly onConnectionOpened?: () => void;
   readonly onConnectionClosed?: () => void;
-  /** A connection has ended on which nothing was sent, as load balancers open them. */
+  /** Called when a connection closes before it has shown a protocol, as load balancer checks do. */
   readonly onSilentEnd?: () => void;
 }
 
 /**
- * One port of the node, on any number of addresses: accepts connections, bounds them, notes what is
- * known of each, and hands it to HTTP/1 or HTTP/2 by its first bytes.
+ * One port of the node, on any number of addresses. It accepts connections, limits their number,
+ * records their `ConnectionFacts`, and passes each to the HTTP/1 or HTTP/2 server according to its
+ * first bytes.
  *
- * HTTP/2 starts with a fixed preface; anything that is not a prefix of it is HTTP/1.
+ * HTTP/2 starts with a fixed preface. Anything that is not a prefix of that preface is HTTP/1.
  */
 export class Listener {
   readonly #options: ListenerOptions;
@@ -139,7 +147,9 @@ export class Listener {
     return promise;
   }
 
-  /** Lets others serve from now on, also those who wait. */
+  /**
+   * Replaces the port's servers, and passes to them any connections that are waiting for the start.
+   */
   serve(servers: PortServers): void {
     const before = this.#servers;
     this.#servers = servers;
@@ -147,15 +157,16 @@ export class Listener {
   }
 
   /**
-   * Stops accepting; connections stay. Resolves when it is done.
+   * Stops accepting connections. Existing connections stay open.
    *
-   * The kernel resets connections that wait to be accepted, and the event loop accepts one of them
-   * in each turn. So this waits for a turn that brought none, and closes right behind it. More
-   * may have arrived during a long turn, so a busy node first waits a while for a short one.
+   * On close, the kernel resets the connections in the accept queue, and the event loop accepts
+   * only one of them per turn. So this waits for a turn without a new connection, and closes right
+   * after it. More connections may have arrived during a long turn, so a busy node first waits a
+   * while for a short turn.
    */
   async stopAccepting(): Promise<void> {
     if (this.#accepting.length === 0) return;
-    // The rest of the turn in which this was called.
+    // Skip the rest of the current event-loop turn.
     await nextTurn();
     const patientUntilMs = performance.now() + SHORT_TURN_WAIT_MS;
     for (let turn = 0; turn < BACKLOG; turn++) {
@@ -168,9 +179,12 @@ export class Listener {
     for (const server of this.#accepting.splice(0)) server.close();
   }
 
-  /** Drops connections that have not shown their protocol, unless they have just begun to speak. */
+  /**
+   * Drops connections that have not shown their protocol, except new ones that have started to
+   * send.
+   */
   async dropSilent(): Promise<void> {
-    // After a stall, a request may have arrived that was not read yet.
+    // Wait two turns: after a stall, a request may have arrived that has not been read yet.
     await nextTurn();
     await nextTurn();
     const nowMs = performance.now();
@@ -200,7 +214,7 @@ export class Listener {
     this.#servers.close?.();
   }
 
-  /** True if another connection may stay; others that are idle are closed for it. */
+  /** Whether a new connection may be accepted. Closes idle connections if capacity is short. */
   #hasRoom(socket: Socket, { openCount }: ListeningPlace): boolean {
     const isFull = openCount >= this.#connectionsMax;
     if (!isFull && !areFilesShort(socket, this.#openFilesMax)) return true;
@@ -212,7 +226,7 @@ export class Listener {
     return closed > 0 || !isFull;
   }
 
-  /** Counts the connection for its client, unless that has too many. */
+  /** Counts the connection against its client's limit. Returns false if the client has too many. */
   #admitClient(socket: Socket): boolean {
     const { remoteAddress } = socket;
     if (this.#clients === undefined || remoteAddress === undefined) return true;
@@ -222,16 +236,17 @@ export class Listener {
     return true;
   }
 
-  /** Closes some that have been idle for long; tells how many. */
+  /** Closes some of the longest idle connections, and returns how many. */
   #closeIdle(): number {
     const nowMs = performance.now();
-    // With many connections a search takes long, and a moment later it finds no more.
+    // Pause after a fruitless search: it is slow with many connections, and an immediate retry
+    // finds nothing.
     if (nowMs < this.#searchAgainAtMs) return 0;
     const silent = [...this.#silent].map(([each, sinceMs]) => ({
       idleMs: nowMs - sinceMs,
       close: () => each.destroy(),
     }));
-    // Several at once, since looking for them takes longer the more there are.
+    // Close several per search, since the search gets slower with the number of connections.
     const count = Math.ceil(this.#connectionsMax * YIELDING_SHARE);
     const closed = closeLongestIdle([...silent, ...(this.#servers.idle?.() ?? [])], count);
     if (closed === 0) this.#searchAgainAtMs = nowMs + SEARCH_PAUSE_MS;
@@ -244,7 +259,7 @@ export class Listener {
     this.#sockets.add(socket);
     this.#options.onConnectionOpened?.();
     socket.setKeepAlive(true, KEEP_ALIVE_PROBE_MS);
-    // A connection that breaks is closed; its protocol learns that from `close`.
+    // Destroy a broken connection. Its protocol server notices through the `close` event.
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#closed(socket, place));
     const { localPort } = place;
@@ -260,7 +275,10 @@ export class Listener {
     for (const resolve of this.#whenEmpty.splice(0)) resolve();
   }
 
-  /** What was encrypted goes on as any connection does, and ends with the one below it. */
+  /**
+   * Continues with a connection after its TLS handshake, like any other. It ends with the
+   * underlying socket.
+   */
   #openSecured(socket: Socket, carrier: Socket, certificate?: ClientCertificate): void {
     this.#silent.delete(carrier);
     socket.on("error", () => socket.destroy());
@@ -272,7 +290,10 @@ export class Listener {
     this.#awaitProtocol(socket, { ...facts, isEncrypted: true, certificate });
   }
 
-  /** What to say to a client that comes with or without TLS, and should not. */
+  /**
+   * Returns the refusal for a client that uses TLS on a port without it, or plain text where TLS is
+   * required.
+   */
   #refusalOf(
     received: Buffer,
     protocol: Protocol,
@@ -300,12 +321,12 @@ export class Listener {
       const { tls } = this.#options;
       const isTls = received[0] === TLS_HANDSHAKE && connection.isEncrypted !== true;
       const isHandshake = tls !== undefined && isTls;
-      // What is spoken shows behind the handshake.
+      // With TLS, the protocol shows only after the handshake.
       if (!isHandshake) this.#silent.delete(socket);
       const refusal = this.#refusalOf(received, protocol, connection);
       if (refusal !== undefined) {
         if (isTls) this.#options.onTlsInVain?.(received);
-        // Its time limit stays, for clients that do not close their side.
+        // The timeout stays active, for clients that do not close their side.
         socket.end(refusal).resume();
         return;
       }
@@ -323,12 +344,14 @@ function refusalOf(text: string): string {
   return `HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n${text}\n`;
 }
 
-/** Resolves behind the phase of the event loop that accepts connections. */
+/** Resolves after the phase of the event loop that accepts connections. */
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** The protocol that a connection begins with; undefined while that is open. */
+/**
+ * Detects the protocol from a connection's first bytes. Returns undefined if more bytes are needed.
+ */
 function protocolOf(bytes: Buffer): Protocol | undefined {
   const length = Math.min(bytes.length, PREFACE.length);
   if (bytes.compare(PREFACE, 0, length, 0, length) !== 0) return "http1";

@@ -1,18 +1,17 @@
-/** How many connections fit beside what the node needs files for itself. */
+/** Limits connections so that the node keeps enough file descriptors for itself. */
 import type { Socket } from "node:net";
 import { PORTS, type PortName } from "./ports.ts";
 
-/** Log, store, and what a process has from its start. */
+/** File descriptors reserved for the log, the store, and those that a process starts with. */
 const OWN_FILES = 80;
 const SHORT_SHARE = 0.95;
 
 /**
- * Connections that may be open at once on one address of a port.
+ * Returns the limit of open connections on one address of a port.
  *
- * The open files of the process are divided, so that clients cannot take what the log needs: a log
- * that cannot open its next file ends the node. What the ports leave is for deployments, other
- * nodes, and the store as it grows.
- *
+ * The process's file descriptors are divided up, so that clients cannot take those that the log
+ * needs: the node stops if the log cannot open its next file. The remainder is for deployments,
+ * other nodes, and the store as it grows.
  * @param openFilesMax limit of the process; undefined if it is not known
  */
 export function connectionsMaxOf(port: PortName, openFilesMax: number | undefined): number {
@@ -23,8 +22,8 @@ export function connectionsMaxOf(port: PortName, openFilesMax: number | undefine
 }
 
 /**
- * True if nearly all files are open that the process may open. The system gives a new connection
- * the lowest number that is free, so that its number tells.
+ * True if the process has nearly reached its open-file limit. The OS gives a new connection the
+ * lowest free descriptor, so that number shows how many are in use.
  */
 export function areFilesShort(socket: Socket, openFilesMax: number | undefined): boolean {
   const { _handle: handle } = socket as { readonly _handle?: { readonly fd?: number } };

@@ -8,16 +8,18 @@ import type { ListenerConfiguration } from "#platform/config/index";
 import type { ListenAddress } from "./listener.ts";
 import { PORTS, type PortName } from "./ports.ts";
 
-/** Where sockets are made. */
+/** The folder in which Unix sockets are created. */
 export interface SocketFolder {
-  /** The data directory, locked by this process: what is left there belongs to no other. */
+  /**
+   * The data directory. This process has locked it, so leftover sockets belong to no other process.
+   */
   readonly directory: string;
   readonly logger: Logger;
 }
 
 type Scheme = "http" | "https";
 
-/** What can listen on an address: a `Listener`, or what has some. */
+/** Anything that can listen on an address: a `Listener`, or an object that contains listeners. */
 export interface Listening {
   listen(address: ListenAddress): Promise<ListenAddress>;
 }
@@ -31,7 +33,7 @@ export class Port<Listeners extends Listening> {
   #boundPort: number | undefined;
   #socketUrl: string | undefined;
 
-  /** @param scheme how its URLs begin, unless one is configured */
+  /** @param scheme the scheme of the port's URLs, unless a whole URL is configured */
   constructor(
     name: PortName,
     configuration: ListenerConfiguration,
@@ -44,7 +46,9 @@ export class Port<Listeners extends Listening> {
     this.#scheme = scheme;
   }
 
-  /** URL for clients on this machine: that of TCP, if it is not switched off. */
+  /**
+   * The URL for clients on this machine. It uses TCP unless the port listens only on a Unix socket.
+   */
   get url(): string {
     const { listenMode, host, port } = this.#configuration;
     if (listenMode === "unix" && this.#socketUrl !== undefined) return this.#socketUrl;
@@ -52,8 +56,8 @@ export class Port<Listeners extends Listening> {
   }
 
   /**
-   * URL for other machines: what is configured, else the interface that the port is bound to, else
-   * the first address of this machine.
+   * The URL for other machines: the configured address or host, else the bound interface, else the
+   * first address of this machine.
    */
   get advertisedUrl(): string {
     const { advertisedAddress, advertisedHost, host } = this.#configuration;
@@ -63,7 +67,9 @@ export class Port<Listeners extends Listening> {
     return urlOf(name, this.#boundPort ?? 0, this.#scheme);
   }
 
-  /** Opens the TCP port, unless there is to be none; rejects if the address cannot be bound. */
+  /**
+   * Opens the TCP port, unless the listen mode excludes it. Rejects if the address cannot be bound.
+   */
   async openTcp(): Promise<void> {
     const { listenMode, host, port } = this.#configuration;
     if (listenMode === "unix" || listenMode === "none") return;
@@ -83,9 +89,9 @@ export class Port<Listeners extends Listening> {
   }
 
   /**
-   * Opens the Unix socket, unless there is to be none.
+   * Opens the Unix socket, unless the listen mode excludes it.
    *
-   * With `listen-mode = "all"` one that cannot be made is a line in the log: TCP is there.
+   * With `listen-mode = "all"`, a failure is only logged, since TCP is still available.
    */
   async openSocket({ directory, logger }: SocketFolder): Promise<void> {
     const { listenMode } = this.#configuration;

@@ -1,14 +1,14 @@
-/** The ports of a node. A further one is a row here, and a `Listener` that is told its name. */
+/** The ports of a node. To add a port, add a row here and create a `Listener` with its name. */
 
-/** What differs between ports before anything is served. */
+/** The fixed properties of one port. */
 interface PortRow {
-  /** Its Unix socket in the data directory, as clients of the original know it. */
+  /** The name of the port's Unix socket in the data directory, as Restate's clients expect it. */
   readonly socketName: string;
   /** The setting that chooses another port number. */
   readonly setting: string;
-  /** Time in which a connection must begin to speak, in milliseconds. */
+  /** A new connection must start sending within this time. */
   readonly silenceMsMax: number;
-  /** Part of the files that the process may open, for connections on one address. */
+  /** The share of the process's open-file limit that connections on one address may use. */
   readonly filesShare: number;
   readonly connectionsMin: number;
   readonly connectionsMax: number;
@@ -30,7 +30,7 @@ export const PORTS = {
     socketName: "streams.sock",
     setting: "streams.bind-address",
     silenceMsMax: 60_000,
-    // Strangers reach it, and must leave files for the other ports and the stores.
+    // This port is public, so it must leave file descriptors for the other ports and the stores.
     filesShare: 0.15,
     connectionsMin: 1,
     connectionsMax: 65_536,

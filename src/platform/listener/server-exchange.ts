@@ -6,17 +6,18 @@ export interface IngressResponse {
   readonly status: number;
   /** Names in lower case, alternating with values. */
   readonly headers: readonly string[];
-  /** Not changed after it was handed over. */
+  /** The caller must not modify the body after passing it. */
   readonly body: Uint8Array;
-  /** Headers behind the body, like `headers`; only HTTP/2 has them, HTTP/1 leaves them out. */
+  /** Trailers, in the same form as `headers`. HTTP/1 omits them. */
   readonly trailers?: readonly string[];
 }
 
 /**
- * One HTTP request whose head was read, and the one response to it: what routes see of a transport.
+ * One HTTP request whose head has been read, and its response. Routes use this interface instead of
+ * a specific transport.
  *
- * A client that goes away cancels nothing: `respond` is then a call without effect. What only waits
- * for the answer hears of it through `onAbandoned`, and ends.
+ * A client's disconnect cancels nothing, and `respond` then has no effect. Code that only waits in
+ * order to respond can use `onAbandoned` to stop waiting.
  */
 export interface ServerExchange {
   readonly method: string;
@@ -27,46 +28,45 @@ export interface ServerExchange {
   /** Announced body size in bytes; undefined if the body is chunked or absent. */
   readonly contentLength: number | undefined;
   readonly httpVersion: 1 | 2;
-  /** Over which the client asks. */
+  /** The connection on which the request arrived. */
   readonly connection: ConnectionFacts;
   /**
-   * The whole body, at once if it has arrived with the head. The caller may keep it.
+   * Returns the whole body, synchronously if it arrived with the head. The caller may keep it.
    *
-   * Rejects with `BodyError`. Called at most once; a body that is not read is discarded.
-   *
-   * @param bytesMax a lower bound than that of the port
+   * Rejects with `BodyError`. Call it at most once. A body that is not read is discarded.
+   * @param bytesMax a size limit below that of the port
    */
   readBody(bytesMax?: number): Uint8Array | Promise<Uint8Array>;
   /**
-   * The body as it arrives, in place of `readBody`; over HTTP/1 it comes in one part. To be called
-   * before the response is begun, which ends a body that is not read.
+   * Streams the body as it arrives, as an alternative to `readBody`. Over HTTP/1 it arrives in one
+   * part. Call this before starting the response, which discards an unread body.
    *
-   * A client sends on when what is here is taken. Throws `BodyError`.
+   * The client can send more only as parts are consumed. Throws `BodyError`.
    */
   readParts(): AsyncIterable<Uint8Array>;
   /**
-   * Runs the callback once when the client has left before it was answered, at once if that was
-   * before. Replaces an earlier callback.
+   * Runs the callback once if the client disconnects before the response, or immediately if it
+   * already has. Replaces any earlier callback.
    */
   onAbandoned(callback: () => void): void;
-  /** Sends the response. Called exactly once, unless `stream` is. */
+  /** Sends the response. Call this exactly once, unless `stream` is used instead. */
   respond(response: IngressResponse): void;
   /**
-   * Sends a response while it is made. Resolves when it is out, or its client has left.
+   * Streams a response. Resolves when it has been sent, or the client has disconnected.
    *
-   * Rejects if the body cannot be finished. The connection is cut then, so that no client takes the
-   * beginning for the whole.
+   * Rejects if the body cannot be finished. The connection is then aborted, so that the client does
+   * not mistake a truncated body for a complete one.
    */
   stream(response: StreamedResponse): Promise<void>;
 }
 
-/** Takes over exchanges as their heads arrive. */
+/** Receives each exchange as soon as its request head has arrived. */
 export type ExchangeHandler = (exchange: ServerExchange) => void;
 
-/** Why a body could not be read. */
+/** The reason why a request body could not be read. */
 export type BodyErrorReason = "too-large" | "overloaded" | "aborted" | "malformed";
 
-/** A request body that cannot be read. */
+/** The error for a request body that cannot be read. */
 export class BodyError extends Error {
   override readonly name = "BodyError";
   readonly reason: BodyErrorReason;
@@ -84,10 +84,9 @@ const BODY_ERROR_MESSAGES: Readonly<Record<BodyErrorReason, string>> = {
   malformed: "malformed body framing",
 };
 
-/** The body of requests and responses without one. */
 export const EMPTY_BODY: Uint8Array = new Uint8Array(0);
 
-/** Reads a body in one part, for servers that have it no other way. */
+/** Yields a whole body as one part, for servers that cannot stream it. */
 export async function* inOnePart(
   exchange: Pick<ServerExchange, "readBody">,
 ): AsyncGenerator<Uint8Array> {

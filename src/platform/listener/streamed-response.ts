@@ -1,33 +1,41 @@
-/** An answer that is sent while it is made. */
+/** A response whose body is sent while it is being produced. */
 export interface StreamedResponse {
   readonly status: number;
   /** Names in lower case, alternating with values. */
   readonly headers: readonly string[];
   /**
-   * Makes the body. The next part is asked for when the client has room for it. It has to end when
-   * `signal` aborts: then the client does not listen any more.
+   * Produces the body. The next part is pulled when the client can take it. The iterator must end
+   * when `signal` aborts, which means that the client has disconnected.
    */
   parts(signal: AbortSignal): AsyncIterable<Uint8Array>;
-  /** Waits in place of `room` for a client that reads slowly. A rejection cuts the response. */
+  /**
+   * Wraps the wait for a slow client: `drained` resolves when it can take more. A rejection aborts
+   * the response.
+   */
   readonly untilRoom?: (room: Promise<void>) => Promise<void>;
-  /** Headers behind the body, like `headers`; asked for when the last part has left. */
+  /**
+   * Returns the trailers, in the same form as `headers`. Called after the last part has been sent.
+   */
   readonly trailers?: () => readonly string[];
 }
 
-/** The way to the client of one answer. */
+/** The transport side of one streamed response. */
 export interface PartSink {
-  /** Aborts when the client has left. */
+  /** Aborts when the client has disconnected. */
   readonly signal: AbortSignal;
-  /** Resolves when there is room for the next part, or no reader left. */
+  /**
+   * Sends a part. Under backpressure it returns a promise, which resolves when the next part may be
+   * sent or the client has disconnected.
+   */
   send(part: Uint8Array): Promise<void> | undefined;
 }
 
-/** Sends a body part by part. Resolves at its end, or when the client has left. */
+/** Sends a body part by part. Resolves at its end, or when the client has disconnected. */
 export async function sendParts(response: StreamedResponse, sink: PartSink): Promise<void> {
   const { signal } = sink;
   for await (const part of response.parts(signal)) {
     if (signal.aborted) return;
-    // Framings take an empty part for the end.
+    // Skip empty parts, which the framing would interpret as the end of the body.
     const room = part.length > 0 ? sink.send(part) : undefined;
     if (room !== undefined) await (response.untilRoom?.(room) ?? room);
   }

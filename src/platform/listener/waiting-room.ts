@@ -4,12 +4,14 @@ import type { ConnectionFacts } from "./connection-facts.ts";
 import type { ConnectionTaker, PortServers, Protocol } from "./connection-server.ts";
 import { type HttpResponse, HttpServer } from "./http-server.ts";
 
-/** Most starts are over by then: who connects meanwhile is served, and notices nothing. */
+/**
+ * Connections are held for this long. Most starts finish sooner, so their clients notice nothing.
+ */
 const PATIENCE_MS = 3_000;
 const RETRY_AFTER_S = "1";
 const EVENT_STREAM = "text/event-stream";
 
-/** A connection that has begun to speak. */
+/** A held connection whose first bytes have been read. */
 interface Waiting {
   readonly protocol: Protocol;
   readonly first: Buffer;
@@ -24,8 +26,8 @@ interface Page {
 }
 
 /**
- * Takes the connections of a port while the node starts. They wait for the server that is to come;
- * when that takes long, requests are told why with 503.
+ * Holds the connections of a port while the node starts, and then passes them to the real server.
+ * If the start takes too long, requests get status 503 with the reason.
  */
 export class WaitingRoom implements PortServers {
   readonly http1: ConnectionTaker;
@@ -33,7 +35,7 @@ export class WaitingRoom implements PortServers {
   readonly #page: HttpServer;
   readonly #waiting = new Map<Socket, Waiting>();
 
-  /** @param waitsFor why the node is not ready, in a sentence */
+  /** @param waitsFor returns a sentence that explains why the node is not ready */
   constructor(waitsFor: () => string) {
     this.#page = new HttpServer((request, response) => {
       request.resume();
@@ -70,7 +72,7 @@ export class WaitingRoom implements PortServers {
     const { protocol, first, connection, timer } = waiting;
     clearTimeout(timer);
     this.#waiting.delete(socket);
-    // Resume first, since the server may pause again. A session of HTTP/2 reads by itself.
+    // Resume first, since the server may pause again. An HTTP/2 session reads the socket itself.
     if (protocol === "http1") socket.resume();
     servers[protocol].accept(socket, first, connection);
   }
@@ -82,7 +84,7 @@ function explain(response: HttpResponse, message: string): void {
   answer(response, { status: ERRORS.NODE_STARTING.status, headers, body });
 }
 
-/** An EventSource gives up after any status but 200, and comes back after a stream that ends. */
+/** An EventSource gives up after any status but 200, but reconnects after a stream that ends. */
 function askToReconnect(response: HttpResponse): void {
   const headers = { "content-type": EVENT_STREAM, "cache-control": "no-store" };
   answer(response, { status: 200, headers, body: "retry: 1000\n\n" });
@@ -91,7 +93,7 @@ function askToReconnect(response: HttpResponse): void {
 function answer(response: HttpResponse, { status, headers, body }: Page): void {
   if ("stream" in response) {
     response.writeHead(status, headers);
-    // The next request is to find who serves then.
+    // Close the session, so that the next request reaches whichever server is active then.
     response.stream.session?.close();
   } else {
     response.writeHead(status, { ...headers, connection: "close" });

@@ -1,4 +1,7 @@
-/** Finds the storage account at Azure and its credentials, in the variables of the original. */
+/**
+ * Finds the Azure storage account and its credentials, in the environment variables that Restate
+ * uses.
+ */
 import {
   type AwsHost,
   CredentialCache,
@@ -28,7 +31,7 @@ export interface AzureAccess {
     | { readonly tokens: CredentialProvider<AccessToken> };
 }
 
-/** What a connection string can say, by its names in lower case. */
+/** The fields of a connection string, by lower-case name. */
 type Connection = Readonly<Record<string, string | undefined>>;
 
 const ALLOW_HTTP = "AZURE_ALLOW_HTTP";
@@ -47,8 +50,8 @@ const NONE =
   "or give this pod or machine an identity";
 
 /**
- * The first source that is set up counts, even if it fails later. Nothing is sent yet.
- *
+ * Resolves the endpoint and credentials without sending a request. The first source that is set up
+ * is used, even if it fails later.
  * @param named the account, if the destination names it
  * @throws CredentialsError
  */
@@ -77,7 +80,7 @@ export function findAzureAccess(host: AwsHost, named?: string): AzureAccess {
   return { endpoint, credentials: findCredentials(host, account, connection) };
 }
 
-/** Where a managed identity gets tokens; `undefined` if the metadata service must not be asked. */
+/** Returns the token endpoint for a managed identity, or undefined if it must not be queried. */
 export function azureIdentityUrl(host: AwsHost): URL | undefined {
   const given = variable(
     host,
@@ -90,7 +93,10 @@ export function azureIdentityUrl(host: AwsHost): URL | undefined {
   return mayAskMetadata(host) ? new URL(wellKnown) : undefined;
 }
 
-/** A connection string for another account is that of another program. */
+/**
+ * Parses the connection string. Ignores it if it names another account, since it is then meant for
+ * another program.
+ */
 function readConnection(host: AwsHost, account: string | undefined): Connection {
   const text = variable(host, "AZURE_STORAGE_CONNECTION_STRING") ?? "";
   const pairs = Array.from(text.matchAll(/(\w+)=([^;]+)/g), ([, name = "", value]) => [
@@ -106,7 +112,7 @@ function readConnection(host: AwsHost, account: string | undefined): Connection 
   return account === undefined || accountname === account ? connection : {};
 }
 
-/** The account in one of Azure's own addresses, also in a private or a zonal one. */
+/** Extracts the account name from an Azure address, including private and zonal addresses. */
 function accountAt(address: string): string | undefined {
   return /^https?:\/\/([a-z\d]+)(?:\.\w+)?\.blob\.(?:core|storage\.azure)\./.exec(address)?.[1];
 }
@@ -138,13 +144,15 @@ function findCredentials(
     variable(host, "AZURE_STORAGE_SAS_KEY", "AZURE_STORAGE_SAS_TOKEN") ??
     connection["sharedaccesssignature"];
   if (shared === undefined) return cached(managedIdentity(host));
-  // A plus belongs to the Base64 of the signature, and is no blank.
+  // A plus sign is part of the signature's Base64, not an encoded space.
   const signature = Object.fromEntries(new URLSearchParams(shared.replaceAll("+", "%2B")));
   if ("sig" in signature && "sv" in signature) return { signature };
   throw new CredentialsError("The SAS token has to be the query alone, with sv= and sig=");
 }
 
-/** An application of Entra ID, with the token of a workload identity or with a secret. */
+/**
+ * Returns the token source for an Entra ID application with a workload identity or a client secret.
+ */
 function applicationSource(host: AwsHost): TokenSource | undefined {
   const file = variable(host, "AZURE_FEDERATED_TOKEN_FILE");
   const secret = setting(host, "CLIENT_SECRET");
@@ -175,9 +183,13 @@ function applicationSource(host: AwsHost): TokenSource | undefined {
   };
 }
 
-/** Machines ask their metadata service; App Service and Container Apps name an agent of theirs. */
+/**
+ * Returns the token source for a managed identity. VMs use their metadata service, while App
+ * Service and Container Apps name a local agent.
+ */
 function managedIdentity(host: AwsHost): TokenSource {
-  // A node must not quietly take the identity of its machine in place of these.
+  // Refuse unsupported credential settings, rather than silently using the machine's identity
+  // instead.
   const other = isOn(host, "AZURE_USE_AZURE_CLI") ? "AZURE_USE_AZURE_CLI" : undefined;
   const certificate = "AZURE_CLIENT_CERTIFICATE_PATH";
   const unknown = variable(host, certificate) === undefined ? other : certificate;
@@ -200,7 +212,7 @@ function managedIdentity(host: AwsHost): TokenSource {
   return asLastResort(ask, NONE);
 }
 
-/** Variables of Entra ID have a second name, for storage alone. */
+/** Reads an Entra ID variable. Its storage-specific `AZURE_STORAGE_` form takes precedence. */
 function setting(host: AwsHost, name: string): string | undefined {
   return variable(host, `AZURE_STORAGE_${name}`, `AZURE_${name}`);
 }

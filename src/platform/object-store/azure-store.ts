@@ -33,11 +33,16 @@ import {
 } from "./store-client.ts";
 
 const API_VERSION = "2023-11-03";
-/** Azure refuses a signature that is 15 minutes off, with the same code as a wrong one. */
+/**
+ * Azure refuses a signature whose time is 15 minutes off, with the same code as a wrong signature.
+ */
 const SKEW_MS_MAX = 14 * 60_000;
-/** Leases and immutable blobs are refused with the same statuses, and other codes. */
+/**
+ * The error codes of a failed condition. Leases and immutable blobs cause the same statuses, but
+ * other codes.
+ */
 const CONFLICTS = ["ConditionNotMet", "BlobAlreadyExists", "BlobNotFound"];
-/** In the order in which a signature with the account key covers them. */
+/** The headers that a Shared Key signature covers, in signing order. */
 const SIGNED_HEADERS = [
   ...["content-encoding", "content-language", "content-length", "content-md5", "content-type"],
   ...["date", "if-modified-since", "if-match", "if-none-match", "if-unmodified-since", "range"],
@@ -94,7 +99,7 @@ export class AzureStore extends BucketStore {
     await this.client.send({ method: "DELETE", key: this.prefix + key, accepts: isMissing });
   }
 
-  /** An account with a hierarchical namespace lists folder by folder. */
+  /** Sorts the result, since an account with a hierarchical namespace lists folder by folder. */
   override async list(prefix: string): Promise<readonly ObjectEntry[]> {
     return (await super.list(prefix)).toSorted((left, right) => (left.key < right.key ? -1 : 1));
   }
@@ -116,7 +121,7 @@ export class AzureStore extends BucketStore {
     const nameOf = (entry: string) => textOfElement(entry, "Name") ?? "";
     return {
       objects: insideElements(xml, "Blob")
-        // Such an account also lists its folders as blobs.
+        // An account with a hierarchical namespace also lists its folders as blobs.
         .filter((blob) => textOfElement(blob, "ResourceType") !== "directory")
         .map((blob) => ({
           key: nameOf(blob),
@@ -172,7 +177,7 @@ function textToSign({ method, headers = {}, query = {} }: StoreRequest, resource
     Object.keys(values)
       .sort()
       .map((name) => `${name}:${values[name]}`);
-  // A length of 0 is signed like none.
+  // A length of 0 is signed as an empty string.
   const usual = SIGNED_HEADERS.map((name) => (headers[name] === "0" ? "" : (headers[name] ?? "")));
   const own = linesOf(headers).filter((line) => line.startsWith("x-ms-"));
   return [method, ...usual, ...own, resource, ...linesOf(query)].join("\n");

@@ -15,36 +15,36 @@ import {
 } from "./store-client.ts";
 
 export interface BucketOptions extends StoreClientOptions {
-  /** At Azure, the container. */
+  /** The bucket, or the container at Azure. */
   readonly bucket: string;
-  /** Begins all keys; empty, or `a/b` without slashes around. */
+  /** The prefix of all keys: empty, or `a/b` without leading or trailing slashes. */
   readonly prefix: string;
 }
 
-/** Which page of a listing is wanted; the parameters of all three services are alike. */
+/** Selects a page of a listing. S3, Google and Azure take similar parameters. */
 export interface PageRequest {
   readonly query: { readonly prefix: string; readonly delimiter?: "/" };
-  /** What the page before has named as `next`. */
+  /** The `next` token of the previous page. */
   readonly token: string | undefined;
 }
 
-/** A page of a listing, with whole keys. */
+/** A page of a listing. Its keys include the store's prefix. */
 export interface Page {
   readonly objects: readonly ObjectEntry[];
-  /** With a slash at their end. */
+  /** Folder paths, each with a trailing slash. */
   readonly folders: readonly string[];
   readonly next: string | undefined;
 }
 
 export const PAGE_KEYS = 1_000;
-/** Keys have up to 1,024 bytes. */
+/** The size limit of a listing response. Each key has up to 1,024 bytes. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
-/** Pages may be empty, so the bound of objects alone would not end every listing. */
+/** Pages may be empty, so the limit on objects alone would not end every listing. */
 const PAGES_MAX = 20_000;
 
 /**
- * What the stores of the clouds share. Objects are small enough for one request each, which is
- * atomic and whose checksum the service verifies: callers cut what is large into parts.
+ * The base class of the S3, Google and Azure stores. Each object is written in one atomic request,
+ * whose checksum the service verifies. Callers split large data into parts.
  */
 export abstract class BucketStore implements ObjectStore {
   readonly location: string;
@@ -78,7 +78,10 @@ export abstract class BucketStore implements ObjectStore {
     this.client.close();
   }
 
-  /** The error for a success that is none of this service, such as the page of a proxy. */
+  /**
+   * Returns the error for a successful response that is not from this service, such as a proxy's
+   * page.
+   */
   protected strangeReply(request: StoreRequest, lacks: string): ServerError {
     const reason = `the answer has no ${lacks}. Check the endpoint, and any proxy before it`;
     return this.client.errorOf(request, { reason, isRetryable: false });

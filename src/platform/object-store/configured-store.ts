@@ -10,14 +10,14 @@ import {
 
 export interface StoreHost extends Omit<ObjectStoreHost, "readFile"> {
   readonly configuration: StetConfiguration;
-  /** A simulation opens stores of its own. */
+  /** Simulations override how stores are opened. */
   readonly world: { readonly openObjectStore?: (destination: string) => ObjectStore };
 }
 
 export interface StorePlace {
   readonly destination: string;
   readonly isReadOnly: boolean;
-  /** Section of the configuration that says how it is reached. */
+  /** The configuration section that holds the store's access settings. */
   readonly section: "snapshots" | "backup";
 }
 

@@ -6,15 +6,15 @@ import { LIST_PERMISSION } from "./s3-protocol.ts";
 
 export interface DenialCheckOptions {
   readonly store: Pick<ObjectStore, "put" | "delete">;
-  /** Whether an object that exists can be read. */
+  /** Whether an existing object can be read. */
   canRead(key: string): Promise<boolean>;
-  /** Nothing may be written, not even for this. */
+  /** If true, nothing may be written, not even a probe object. */
   readonly isReadOnly: boolean;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly random: Random;
 }
 
-/** How long an answer counts: rights may change. */
+/** A result is cached only for this long, since permissions may change. */
 const KNOWN_MS = 60_000;
 const ID_BYTES = 8;
 const UNCLEAR =
@@ -25,9 +25,9 @@ const FORBIDDEN =
   "s3:GetObject";
 
 /**
- * Finds out what S3 means when it denies an object. Without the permission to list, it answers the
- * same for a missing object as for a forbidden one; if an object of our own beside it can be read,
- * it is missing.
+ * Determines whether an S3 "access denied" means that the object is missing. Without the permission
+ * to list, S3 responds the same for a missing object as for a forbidden one. So this writes a probe
+ * object beside it: if the probe can be read, the denied object is missing.
  */
 export class DenialCheck {
   readonly #options: DenialCheckOptions;
@@ -38,14 +38,17 @@ export class DenialCheck {
     this.#options = options;
   }
 
-  /** Resolves with what to do if the object may exist; with `undefined` if it is missing. */
+  /**
+   * Resolves with advice for the operator if the object may exist, or with undefined if it is
+   * missing.
+   */
   adviceFor(key: string): Promise<string | undefined> {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#advice !== undefined && nowMs < this.#untilMs) return this.#advice;
     const advice = this.#find(key.slice(0, key.lastIndexOf("/") + 1));
     this.#advice = advice;
     this.#untilMs = nowMs + KNOWN_MS;
-    // A store that did not answer is asked again.
+    // Do not cache a failed check.
     advice.catch(() => {
       if (this.#advice === advice) this.#advice = undefined;
     });
@@ -66,7 +69,7 @@ export class DenialCheck {
     try {
       return (await canRead(key)) ? undefined : FORBIDDEN;
     } finally {
-      // One without the right to delete keeps a file of a few bytes.
+      // Without the permission to delete, a probe of a few bytes stays behind.
       await store.delete(key).catch(() => undefined);
     }
   }

@@ -13,14 +13,15 @@ import {
   tooLarge,
 } from "./object-store.ts";
 
-/** A lock that is older belongs to a process that has died while it held it. */
+/** A lock older than this is assumed to belong to a process that died while holding it. */
 const LOCK_AGE_MS_MAX = 30_000;
 
 /**
- * Objects as files of a directory, which may be one that several nodes have mounted.
+ * Stores objects as files in a directory, which several nodes may have mounted.
  *
- * A file gets its name when it is complete and durable. A conditional write holds a lock file, so
- * that two of them cannot both succeed; who finds it held is told that the object has changed.
+ * A file is renamed to its key only once it is complete and durable. A conditional write holds a
+ * lock file, so that two concurrent writes cannot both succeed. A writer that finds the lock held
+ * gets `OBJECT_CHANGED`.
  */
 export class DirectoryStore implements ObjectStore {
   readonly location: string;
@@ -47,7 +48,7 @@ export class DirectoryStore implements ObjectStore {
     if (bytes === undefined) return undefined;
     return {
       bytes,
-      // Readers of large objects never ask.
+      // Hashed lazily, since readers of large objects never need the version.
       get version() {
         return versionOf(bytes);
       },
@@ -77,13 +78,13 @@ export class DirectoryStore implements ObjectStore {
     const path = this.#pathOf(key);
     await this.#guard("delete", key, async () => {
       await rm(path, { force: true });
-      // An empty folder says nothing; one that is not empty refuses.
+      // Remove the folder if it is empty now. Otherwise `rmdir` fails, which is ignored.
       await rmdir(dirname(path)).catch(() => undefined);
     });
   }
 
   close(): void {
-    // Nothing outlives a call.
+    // No resource stays open between calls.
   }
 
   async #replace(key: string, bytes: Uint8Array, version: string | undefined): Promise<void> {
@@ -133,11 +134,11 @@ async function collect(
   const names = await readdir(path, { withFileTypes: true }).catch(emptyIfMissing);
   for (const name of names) {
     const key = folder + name.name;
-    // Drafts and locks begin with a dot.
+    // Skip temporary files and locks, whose names begin with a dot.
     if (name.name.startsWith(".") || !key.startsWith(prefix)) continue;
     const inner = join(path, name.name);
     if (name.isDirectory()) await collect(inner, { folder: `${key}/`, prefix }, entries);
-    // It may have been deleted meanwhile.
+    // The file may have been deleted since the listing.
     else await stat(inner).then(({ size }) => entries.push({ key, bytes: size }), emptyIfMissing);
     if (entries.length > LISTED_OBJECTS_MAX) throw new Error("there are too many objects");
   }
@@ -182,8 +183,8 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
 }
 
 /**
- * Makes a folder and those above it; they are durable on return. Node's recursive `mkdir` tries
- * forever where a parent exists but takes no entries, as in `/proc` or a removed folder.
+ * Creates a folder and its parents durably. Node's recursive `mkdir` is not used, since it loops
+ * forever if a parent exists but accepts no entries, as in `/proc` or a removed folder.
  */
 async function makeFolder(path: string, makesParent = true): Promise<void> {
   try {
@@ -217,7 +218,10 @@ async function takeLock(path: string): Promise<boolean> {
   return createLock(path);
 }
 
-/** The time as the folder has it: where it is mounted, that is another machine's clock. */
+/**
+ * Reads the current time of the folder's file system. On a network mount, that is another machine's
+ * clock.
+ */
 async function folderTimeMs(folder: string): Promise<number> {
   const path = join(folder, `.${randomBytes(8).toString("hex")}.clock`);
   const file = await open(path, "wx", 0o600);

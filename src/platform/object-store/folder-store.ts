@@ -1,6 +1,8 @@
 import type { ObjectEntry, ObjectStore, PutOptions, StoredObject } from "./object-store.ts";
 
-/** The objects below one folder of another store, which stays open when this is closed. */
+/**
+ * A view of the objects below one folder of another store. Closing the view leaves that store open.
+ */
 export class FolderStore implements ObjectStore {
   readonly location: string;
   readonly isSimulated: boolean;
@@ -37,6 +39,6 @@ export class FolderStore implements ObjectStore {
   }
 
   close(): void {
-    // It belongs to the store.
+    // The underlying store owns all resources.
   }
 }

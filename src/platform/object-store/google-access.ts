@@ -29,10 +29,10 @@ export interface GoogleAccess {
   readonly tokens: CredentialProvider<AccessToken> | undefined;
 }
 
-/** The JSON that `gcloud` and the console write. */
+/** A credentials file in JSON, as `gcloud` and the Google Cloud console write it. */
 interface KeyFile {
   readonly fields: Fields;
-  /** Names it in errors. */
+  /** The name of the file or variable, for error messages. */
   readonly name: string;
 }
 
@@ -42,7 +42,10 @@ const FILE_VARIABLES = [
   "GOOGLE_SERVICE_ACCOUNT_PATH",
   "GOOGLE_APPLICATION_CREDENTIALS",
 ];
-/** Sovereign clouds have other addresses, and no token service for keys. */
+/**
+ * The only supported universe domain. Sovereign clouds have other addresses, and no token service
+ * for keys.
+ */
 const UNIVERSE = "googleapis.com";
 const SCOPE = "https://www.googleapis.com/auth/cloud-platform";
 const TOKEN_URL = "https://oauth2.googleapis.com/token";
@@ -52,8 +55,8 @@ const NONE =
   "pod or machine a service account";
 
 /**
- * The first source that is set up counts, even if it fails later. Nothing is sent yet.
- *
+ * Resolves the endpoint and credentials without sending a request. The first source that is set up
+ * is used, even if it fails later.
  * @throws CredentialsError
  */
 export function findGoogleAccess(host: AwsHost): GoogleAccess {
@@ -76,7 +79,7 @@ export function findGoogleAccess(host: AwsHost): GoogleAccess {
   };
 }
 
-/** Where the metadata server gives tokens; `undefined` if it must not be asked. */
+/** Returns the token URL of the metadata server, or undefined if it must not be queried. */
 export function googleMetadataUrl(host: AwsHost): URL | undefined {
   const given = variable(host, "GCE_METADATA_HOST", "GCE_METADATA_ROOT", "GCE_METADATA_IP");
   if (given === undefined && !mayAskMetadata(host)) return undefined;
@@ -102,7 +105,7 @@ function findKeyFile(host: AwsHost): KeyFile | undefined {
   if (name !== undefined) {
     const text = host.readFile(variable(host, name) ?? "");
     if (text !== undefined) return keyFileOf(text, `the file of ${name}`);
-    // The value is not quoted: people put the key itself there.
+    // The error does not quote the value, since users put the key itself there by mistake.
     throw new CredentialsError(
       `Cannot read the file that ${name} names. Check its path and permissions; the JSON ` +
         "itself belongs in GOOGLE_SERVICE_ACCOUNT_KEY",

@@ -40,7 +40,8 @@ export class GoogleStore extends BucketStore {
 
   async put(key: string, bytes: Uint8Array, { replaces }: PutOptions = {}): Promise<string> {
     const name = this.prefix + key;
-    // With a description before the contents, the service verifies their checksum.
+    // A multipart upload sends metadata before the contents, so that the service can verify the
+    // checksum.
     const md5Hash = createHash("md5").update(bytes).digest("base64");
     const boundary = Buffer.from(this.#random.nextBytes(BOUNDARY_BYTES)).toString("hex");
     const head = Buffer.from(
@@ -136,7 +137,7 @@ function googleProtocol({ endpoint, bucket, tokens }: BucketOptions & GoogleAcce
   };
 }
 
-/** Downloads are refused in plain text, all else in JSON. */
+/** Returns the message of an error response. It is plain text for downloads, and JSON otherwise. */
 function messageOf(reply: StoreReply): string {
   const text = textOf(reply);
   return String(Object(fieldsOf(text)["error"]).message ?? text);
@@ -146,7 +147,10 @@ function isMissing(reply: StoreReply): boolean {
   return reply.status === 404 && !/bucket does not exist/i.test(messageOf(reply));
 }
 
-/** Policies of an organization refuse with 412 too, and name their constraint. */
+/**
+ * Whether a write's condition failed. Organization policies also cause 412, but name their
+ * constraint.
+ */
 function isConflict(reply: StoreReply): boolean {
   return reply.status === 412 && !/constraint|orgPolicy/i.test(textOf(reply));
 }

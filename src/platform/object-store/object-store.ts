@@ -13,19 +13,19 @@ export interface ObjectEntry {
 
 export interface PutOptions {
   /**
-   * Writes only if the object is at this version; `undefined` only if there is none. Left out, the
-   * object is written whatever is there.
+   * Makes the write conditional: the object must be at this version, or must not exist if `version`
+   * is undefined. Without `replaces`, the write is unconditional.
    */
   readonly replaces?: { readonly version: string | undefined };
   /** SHA-256 of the bytes in hexadecimal, where the caller has it already. */
   readonly sha256?: string;
 }
 
-/** Keeps objects of bounded size under keys of the form `a/b/c`. */
+/** Stores objects of bounded size under keys of the form `a/b/c`. */
 export interface ObjectStore {
-  /** Where it is, for people; without secrets. */
+  /** The store's URL for display, without secrets. */
   readonly location: string;
-  /** Runs under virtual time, which does not wait for work in other threads. */
+  /** True if the store runs in virtual time, which does not wait for work in other threads. */
   readonly isSimulated?: boolean;
   /**
    * Writes an object as a whole; resolves with its version when it is durable.
@@ -35,11 +35,10 @@ export interface ObjectStore {
    */
   put(key: string, bytes: Uint8Array, options?: PutOptions): Promise<string>;
   /**
-   * Reads an object; `undefined` when there is none.
-   *
-   * @param bytesMax a larger object cannot be what was written
-   * @throws ServerError `SNAPSHOT_DAMAGED` for a larger one, `OBJECT_STORE_UNAVAILABLE`,
-   *         `OBJECT_STORE_REFUSED`
+   * Reads an object. Resolves with undefined if it does not exist.
+   * @param bytesMax the largest size that the caller can have written
+   * @throws ServerError `SNAPSHOT_DAMAGED` for a larger object, `OBJECT_STORE_UNAVAILABLE`,
+   *   `OBJECT_STORE_REFUSED`
    */
   get(key: string, bytesMax: number): Promise<StoredObject | undefined>;
   /** All objects whose key starts with `prefix`, in order of their keys. */
@@ -51,10 +50,10 @@ export interface ObjectStore {
   close(): void;
 }
 
-/** Objects that one listing may have; more are an error, for nothing here makes so many. */
+/** A listing with more objects than this is an error, since Stet never creates so many. */
 export const LISTED_OBJECTS_MAX = 200_000;
 
-/** A path as it stands in a `location`: readable, and a URL that leads to the same place. */
+/** Escapes a path for a `location`: it stays readable, but parses as a URL to the same path. */
 export function asUrlPath(path: string): string {
   return path.replace(/[%#?\\]/g, encodeURIComponent);
 }
@@ -72,7 +71,7 @@ export function objectChanged(key: string): ServerError {
   });
 }
 
-/** Whether an error says that objects may not be listed; they may be readable all the same. */
+/** Whether an error means that listing is refused. The objects may still be readable. */
 export function isListingRefused(error: unknown): boolean {
   return hasCode(error, "OBJECT_STORE_REFUSED") && error.details["key"] === "";
 }

@@ -20,11 +20,14 @@ import type { ObjectStore } from "./object-store.ts";
 import type { RequestRetryPolicy } from "./retry.ts";
 import { S3Store } from "./s3-store.ts";
 
-/** Where objects are kept, as configured. */
+/** The configured destination and access settings of an object store. */
 export interface ObjectStoreSettings {
-  /** One of `STORE_URLS`. Google and Azure take all else from variables, as in the original. */
+  /**
+   * One of `STORE_URLS`. As in Restate, Google and Azure read their other settings from the
+   * environment.
+   */
   readonly destination: string;
-  /** Section of the configuration that errors name; by default, that of snapshots. */
+  /** The configuration section that errors name. The default is `worker.snapshots`. */
   readonly section?: string;
   readonly retryPolicy: RequestRetryPolicy;
   readonly region: string | undefined;
@@ -35,14 +38,14 @@ export interface ObjectStoreSettings {
   readonly endpointUrl: string | undefined;
   /** Whether the endpoint may be reached without encryption. */
   readonly isHttpAllowed: boolean;
-  /** How S3 has to encrypt what is written. */
+  /** The server-side encryption that each write requests from S3. */
   readonly encryption?: "AES256" | "aws:kms" | "aws:kms:dsse" | undefined;
   readonly kmsKeyId?: string | undefined;
-  /** Nothing is written there, not even to try what is allowed. */
+  /** If true, nothing is written to the store, not even to probe permissions. */
   readonly isReadOnly: boolean;
 }
 
-/** What opening a store takes from the process. */
+/** The dependencies for opening an object store. */
 export interface ObjectStoreHost extends AwsHost {
   readonly scheduler: Scheduler;
   readonly random: Random;
@@ -54,8 +57,7 @@ const DEFAULT_REGION = "us-east-1";
 const SNAPSHOTS = "worker.snapshots";
 
 /**
- * Opens the store that the settings name; nothing is asked of it yet.
- *
+ * Opens the store that the settings name, without sending any request yet.
  * @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT`
  */
 export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStoreHost): ObjectStore {
@@ -97,7 +99,8 @@ function openBucket(
   if (url.username === "" && !url.host.includes(".")) {
     return new AzureStore({ ...place, ...findAzureAccess(host) });
   }
-  // No other host: whoever names a destination must not choose who gets the node's token.
+  // Accept only Azure's hosts, so that a destination cannot direct the node's token to another
+  // host.
   const account = /^([a-z\d]+)\.(?:blob|dfs)\.core\.windows\.net$/.exec(url.host)?.[1];
   if (account === undefined || url.username === "" || url.password !== "") {
     const expected = "az://container/prefix or az://container@account.blob.core.windows.net/prefix";
@@ -107,7 +110,7 @@ function openBucket(
   return new AzureStore({ ...place, ...container, ...findAzureAccess(host, account) });
 }
 
-/** A percent sign that begins no escape stands for itself. */
+/** Decodes the URL's path. A percent sign that does not begin an escape is taken literally. */
 function pathOf({ pathname }: URL, settings: ObjectStoreSettings): string {
   try {
     return decodeURIComponent(pathname.replace(/%(?![\da-f]{2})/gi, "%25"));
@@ -167,7 +170,10 @@ function keyOf({ section = SNAPSHOTS }: ObjectStoreSettings, key: string): strin
   return `${section}.${key}`;
 }
 
-/** The endpoint may be from a variable of the AWS tools, and a command may have no file. */
+/**
+ * The error also names a variable: the endpoint may come from the AWS variables, and a command may
+ * have no configuration file.
+ */
 function notEncrypted({ origin }: URL, field: string): ServerError {
   const variable = `STET_${field.toUpperCase().replaceAll(".", "__").replaceAll("-", "_")}`;
   return new ServerError(

@@ -8,12 +8,13 @@ const ADVICE =
   "nothing is written there. Use a store, or a version of it, that knows conditional writes";
 
 /**
- * Makes sure, on an object of our own, that a store makes the conditional writes whose condition
- * holds, and refuses the others. Some that speak S3 ignore the conditions: there, writers would
- * destroy each other's work. Others refuse them all, which would look like another writer.
- *
- * @param folder where the object may be
- * @throws ServerError `OBJECT_STORE_REFUSED` when it does either; or what else went wrong
+ * Uses a probe object to verify that a store accepts conditional writes whose condition holds, and
+ * refuses the rest. Some S3-compatible stores ignore conditions, so writers would overwrite each
+ * other's data. Other stores refuse all conditional writes, which would seem like a competing
+ * writer.
+ * @param folder the folder for the probe object
+ * @throws ServerError `OBJECT_STORE_REFUSED` if the store has either fault, or any error of the
+ *   store
  */
 export async function requireConditionalWrites(
   store: ObjectStore,
@@ -34,7 +35,7 @@ export async function requireConditionalWrites(
       "each other's snapshots";
     throw unfit(store, key, fault);
   } finally {
-    // One without the right to delete keeps a file of a few bytes.
+    // Without the permission to delete, a probe of a few bytes stays behind.
     await store.delete(key).catch(() => undefined);
   }
 }
@@ -46,11 +47,12 @@ async function mustWrite(
   version: string | undefined,
 ): Promise<string> {
   const text = version === undefined ? "Written to test conditions." : "Replaced to test them.";
-  // A directory also refuses while the probe of another node holds the lock of the folder.
+  // Write unconditionally to a directory, which also refuses while another node's probe holds the
+  // folder's lock.
   if (store.location.startsWith("file:")) return await store.put(key, Buffer.from(text));
   const written = await tryWrite(store, key, text, version);
   if (written !== undefined) return written.version;
-  // A write whose answer was lost is repeated, and then finds its own work.
+  // If a response was lost, the retried write conflicts with its own first attempt.
   const found = await store.get(key, PROBE_BYTES_MAX);
   if (found !== undefined && Buffer.from(text).equals(found.bytes)) return found.version;
   const condition = version === undefined ? "If-None-Match" : "If-Match";

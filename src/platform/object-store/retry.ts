@@ -1,15 +1,15 @@
 import type { Random } from "#base/random";
 
-/** How often, and how long after each other, a request is tried. */
+/** The number of attempts of a request, and the backoff between them. */
 export interface RequestRetryPolicy {
   readonly initialIntervalMs: number;
   readonly factor: number;
   readonly intervalMsMax: number;
-  /** The first one included. */
+  /** Includes the first attempt. */
   readonly attemptsMax: number;
 }
 
-/** Pause after the attempt with this number, from one; up to half of it is left to chance. */
+/** Returns the backoff after an attempt, counted from 1. Jitter shortens it by up to half. */
 export function retryPauseMs(
   { initialIntervalMs, factor, intervalMsMax }: RequestRetryPolicy,
   attempt: number,

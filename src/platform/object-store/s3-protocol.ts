@@ -1,4 +1,4 @@
-/** How requests to S3 are addressed (`/bucket/key`) and signed, and what its refusals mean. */
+/** Addresses (`/bucket/key`) and signs requests to S3, and interprets its error responses. */
 import { createHash } from "node:crypto";
 import {
   type CredentialProvider,
@@ -22,17 +22,17 @@ export interface S3Access {
   readonly bucket: string;
   readonly region: string;
   readonly credentials: CredentialProvider;
-  /** Section of the configuration that advice names. */
+  /** The configuration section that error messages name. */
   readonly section: string;
 }
 
-/** Without it, S3 answers the same for a missing object as for a forbidden one. */
+/** Without this permission, S3 responds the same for a missing object as for a forbidden one. */
 export const LIST_PERMISSION = "s3:ListBucket";
-/** Has the SHA-256 of the body, in hexadecimal; a request with a body brings it along. */
+/** The header with the hexadecimal SHA-256 of the body. A request with a body must set it. */
 export const BODY_HASH = "x-amz-content-sha256";
 
 const EMPTY_SHA256 = createHash("sha256").digest("hex");
-/** Codes with other statuses that time heals. */
+/** Error codes that are retryable, although their HTTP status may not be. */
 const RETRYABLE_CODES: ReadonlySet<string> = new Set(["RequestTimeout", "SlowDown"]);
 
 export function s3Protocol(access: S3Access): Protocol {
@@ -73,8 +73,8 @@ export function failureOf(reply: StoreReply, advice: string | undefined): Failur
 }
 
 /**
- * Whether a missing object may be the reason: S3 then names no permission, or the one to list. What
- * it says of keys for encryption concerns an object that exists.
+ * Whether a denial may just mean that the object is missing. S3 then names no permission, or only
+ * the permission to list. A message about encryption keys implies that the object exists.
  */
 export function isUnclearDenial(reply: StoreReply): boolean {
   const message = messageOf(reply);

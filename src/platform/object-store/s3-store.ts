@@ -20,20 +20,23 @@ import {
 import { isSuccess, type StoreReply, type StoreRequest, textOf } from "./store-client.ts";
 
 export interface S3StoreOptions extends BucketOptions, S3Access {
-  /** Nothing may be written, not even to find out what is allowed. */
+  /** If true, nothing may be written, not even to probe permissions. */
   readonly isReadOnly: boolean;
-  /** Go with every write: how the service has to encrypt the object. */
+  /** Headers for every write that request server-side encryption. */
   readonly encryptionHeaders: Readonly<Record<string, string>>;
 }
 
 /**
- * Objects of a bucket, in S3 or anything that speaks its protocol. Conditional writes need a
- * service that knows `If-Match` and `If-None-Match`.
+ * Stores objects in a bucket of S3 or a compatible service. Conditional writes need support for
+ * `If-Match` and `If-None-Match`.
  */
 export class S3Store extends BucketStore {
   readonly #denials: DenialCheck;
   readonly #encryptionHeaders: Readonly<Record<string, string>>;
-  /** How the service takes ETags in `If-Match`; known once it has taken one. */
+  /**
+   * The form in which the service accepts ETags in `If-Match`. Undefined until such a write has
+   * succeeded.
+   */
   #tagForm: "as-given" | "unquoted" | undefined;
 
   constructor(options: S3StoreOptions) {
@@ -52,7 +55,8 @@ export class S3Store extends BucketStore {
         headers: {
           "content-length": `${bytes.length}`,
           [BODY_HASH]: sha256,
-          // Buckets with object lock refuse objects without it; the signature does not count.
+          // Buckets with object lock require this checksum. The hash in the signature does not
+          // count.
           "x-amz-checksum-sha256": Buffer.from(sha256, "hex").toString("base64"),
           ...this.#encryptionHeaders,
           ...condition,
@@ -65,7 +69,7 @@ export class S3Store extends BucketStore {
         ? await write(replaces === undefined ? {} : { "if-none-match": "*" })
         : await this.#replace(key, replaces.version, (tag) => write({ "if-match": tag }));
     if (!isSuccess(reply)) throw objectChanged(key);
-    // A store that leaves out the ETag has always been accepted, but none answers with a page.
+    // A missing ETag is tolerated, but an HTML page cannot be from the store.
     if (reply.headers.etag === undefined && /<html/i.test(textOf(reply))) {
       throw this.strangeReply({ method: "PUT", key: this.prefix + key }, "ETag");
     }
@@ -73,9 +77,10 @@ export class S3Store extends BucketStore {
   }
 
   /**
-   * Some versions of Ceph, and services that are built on it, give ETags with quotes and match them
-   * only without. That form is tried only after the right version was refused: another service
-   * might ignore it as malformed, and overwrite.
+   * Replaces an object with `If-Match`. Some versions of Ceph, and services built on it, return
+   * quoted ETags but match only unquoted ones. The unquoted form is tried only after the correct
+   * version was refused, since another service might ignore it as malformed, and overwrite the
+   * object.
    */
   async #replace(
     key: string,
@@ -146,7 +151,10 @@ function isMissing(reply: StoreReply): boolean {
   return reply.status === 404 && codeOf(reply) !== "NoSuchBucket";
 }
 
-/** With 404, there is nothing that could be at the version. */
+/**
+ * Whether a write's condition failed. A 404 counts too: a missing object cannot be at the expected
+ * version.
+ */
 function isConflict(reply: StoreReply): boolean {
   return reply.status === 409 || reply.status === 412 || isMissing(reply);
 }

@@ -14,14 +14,14 @@ import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#platform/
 import { tooLarge } from "./object-store.ts";
 import { type RequestRetryPolicy, retryPauseMs } from "./retry.ts";
 
-/** Where a bucket is, and what requests to it take from the process. */
+/** The address of a bucket, and the dependencies for requests to it. */
 export interface StoreClientOptions {
   /** Base URL of the service. */
   readonly endpoint: URL;
   /** Names the bucket in errors, such as `s3://bucket`. */
   readonly root: string;
   readonly retryPolicy: RequestRetryPolicy;
-  /** Has the variables for proxies and trusted certificates. */
+  /** Supplies the variables for proxies and trusted certificates. */
   readonly environment: AwsHost["environment"];
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -36,63 +36,71 @@ export interface StoreRequest {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
-  /** Larger answers are refused; by default, all but small ones. */
+  /** A larger response is an error. The default is `SMALL_REPLY_BYTES_MAX`. */
   readonly replyBytesMax?: number;
-  /** Whether a reply that is no success is an answer all the same, as for a missing object. */
+  /**
+   * Whether to return an unsuccessful response instead of failing, such as 404 for a missing
+   * object.
+   */
   accepts?(reply: StoreReply): boolean;
 }
 
 export type StoreReply = Answer;
 
-/** Why an attempt was in vain. */
+/** The reason why an attempt failed, and whether to retry. */
 export interface Failure {
   readonly reason: string;
   readonly isRetryable: boolean;
-  /** The service has refused the time of the signature. */
+  /** The service has refused the signature's timestamp. */
   readonly isSkewed?: boolean;
-  /** The service has refused credentials that are now forgotten: new ones get one attempt. */
+  /**
+   * The service has refused the credentials, which were discarded. The client retries once with new
+   * ones.
+   */
   readonly isStale?: boolean;
 }
 
-/** One attempt of a request, in the words of a service and with credentials. */
+/** One attempt of a request, in the format of a specific service and with credentials. */
 export interface Attempt {
-  /** Encoded, and with the query. */
+  /** The encoded path, including the query. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  /** Reads a reply that is no answer. */
+  /** Interprets an error response. */
   explain(reply: StoreReply): Failure;
 }
 
 /**
- * What differs between services.
- *
- * @param nowMs tells the time of the service, for signatures
+ * Builds one attempt of a request. This is the part of the client that differs between services.
+ * @param nowMs returns the service's time, for signatures
  * @throws CredentialsError
  */
 export type Protocol = (request: StoreRequest, nowMs: () => number) => Promise<Attempt>;
 
-/** Statuses that time heals, at every service. */
+/** HTTP statuses that are retryable for every service. */
 export const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 429, 500, 502, 503, 504]);
 
 const CONNECTIONS_MAX = 16;
-/** A connection on which nothing moves for so long is given up. */
+/** A request fails if its connection has no traffic for this long. */
 const SILENCE_MS_MAX = 30_000;
 const SMALL_REPLY_BYTES_MAX = 64 * 1024;
 const STOPPING: Failure = { reason: "the node is stopping", isRetryable: false };
 
 /**
- * Sends requests to one bucket, and repeats those that time may heal: lost connections, overload,
- * errors of the service. It follows no redirects.
+ * Sends requests to one bucket, and retries transient failures: lost connections, overload and
+ * server errors. It follows no redirects.
  *
- * Every request is idempotent. One whose answer was lost is repeated too: a conditional write may
- * then find its own work, which its caller has to recognize.
+ * Every request is idempotent, and is retried even if only its response was lost. A conditional
+ * write may then conflict with its own first attempt, which the caller must recognize.
  */
 export class StoreClient {
   readonly #options: StoreClientOptions;
   readonly #protocol: Protocol;
   readonly #agent: Agent;
   readonly #waits = new Set<{ readonly call: ScheduledCall; readonly end: () => void }>();
-  /** What the service's clock is ahead of this node's, as far as it has complained. */
+  /**
+   * The offset of the service's clock from this node's clock. It is 0 until the service reports
+   * skew.
+   */
   #aheadMs = 0;
   #isClosed = false;
 
@@ -106,8 +114,7 @@ export class StoreClient {
   }
 
   /**
-   * Sends a request until it succeeds, or gets a reply that it accepts.
-   *
+   * Retries a request until it succeeds, or `request.accepts` accepts the response.
    * @throws ServerError `OBJECT_STORE_UNAVAILABLE` after the last attempt, `OBJECT_STORE_REFUSED`
    */
   async send(request: StoreRequest): Promise<StoreReply> {
@@ -168,8 +175,8 @@ export class StoreClient {
   }
 
   /**
-   * Signatures count for a quarter of an hour. A node whose clock is further off goes by that of
-   * the service: a backup is needed most where things are not in order.
+   * Adopts the service's clock for signatures, which are valid for only 15 minutes. Backups must
+   * keep working on a node whose clock is wrong.
    */
   #followClock({ headers }: StoreReply): Failure | undefined {
     const timeMs = Date.parse(headers.date ?? "");
@@ -184,7 +191,8 @@ export class StoreClient {
   async #exchange(request: StoreRequest, { path, headers }: Attempt): Promise<StoreReply> {
     const { method, key, body, replyBytesMax = SMALL_REPLY_BYTES_MAX } = request;
     const url = new URL(this.#options.endpoint.origin);
-    // Refusals come with an explanation, also those that are an answer, as 404 is.
+    // Error responses have an explanatory body, even accepted ones such as 404, so they get a
+    // separate limit.
     const answerBytesMax = (status: number) =>
       isSuccess({ status }) ? replyBytesMax : SMALL_REPLY_BYTES_MAX;
     const bounds = { timeoutMs: SILENCE_MS_MAX, timesSilenceOnly: true, answerBytesMax };
@@ -217,7 +225,7 @@ export function textOf({ body }: StoreReply): string {
   return new TextDecoder().decode(body);
 }
 
-/** What a service has said, on one line, and what to do about it. */
+/** Formats a service's error message as one line, followed by the advice. */
 export function reasonOf(said: string, advice: string | undefined): string {
   const line = said.replace(/\s+/g, " ").trim().slice(0, 1_000);
   return advice === undefined ? line : `${line.replace(/\.$/, "")}. ${advice}`;

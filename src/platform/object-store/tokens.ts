@@ -1,4 +1,4 @@
-/** Access tokens of Google and Azure: how a node asks for them, and reads what it is given. */
+/** Requests access tokens from Google and Azure, and parses the responses. */
 import {
   type AwsHost,
   type AwsWorld,
@@ -14,13 +14,16 @@ export interface AccessToken {
   readonly expiresAtMs?: number | undefined;
 }
 
-/** Rejects with `CredentialsError`. */
+/** Fetches an access token. Rejects with `CredentialsError`. */
 export type TokenSource = () => Promise<AccessToken>;
 
-/** A JSON object that came from outside. */
+/** An unvalidated JSON object from an external source. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** The fields of a JSON object; none for other texts, since the parser's error quotes secrets. */
+/**
+ * Parses a JSON object. Invalid JSON gives an empty object, since the parser's error could quote
+ * secrets.
+ */
 export function fieldsOf(text: string): Fields {
   try {
     return Object(JSON.parse(text));
@@ -38,7 +41,7 @@ export function isOn(world: AwsWorld, name: string): boolean {
   return /^(1|true|on|yes|y)$/i.test(variable(world, name) ?? "");
 }
 
-/** Whether the well-known address of a metadata service may be asked. */
+/** Whether a cloud's metadata service may be queried at its well-known address. */
 export function mayAskMetadata(world: AwsWorld): boolean {
   const isOff = variable(world, "METADATA_SERVER_DETECTION")?.toLowerCase() === "none";
   return world.mayAskInstance === true && !isOff;
@@ -57,7 +60,7 @@ export function requireTls(url: URL, allowedBy: string, world: AwsWorld): URL {
   );
 }
 
-/** A request with a form, as OAuth has it. */
+/** Builds a form-encoded POST request, as OAuth uses. */
 export function postForm(url: URL, form: Readonly<Record<string, string>>) {
   const headers = { "content-type": "application/x-www-form-urlencoded" };
   const body = new URLSearchParams(form).toString();
@@ -65,8 +68,7 @@ export function postForm(url: URL, form: Readonly<Record<string, string>>) {
 }
 
 /**
- * Sends a request that has to succeed, and resolves with the text of its answer.
- *
+ * Sends a request and resolves with the response body. Any status but 200 is an error.
  * @throws CredentialsError
  */
 export async function askText(request: ServiceRequest, world: AwsWorld): Promise<string> {
@@ -75,7 +77,7 @@ export async function askText(request: ServiceRequest, world: AwsWorld): Promise
   const { error, error_description: description, message } = fieldsOf(text);
   const words = [error, Object(error).message, description, message];
   const said = [status, ...words.filter((each) => typeof each === "string")].join(" ");
-  // Azure's metadata service says 410 while it is being updated.
+  // Azure's metadata service returns 410 while it is being updated.
   const mayPass = isTemporary(status) || status === 410;
   throw new CredentialsError(
     `${request.origin} answered with ${reasonOf(said, undefined)}`,
@@ -91,7 +93,8 @@ export async function askToken(request: ServiceRequest, host: AwsHost): Promise<
   if (typeof value !== "string" || value === "") {
     throw new CredentialsError(`${request.origin} answered without an access token`);
   }
-  // Managed identities give numbers as text, and some only the end; impersonation gives a date.
+  // Managed identities return numbers as strings, and some only `expires_on`. Impersonation returns
+  // a date.
   const ends = [
     askedMs + Number(fields["expires_in"]) * 1_000,
     Number(fields["expires_on"]) * 1_000,
@@ -100,7 +103,10 @@ export async function askToken(request: ServiceRequest, host: AwsHost): Promise<
   return { value, expiresAtMs: ends.find(Number.isFinite) };
 }
 
-/** Nothing tells whether a machine is in that cloud: most that get here just lack their keys. */
+/**
+ * Prefixes the errors of a metadata service with the advice `none`. This machine may not be in that
+ * cloud at all, and most users who get here just lack their keys.
+ */
 export function asLastResort(source: TokenSource, none: string): TokenSource {
   return () =>
     source().catch((error: CredentialsError) => {
@@ -108,11 +114,14 @@ export function asLastResort(source: TokenSource, none: string): TokenSource {
     });
 }
 
-/** Reads a token that the platform renews in its file. @throws CredentialsError */
+/**
+ * Reads a token from a file that the platform renews.
+ * @throws CredentialsError
+ */
 export function readTokenFile(path: string, host: AwsHost): string {
   const text = host.readFile(path)?.trim();
   if (text) return text;
-  // Every JWT begins like that.
+  // Every JWT begins with `eyJ`. Do not quote a token that was given instead of a path.
   const rest = path.startsWith("eyJ") ? ". Name its file, not the token itself" : `, ${path}`;
   throw new CredentialsError(`Cannot read the token of the workload identity${rest}`);
 }

@@ -2,13 +2,13 @@ import { type HostPattern, isInNetwork, normalizeHost, parseHostPattern } from "
 
 /** Names, addresses and networks, as `parseHostPattern` reads them; `*` is everything. */
 export interface AddressRuleSettings {
-  /** If there are any, nothing else may be connected to. */
+  /** If this is not empty, only these hosts may be connected to. */
   readonly allowed?: readonly string[];
-  /** Counts also for what is allowed. */
+  /** These hosts are refused even if `allowed` matches them. */
   readonly forbidden?: readonly string[];
 }
 
-/** Decides which addresses a process may connect to, by their names and by what these mean. */
+/** Decides which hosts a process may connect to, by their names and by their resolved addresses. */
 export class AddressRules {
   readonly #allowed: readonly HostPattern[] | undefined;
   readonly #forbidden: readonly HostPattern[];
@@ -25,8 +25,7 @@ export class AddressRules {
 
   /**
    * Whether a host may be connected to.
-   *
-   * @param address what its name means now; without it, only what holds for any meaning counts
+   * @param address the address that the name resolved to; without it, only `host` is checked
    */
   permits(host: string, address?: string): boolean {
     const named = [host, address].filter((each) => each !== undefined).map(normalizeHost);
@@ -36,7 +35,7 @@ export class AddressRules {
   }
 }
 
-/** Who connects to the address that stands for none reaches this machine. */
+/** Connecting to 0.0.0.0 or :: reaches localhost. */
 const UNSPECIFIED: readonly (readonly [HostPattern, string])[] = [
   [isInNetwork("0.0.0.0", 32), "127.0.0.1"],
   [isInNetwork("::", 128), "::1"],

@@ -1,10 +1,12 @@
-/** One HTTP request, through the right proxy, with bounds on its time and on its answer. */
+/**
+ * Sends one HTTP request through the right proxy, with a timeout and a limit on the response size.
+ */
 import { Agent, type IncomingHttpHeaders, request as plainRequest } from "node:http";
 import { type AgentOptions, Agent as SecureAgent, request as secureRequest } from "node:https";
 import { proxyAgentOptions } from "./proxy-agent.ts";
 import type { ProxyRules } from "./proxy-rules.ts";
 
-/** How this machine reaches others. */
+/** The proxy rules and certificate trust for outgoing connections. */
 export interface WayOut {
   readonly proxies: Pick<ProxyRules, "proxyFor">;
   readonly trustSystem: () => void;
@@ -13,15 +15,15 @@ export interface WayOut {
 export interface BoundedRequest {
   readonly method: string;
   readonly url: URL;
-  /** Replaces path and query of the URL, and is sent as it is: a URL resolves `..`. */
+  /** Replaces the URL's path and query, and is sent verbatim, whereas a URL would resolve `..`. */
   readonly path?: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | string | undefined;
-  /** The time for the request and its whole answer. */
+  /** The timeout for the request and its whole response. */
   readonly timeoutMs: number;
-  /** For large transfers: `timeoutMs` counts only time in which no byte moves. */
+  /** Makes `timeoutMs` an idle timeout, for large transfers. */
   readonly timesSilenceOnly?: boolean;
-  /** The size of the answer's body, which may depend on its status. */
+  /** The size limit of the response body, which may depend on the status. */
   readonly answerBytesMax: number | ((status: number) => number);
 }
 
@@ -34,7 +36,7 @@ export interface Answer {
 /** The status has arrived, but not the whole body. */
 export class IncompleteAnswer extends Error {
   override readonly name = "IncompleteAnswer";
-  /** With the start of the body. */
+  /** The response, with the part of the body that arrived. */
   readonly answer: Answer;
   readonly isTooLarge: boolean;
 
@@ -48,7 +50,7 @@ export class IncompleteAnswer extends Error {
 /** Gateways add cookies and policies that exceed Node's default of 16 KiB. */
 const HEAD_BYTES_MAX = 256 * 1024;
 
-/** Makes the connections to one address. The caller destroys it. */
+/** Creates an HTTP agent for one address. The caller destroys it. */
 export function agentFor(url: URL, way: WayOut, options: AgentOptions = {}): Agent {
   const secure = url.protocol === "https:";
   const port = Number(url.port) || (secure ? 443 : 80);
@@ -58,10 +60,10 @@ export function agentFor(url: URL, way: WayOut, options: AgentOptions = {}): Age
 }
 
 /**
- * Sends a request and reads its answer. Every status is an answer; redirects are not followed.
- *
- * @param via an agent that keeps its connections, or the way for a connection of this request alone
- * @throws IncompleteAnswer, or an Error if there is no answer; the message of both says why
+ * Sends a request and returns the response, whatever its status. Redirects are not followed.
+ * @param via an agent that keeps its connections, or the rules for a connection used only for this
+ *   request
+ * @throws IncompleteAnswer, or an Error if there is no response; the message gives the reason
  */
 export async function sendBounded(request: BoundedRequest, via: Agent | WayOut): Promise<Answer> {
   if (via instanceof Agent) return await exchange(request, via);
@@ -86,20 +88,20 @@ function exchange(request: BoundedRequest, agent: Agent): Promise<Answer> {
     timeout: timeoutMs,
   });
   let answerSoFar: (() => Answer) | undefined;
-  // Rejects by itself: Node reports the end of a request only once it has a connection.
+  // Reject directly, since Node reports the end of a request only once it has a connection.
   const fail = (reason: string, isTooLarge = false): void => {
     reject(
       answerSoFar ? new IncompleteAnswer(reason, answerSoFar(), isTooLarge) : new Error(reason),
     );
     outgoing.destroy();
   };
-  // A name with several addresses fails without a message.
+  // If a name has several addresses, the connection error has no message.
   const onError = ({ message, code = "the connection has failed" }: NodeJS.ErrnoException) =>
     fail(message || code);
   const onTimeout = () => fail(`it has not answered within ${timeoutMs / 1_000} s`);
   const timer = request.timesSilenceOnly ? undefined : setTimeout(onTimeout, timeoutMs).unref();
   outgoing.on("timeout", onTimeout).on("error", onError);
-  // Node closes the request without an error if the answer switches to another protocol.
+  // Node closes the request without an error if the response switches to another protocol.
   outgoing.on("close", () => answerSoFar ?? fail("it has closed the connection without an answer"));
   outgoing.on("response", (response) => {
     const { statusCode: status = 0, headers } = response;

@@ -1,9 +1,9 @@
 import { BlockList, isIP } from "node:net";
 
-/** Tells whether a host name or address, as `normalizeHost` gives it, is meant by a pattern. */
+/** Tests whether a host name or address, normalized by `normalizeHost`, matches a pattern. */
 export type HostPattern = (host: string) => boolean;
 
-/** Small letters, without brackets and without the dot of a complete name. */
+/** Converts a host to lower case, and strips IPv6 brackets and a trailing dot. */
 export function normalizeHost(host: string): string {
   return host
     .toLowerCase()

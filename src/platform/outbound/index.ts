@@ -1,9 +1,8 @@
 /**
- * How this process reaches HTTP services that are not its own nodes: through which proxy, and whose
- * certificates count.
+ * Outgoing connections to HTTP services other than the cluster's nodes: the choice of proxy, and
+ * the trusted certificates.
  *
- * For one request (`bounded-request.ts`, which is not exported here since it loads `node:http`):
- *
+ * For one request, use `bounded-request.ts`, which is not exported here since it loads `node:http`:
  *     const way = { proxies: new ProxyRules(proxySettingsOf(environment)), trustSystem };
  *     const answer = await sendBounded({ method, url, headers, timeoutMs, answerBytesMax }, way);
  *

@@ -1,13 +1,12 @@
 import type { AgentOptions } from "node:http";
 
 /**
- * Options that make an agent of `node:http` or `node:https` go through a proxy: `CONNECT` for
- * https, whole URLs for http, credentials of the proxy's URL included.
- *
- * @param proxy what `ProxyRules.proxyFor` said about the one target of this agent
+ * Returns options that make a `node:http` or `node:https` agent use a proxy: with `CONNECT` for
+ * https, with absolute URLs for http, and with the credentials in the proxy's URL.
+ * @param proxy the result of `ProxyRules.proxyFor` for the agent's only target
  */
 export function proxyAgentOptions(proxy: URL | undefined): Pick<AgentOptions, "proxyEnv"> {
   if (proxy === undefined) return {};
-  // Which targets are exempt is decided already, so the agent gets no list of its own.
+  // `proxyFor` has already applied the exemptions, so the agent gets no `NO_PROXY` list.
   return { proxyEnv: { HTTP_PROXY: proxy.href, HTTPS_PROXY: proxy.href } };
 }

@@ -1,12 +1,12 @@
 import { type HostPattern, isInNetwork, normalizeHost, parseHostPattern } from "./host-pattern.ts";
 
-/** Proxies by what is asked for, as operators write them. */
+/** Proxy addresses by the target's scheme, as operators write them. */
 export interface ProxySettings {
   /** For http targets: `http://user:password@host:port`; the scheme may be left out. */
   readonly http?: string | undefined;
   /** For https targets. */
   readonly https?: string | undefined;
-  /** For whatever has none of its own. */
+  /** The fallback for a scheme that has no proxy above. */
   readonly all?: string | undefined;
   /**
    * Targets that are reached directly, separated by commas or blanks: names (with everything below
@@ -15,7 +15,7 @@ export interface ProxySettings {
   readonly exempt?: string | undefined;
 }
 
-/** Where a request goes. */
+/** The destination of an outgoing request. */
 export interface OutboundTarget {
   readonly secure: boolean;
   /** Host name or address; IPv6 with or without brackets. */
@@ -25,7 +25,9 @@ export interface OutboundTarget {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The variables that most programs read; those in small letters win, as they do there. */
+/**
+ * Reads the standard proxy variables. As in most programs, the lower-case names take precedence.
+ */
 export function proxySettingsOf(environment: Environment): ProxySettings {
   const read = (name: string): string | undefined =>
     environment[name.toLowerCase()] || environment[name] || undefined;
@@ -44,13 +46,13 @@ export function parseProxyUrl(text: string): URL | undefined {
   return isUsable ? url : undefined;
 }
 
-/** Decides which targets are reached through a proxy. This machine itself never is. */
+/** Decides which targets are reached through a proxy. Loopback addresses never are. */
 export class ProxyRules {
   readonly #http: URL | undefined;
   readonly #https: URL | undefined;
   readonly #exempt: readonly Exemption[];
 
-  /** Proxies that cannot be used count as none: `parseProxyUrl` tells them apart beforehand. */
+  /** Unusable proxy addresses are ignored. Use `parseProxyUrl` to detect them beforehand. */
   constructor({ http, https, all, exempt = "" }: ProxySettings) {
     this.#http = firstUsable(http, all);
     this.#https = firstUsable(https, all);
@@ -71,8 +73,8 @@ export class ProxyRules {
 }
 
 /**
- * The rules of clients that speak gRPC, which tunnels through any HTTP proxy: `grpc_proxy` and
- * `no_grpc_proxy` come first, and one proxy is enough for http and https.
+ * Returns the proxy rules for gRPC clients, which tunnel through any HTTP proxy. `grpc_proxy` and
+ * `no_grpc_proxy` take precedence, and a single proxy serves both http and https.
  */
 export function grpcProxyRules(environment: Environment): ProxyRules {
   const { http, https, all, exempt } = proxySettingsOf(environment);
@@ -106,7 +108,7 @@ type Exemption = (name: string, port: number) => boolean;
 function parseExemption(entry: string): Exemption {
   if (entry === "*") return () => true;
   const { host, port } = splitPort(entry);
-  // A mask that makes no sense exempts the address alone.
+  // With an invalid prefix length, only the address itself is exempt.
   const matchesHost = parseHostPattern(host) ?? parseHostPattern(host.split("/")[0] ?? "");
   return (name, targetPort) =>
     (port === undefined || port === targetPort) && matchesHost?.(name) === true;

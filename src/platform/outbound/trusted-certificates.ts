@@ -6,7 +6,7 @@ import { operatingSystem } from "#async/operating-system";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Where distributions keep all trusted certificates in one file; the first that exists counts. */
+/** The CA bundle paths of Linux distributions. The first that exists is used. */
 const BUNDLES = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
@@ -14,18 +14,18 @@ const BUNDLES = [
   "/etc/ssl/ca-bundle.pem",
   "/etc/ssl/cert.pem",
 ];
-/** Certificates of one folder; far more than any system has. */
+/** At most this many files are read from a folder, which is far more than any system has. */
 const FOLDER_FILES_MAX = 10_000;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----/g;
 
 let isDone = false;
 
 /**
- * Lets every TLS client of this process trust what the system trusts, beside the certificates that
- * come with Node: the distribution's bundle, or what `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
+ * Makes every TLS client of this process trust the system's certificates in addition to Node's: the
+ * distribution's bundle, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
  *
- * Works once, at the first use of TLS. Node's own reader takes 0.3 s for it and holds up the event
- * loop; here only what Node does not know already is parsed, which usually is nothing.
+ * It runs once, at the first use of TLS. Node's own reader blocks the event loop for 0.3 s, so this
+ * parses only the certificates that Node lacks, which are usually none.
  */
 export function trustSystemCertificates(environment: Environment): void {
   if (isDone) return;
@@ -35,7 +35,7 @@ export function trustSystemCertificates(environment: Environment): void {
   if (added.length > 0) setDefaultCACertificates([...known, ...added]);
 }
 
-/** Certificates that are not among the known ones, each once. */
+/** Returns the certificates in `found` that are not in `known`, without duplicates. */
 export function findUnknown(found: readonly string[], known: readonly string[]): string[] {
   const seen = new Set(known.map(bodyOf));
   return found.filter((certificate) => {
@@ -69,7 +69,7 @@ function readFolder(folder: string): string[] {
   }
 }
 
-/** A file that is missing or unreadable trusts no one. */
+/** A missing or unreadable file contributes no certificates. */
 function readText(path: string): string {
   try {
     return readFileSync(path, "latin1");
@@ -78,7 +78,7 @@ function readText(path: string): string {
   }
 }
 
-/** One damaged certificate must not cost all others. */
+/** Filters out damaged certificates, so that one of them cannot make all the rest fail. */
 function isReadable(certificate: string): boolean {
   try {
     return new X509Certificate(certificate).raw.length > 0;
@@ -87,7 +87,7 @@ function isReadable(certificate: string): boolean {
   }
 }
 
-/** Line breaks differ between sources. */
+/** Returns a certificate's Base64 without whitespace, since line breaks differ between sources. */
 function bodyOf(certificate: string): string {
   return certificate.replace(/-----[A-Z ]+-----|\s/g, "");
 }

@@ -20,13 +20,16 @@ export interface ConditionRegistryOptions {
   readonly logger: Logger;
 }
 
-/** Subjects of one code that are remembered; what comes after is taken once others are over. */
+/**
+ * The most subjects tracked per code. Reports of further subjects are ignored until some have
+ * cleared.
+ */
 const SUBJECTS_MAX = 1_000;
-/** Of each code so many are listed, so that answers stay small. */
+/** At most this many subjects are listed per code, so that responses stay small. */
 const LISTED_MAX = 10;
-/** What comes back within this time was never over, as far as the log is concerned. */
+/** If a condition recurs within this time, the log treats it as never having cleared. */
 const QUIET_MS = 10_000;
-/** How often those are looked at that have just begun or ended. */
+/** The interval at which conditions with a pending state change are checked. */
 const LOOK_MS = 1_000;
 
 interface Case {
@@ -35,10 +38,10 @@ interface Case {
   readonly sinceMs: number;
   readonly reportedAtMs: number;
   lastReportMs: number;
-  /** Set while it is over, but the log has not said so. */
+  /** Set while the condition has cleared, but its end has not been logged yet. */
   clearedAtMs: number | undefined;
   isLogged: boolean;
-  /** The log has an error of it: it is critical, and did not pass by itself. */
+  /** True once the condition was logged as an error: it is critical, and did not clear in time. */
   isError: boolean;
 }
 
@@ -46,11 +49,14 @@ const KINDS: Readonly<Record<ConditionCode, ConditionKind>> = CONDITION_KINDS;
 const CODES = Object.keys(KINDS) as ConditionCode[];
 
 /**
- * Keeps what is wrong with a node now.
+ * Tracks the active conditions of a node, for `/health`, the metrics and the log.
  *
- * A case passes: reported -> shown (after `lastsMs` of its kind, and then logged) -> an error (if
- * it is critical and lasts until its alert fires) -> cleared -> forgotten (after a quiet time, and
- * then logged). Reported again in the meantime, it goes on.
+ * Each pair of code and subject goes through these states:
+ * 1. Reported.
+ * 2. Shown and logged, once it has lasted for the `lastsMs` of its kind.
+ * 3. Logged as an error, if it is critical and lasts until its alert fires.
+ * 4. Cleared.
+ * 5. Forgotten after `QUIET_MS`, when its end is logged. A new report before that continues it.
  */
 export class ConditionRegistry implements Conditions {
   readonly #options: ConditionRegistryOptions;
@@ -93,17 +99,17 @@ export class ConditionRegistry implements Conditions {
     return [...listed.filter(isCritical), ...listed.filter((each) => !isCritical(each))];
   }
 
-  /** How many subjects each code has now, of all codes. */
+  /** Returns the current number of subjects for every code, including codes with none. */
   counts(): (readonly [code: ConditionCode, severity: string, count: number])[] {
     return CODES.map((code) => [code, KINDS[code].severity, this.#shown(code).length]);
   }
 
-  /** Stops looking; nothing is logged from now on. */
+  /** Cancels the periodic check, and with it any delayed log lines. */
   close(): void {
     this.#look?.cancel();
   }
 
-  /** True if the case is a new one. */
+  /** Records a finding. Returns true if its subject is new. */
   #take(code: ConditionCode, finding: ConditionFinding): boolean {
     let cases = this.#cases.get(code);
     if (cases === undefined) {
@@ -139,7 +145,7 @@ export class ConditionRegistry implements Conditions {
       ended.clearedAtMs = this.#options.clock.monotonicMs();
       this.#lookLater();
     } else {
-      // What was too short to be shown leaves no trace.
+      // A condition that was too short to be logged leaves no trace.
       this.#forget(ended);
     }
   }
@@ -155,7 +161,10 @@ export class ConditionRegistry implements Conditions {
     return [...(this.#cases.get(code)?.values() ?? [])].filter((each) => isShown(each, nowMs));
   }
 
-  /** Logs what has begun and what is over, and comes back while something is on its way. */
+  /**
+   * Logs the conditions that have begun, escalated or ended, and schedules another check while any
+   * change is pending.
+   */
   #settle(): void {
     const nowMs = this.#options.clock.monotonicMs();
     let isMoving = false;
@@ -210,19 +219,26 @@ export class ConditionRegistry implements Conditions {
 
 function isShown(each: Case, nowMs: number): boolean {
   const { lastsMs = 0, holdsMs } = KINDS[each.code];
-  // Of single events it is known that they went on until the last one.
+  // A condition that is reported as single events (`holdsMs`) has provably lasted only until the
+  // last event.
   const lastMs = holdsMs === undefined ? nowMs : each.lastReportMs;
   return each.clearedAtMs === undefined && lastMs - each.reportedAtMs >= lastsMs;
 }
 
-/** An error is for what an operator has to act on: the log has it when the alert fires. */
+/**
+ * Whether to log a condition as an error. Errors require an operator, so they are logged when the
+ * alert fires.
+ */
 function isUrgent(each: Case, nowMs: number): boolean {
   const afterMs = urgentAfterMs(each.code);
   if (afterMs === undefined || !isShown(each, nowMs)) return false;
   return nowMs - each.reportedAtMs >= (KINDS[each.code].lastsMs ?? 0) + afterMs;
 }
 
-/** How long a critical condition may pass by itself; undefined for those that are warnings. */
+/**
+ * Returns how long a critical condition may last before its alert fires. Undefined for other
+ * conditions.
+ */
 function urgentAfterMs(code: ConditionCode): number | undefined {
   const { severity, alertAfter } = KINDS[code];
   if (severity !== "critical" || alertAfter === undefined) return undefined;

@@ -10,11 +10,11 @@ const EXPONENT_BIAS = 1_023;
 const BUCKET_FIRST = (EXPONENT_MIN + EXPONENT_BIAS) << MANTISSA_BITS;
 const BUCKET_COUNT = (EXPONENT_MAX - EXPONENT_MIN) << MANTISSA_BITS;
 
-/** The same eight bytes as a number and as integers: the exponent selects the bucket. */
+/** Two views of the same eight bytes, to read a number's exponent, which selects the bucket. */
 const float = new Float64Array(1);
 const words = new Uint32Array(float.buffer);
 
-/** Quantiles that are reported, as in the original; 1 is the maximum. */
+/** The reported quantiles, as in Restate. 1 is the maximum. */
 export const QUANTILES = [0.5, 0.9, 0.99, 1] as const;
 
 /**
@@ -24,7 +24,7 @@ export const QUANTILES = [0.5, 0.9, 0.99, 1] as const;
 export class Distribution implements Summary {
   #present = new Uint32Array(BUCKET_COUNT);
   #previous = new Uint32Array(BUCKET_COUNT);
-  /** Counts of the periods before those two, for histograms. */
+  /** The counts of all periods before the previous period, for cumulative histograms. */
   readonly #past = new Float64Array(BUCKET_COUNT);
   #presentMax = 0;
   #previousMax = 0;
@@ -63,7 +63,7 @@ export class Distribution implements Summary {
     this.#presentMax = 0;
   }
 
-  /** Values below which the shares `QUANTILES` of the window lie; zeros for an empty window. */
+  /** Returns the value of each of `QUANTILES` over the window, or zeros if the window is empty. */
   quantiles(): number[] {
     const max = Math.max(this.#presentMax, this.#previousMax);
     let total = 0;
@@ -84,8 +84,8 @@ export class Distribution implements Summary {
   }
 
   /**
-   * Counts since the start of the values up to each bound, for ascending powers of two. Those are
-   * borders between buckets, so the counts are exact.
+   * Returns, for each bound, how many values below it were ever observed. The bounds must be
+   * ascending powers of two. These are bucket borders, so the counts are exact.
    */
   countsUpTo(bounds: readonly number[]): number[] {
     let index = 0;

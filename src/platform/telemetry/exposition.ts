@@ -12,8 +12,8 @@ export async function printFamilies(
   families: Iterable<Collectable>,
   globalLabels: Readonly<Record<string, string>>,
 ): Promise<string> {
-  // Loaded at the first scrape: a start does not wait for it.
-  // By its default export: in the bundle, a CommonJS package loaded on demand has no other.
+  // Load the package at the first scrape, so that startup does not wait for it. Use the default
+  // export: in the bundle, a CommonJS package that is loaded on demand has no other exports.
   const { default: client } = await import("prom-client");
   const registry = new client.Registry();
   for (const family of families) {
@@ -26,7 +26,8 @@ export async function printFamilies(
       value,
     }));
     const metric = { name, help, type, values, aggregator: "sum" };
-    // The registry prints whatever has a name and `get`; its types know its own classes only.
+    // The registry prints any object with a name and `get`, but its types allow only its own
+    // classes.
     registry.registerMetric({ name, get: async () => metric } as unknown as Parameters<
       typeof registry.registerMetric
     >[0]);
@@ -34,13 +35,16 @@ export async function printFamilies(
   return registry.metrics();
 }
 
-/** To Prometheus an empty label is the same as none; the original leaves those out. */
+/** Drops empty labels, as Restate does. Prometheus treats an empty label as absent. */
 function withoutEmpty(labels: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   if (!Object.values(labels).includes("")) return labels;
   return Object.fromEntries(Object.entries(labels).filter(([, value]) => value !== ""));
 }
 
-/** Joins what several nodes have printed; scrapers want the samples of a family together. */
+/**
+ * Merges the metrics output of several nodes. Scrapers require the samples of a family to be
+ * adjacent.
+ */
 export function joinExpositions(texts: readonly string[]): string {
   const families = new Map<string, string[]>();
   for (const text of texts) {

@@ -1,8 +1,9 @@
 /**
- * Where logs and metrics go. Components know only the interfaces of `cluster/base`; this folder
- * implements them, and the composition root hands them out.
+ * Logging and metrics. Components use only the interfaces in `cluster/base`. This folder implements
+ * them, and the composition root passes them to the components.
  *
- * It decides nothing and stores nothing: a metric that is not scraped costs a few nanoseconds.
+ * This code makes no decisions and persists nothing. A metric that is not scraped costs a few
+ * nanoseconds.
  */
 
 export { backgroundScheduler } from "#async/timers";

@@ -1,4 +1,4 @@
-/** Levels from silent to talkative; a line passes if its level is at or below the limit. */
+/** Log levels from silent to verbose. A line is logged if its level is at or below the limit. */
 export const LOG_LEVELS = ["off", "error", "warn", "info", "debug", "trace"] as const;
 
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -9,7 +9,7 @@ export interface LogFilter {
   levelOf(component: string): LogLevel;
 }
 
-/** Components by the names under which users of the original filter them. */
+/** Maps the target names in Restate's log filters to Stet's components. */
 const COMPONENTS_OF_TARGET: ReadonlyMap<string, readonly string[]> = new Map([
   ["restate_ingress_http", ["ingress"]],
   ["restate_admin", ["admin"]],
@@ -30,12 +30,12 @@ const COMPONENTS_OF_TARGET: ReadonlyMap<string, readonly string[]> = new Map([
 const EVERYTHING = new Set(["stet", "restate"]);
 
 /**
- * Parses a filter in the notation of `RUST_LOG`: levels, and `target=level`, separated by commas.
+ * Parses a filter in the notation of `RUST_LOG`: levels and `target=level`, separated by commas.
  *
- * Targets are `stet` or `restate` (all of this server), a component (`stet::invoker`, `invoker`),
- * or a module of the original (`restate_worker::partition`). What names something else, such as a
- * library of the original, selects nothing. The longest match wins; without one the plain level, or
- * `info` if there is none.
+ * A target is `stet` or `restate` (the whole server), a component (`stet::invoker`, `invoker`), or
+ * a Restate module (`restate_worker::partition`). Other targets, such as Restate's libraries,
+ * select nothing. The most specific match wins. Without a match, the plain level applies, or else
+ * `info`.
  */
 export function parseLogFilter(text: string): LogFilter {
   let fallback: LogLevel = "info";

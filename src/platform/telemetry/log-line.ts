@@ -1,4 +1,3 @@
-/** Forms of a line. */
 export type LogFormat = "pretty" | "compact" | "json";
 
 /** A line as it is written in JSON. */
@@ -11,7 +10,10 @@ export interface LogLine {
 
 const COLOURS: Readonly<Record<string, number>> = { ERROR: 31, WARN: 33, INFO: 32, DEBUG: 34 };
 
-/** Writes a line for people: `12:30:01.250  INFO invoker: Message key=value`, stacks below it. */
+/**
+ * Formats a line for people: `12:30:01.250 INFO invoker: Message key=value`, with stack traces
+ * below.
+ */
 export function formatLine(line: LogLine, format: LogFormat, colours: boolean): string {
   const paint = (code: number, text: string): string =>
     colours ? `\u001b[${code}m${text}\u001b[0m` : text;
@@ -22,7 +24,8 @@ export function formatLine(line: LogLine, format: LogFormat, colours: boolean): 
     stacks.push(...stackOf(value));
     return `${paint(2, `${name}=`)}${JSON.stringify(value.message)}`;
   });
-  // Whole dates only where lines are kept; people in front of a terminal know the day.
+  // The pretty format is for terminals, where the date is obvious. Other formats keep the full
+  // timestamp.
   const time = format === "pretty" ? line.timestamp.slice(11, 23) : line.timestamp;
   const level = paint(COLOURS[line.level] ?? 0, line.level.padStart(5));
   const target = format === "pretty" ? line.target.replace("stet::", "") : line.target;

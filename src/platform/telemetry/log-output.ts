@@ -1,22 +1,21 @@
 export interface LogOutputOptions {
   /**
-   * Writes what it can at once, and returns how many bytes that was.
-   *
-   * @throws NodeJS.ErrnoException `EAGAIN` while no program reads, others when nothing can be
-   * written
+   * Writes as much as it can without blocking, and returns the number of bytes written.
+   * @throws NodeJS.ErrnoException `EAGAIN` while the reader is stalled, or another code if the
+   *   write fails
    */
   readonly write: (bytes: Uint8Array) => number;
-  /** Makes the line that stands where `count` others are missing. */
+  /** Builds the line that is written in place of `count` dropped lines. */
   readonly gapLine: (count: number) => string;
-  /** Told of each line that is dropped, and why. */
+  /** Called for each dropped line, with the reason. */
   readonly onDropped: (reason: string) => void;
 }
 
-/** Bytes that wait for a reader: more than a busy node logs in a minute. */
+/** The most bytes buffered for a stalled reader: more than a busy node logs in a minute. */
 export const WAITING_BYTES_MAX = 1024 * 1024;
-/** What a pipe takes whole or not at all: several nodes of a machine write to the same one. */
+/** The largest atomic write to a pipe. Several nodes of a machine write to the same pipe. */
 const PIPE_BYTES_MAX = 4_096;
-/** Time between two tries: a slow reader needs a short one, a full disk does not. */
+/** Bounds of the retry backoff. A slow reader needs a short delay, but a full disk does not. */
 const RETRY_MS = 20;
 const RETRY_MS_MAX = 1_000;
 
@@ -28,16 +27,16 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Takes lines to a reader that may or may not be there, and never waits: what cannot be written
- * now is kept and tried again. When too much is kept, further lines are dropped and counted, and
- * one line in their place says so. Lines stay whole and in order.
+ * Writes log lines without blocking, even if the reader has stalled or gone. Lines that cannot be
+ * written are buffered and retried. When the buffer is full, further lines are dropped and counted,
+ * and a single line later reports the gap. Lines stay whole and in order.
  */
 export class LogOutput {
   readonly #options: LogOutputOptions;
-  /** Lines that wait, the first one perhaps written in part. */
+  /** Buffered lines. The first may have been written in part. */
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
-  /** Lines that are missing behind those. */
+  /** The number of lines dropped after the buffered lines. */
   #droppedCount = 0;
   /** Code of the last failure. */
   #failure = "";
@@ -48,7 +47,9 @@ export class LogOutput {
     this.#options = options;
   }
 
-  /** Writes a line before it returns, unless no program reads or others wait. */
+  /**
+   * Writes a line synchronously, unless the write would block or earlier lines are still buffered.
+   */
   write(line: string): void {
     const bytes = Buffer.from(line);
     const rest = this.#waiting.length > 0 ? bytes : this.#attempt(bytes);
@@ -63,7 +64,10 @@ export class LogOutput {
     }
   }
 
-  /** Writes what waits; blocks for `durationMs` at most, and only while a program may read. */
+  /**
+   * Writes the buffered lines. Blocks for at most `durationMs`, and only while writes fail with
+   * `EAGAIN`.
+   */
   flush(durationMs: number): void {
     const endMs = performance.now() + durationMs;
     while (!this.#drain() && this.#failure === "EAGAIN" && performance.now() < endMs) {
@@ -87,7 +91,7 @@ export class LogOutput {
     }, this.#retryMs).unref();
   }
 
-  /** True when nothing waits any more. */
+  /** Writes the buffered lines and any gap line. Returns true if the buffer is empty afterwards. */
   #drain(): boolean {
     while (this.#waiting.length > 0) {
       if (!this.#writeWaiting()) return false;
@@ -99,7 +103,10 @@ export class LogOutput {
     return true;
   }
 
-  /** Writes the lines that wait, as many at once as stay together; false if some are left. */
+  /**
+   * Writes the buffered lines in batches that a pipe takes atomically. Returns false if some
+   * remain.
+   */
   #writeWaiting(): boolean {
     const lines = this.#waiting;
     let start = 0;
@@ -120,7 +127,7 @@ export class LogOutput {
     return true;
   }
 
-  /** What could not be written, if anything. */
+  /** Tries to write bytes. Returns the unwritten rest, or undefined if all were written. */
   #attempt(bytes: Uint8Array): Uint8Array | undefined {
     let rest = bytes;
     try {

@@ -10,22 +10,28 @@ import { writeToProcess } from "./process-output.ts";
 
 export interface LoggerOptions {
   readonly logFilter: string;
-  /** `undefined` chooses: pretty on a terminal, JSON otherwise. */
+  /** If undefined, the format is pretty on a terminal and JSON otherwise. */
   readonly logFormat: LogFormat | undefined;
   readonly ansiCodes: boolean;
   readonly isTerminal: boolean;
-  /** Told of every line that is written. */
+  /** Called for every line that is logged. */
   readonly onLine?: (level: LogLevel) => void;
-  /** Told of every line that is lost because no program reads it, and why. */
+  /** Called for every line that is dropped because it cannot be written, with the reason. */
   readonly onDropped?: (reason: string) => void;
-  /** Takes finished lines; the process's own streams when left out. */
+  /** Receives the formatted lines. By default they go to stdout and stderr. */
   readonly write?: (level: LogLevel, line: string) => void;
 }
 
-/** Fields that a line carries at its top, beside the ones that describe the event. */
+/**
+ * The field that names a logger's component. It is printed as the line's `target`, not among its
+ * fields.
+ */
 const COMPONENT_FIELD = "component";
 
-/** Names under which the original logs these facts, for those who search what machines read. */
+/**
+ * Restate's names for these fields, used in all formats but pretty, so that the same log queries
+ * work.
+ */
 const PRINTED_NAMES: Readonly<Record<string, string>> = {
   invocationId: "restate.invocation.id",
   invocationTarget: "restate.invocation.target",
@@ -36,9 +42,9 @@ const PRINTED_NAMES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Creates the root logger. Warnings and errors go to stderr, the rest to stdout; lines are written
- * before the call returns, so that the lines before a crash are not lost. If the reader of the log
- * stalls, a bounded number of them waits: a log never holds up the node.
+ * Creates the root logger. Warnings and errors go to stderr, and other lines to stdout. Lines are
+ * written before the call returns, so that those before a crash are not lost. If the log's reader
+ * stalls, a bounded number of lines is buffered: logging never blocks the node.
  */
 export function createLogger(options: LoggerOptions): Logger {
   const format = options.logFormat ?? (options.isTerminal ? "pretty" : "json");
@@ -50,7 +56,7 @@ export function createLogger(options: LoggerOptions): Logger {
   const write = options.write ?? writeToProcess({ gapLine, onDropped });
   const names = format === "pretty" ? {} : PRINTED_NAMES;
   const destination: DestinationStream & { [key: symbol]: unknown; lastLevel?: number } = {
-    // Asks pino to leave the number of the level in `lastLevel` before each write.
+    // Makes pino store the level's number in `lastLevel` before each write.
     [Symbol.for("pino.metadata")]: true,
     write(json: string): void {
       const level = LOG_LEVELS[LEVEL_NUMBERS.indexOf(destination.lastLevel ?? 0)] ?? "info";
@@ -71,7 +77,7 @@ export function createLogger(options: LoggerOptions): Logger {
   return new PinoLogger({ sink, filter: parseLogFilter(options.logFilter), names }, {});
 }
 
-/** Stands where lines are missing. */
+/** Returns the JSON line that reports `count` dropped lines. */
 function describeGap(count: number): string {
   const line: LogLine = {
     timestamp: new Date().toISOString(),
@@ -85,12 +91,15 @@ function describeGap(count: number): string {
 /** Numbers that pino gives to the levels, in the order of `LOG_LEVELS`. */
 const LEVEL_NUMBERS = [Number.POSITIVE_INFINITY, 50, 40, 30, 20, 10];
 
-/** What all loggers of a process share. */
+/** The state that all loggers of a process share. */
 interface LoggerRoot {
-  /** Children start from here: pino would repeat `target` in the child of a child. */
+  /**
+   * All child loggers derive from this root, since pino would repeat `target` in a child of a
+   * child.
+   */
   readonly sink: pino.Logger;
   readonly filter: LogFilter;
-  /** Printed names of fields that are not printed under their own. */
+  /** Maps field names to the names under which they are printed, where those differ. */
   readonly names: Readonly<Record<string, string>>;
 }
 
@@ -144,7 +153,7 @@ function printedValue(value: unknown): unknown {
   return typeof value === "bigint" ? value.toString() : value;
 }
 
-/** Depth of `cause` chains that is printed; beyond it the chain is more likely a loop. */
+/** The maximum depth of a printed `cause` chain. A longer chain is probably a cycle. */
 const CAUSES_MAX = 5;
 
 function describeError(error: Error, depth = 0): Record<string, unknown> {

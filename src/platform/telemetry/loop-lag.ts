@@ -2,16 +2,16 @@ import { createHistogram, performance, type RecordableHistogram } from "node:per
 import { backgroundScheduler } from "#async/timers";
 import { msToNextSecond } from "#base/next-second";
 
-/** Short enough to catch a missed heartbeat. */
+/** The sampling interval of a busy event loop. It is short enough to catch a missed heartbeat. */
 const BUSY_PAUSE_MS = 100;
 /** A loop that worked for less than this share of a second cannot have missed a heartbeat in it. */
 const IDLE_SHARE_MAX = 0.1;
 
 /**
- * Measures how late the event loop of this thread runs what is due, in nanoseconds.
+ * Measures the lag of this thread's event loop, in nanoseconds.
  *
- * An idle loop is hardly ever late, and waking it would be most of its work: there it looks once a
- * second.
+ * An idle loop is sampled only once a second, since it hardly ever lags and the sampling would be
+ * most of its work.
  */
 export function measureLoopLag(): RecordableHistogram {
   const lag = createHistogram();

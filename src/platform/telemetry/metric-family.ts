@@ -2,7 +2,7 @@ import { assert } from "#base/assert";
 import type { Counter, Gauge, Summary } from "#base/metric";
 import { Distribution, QUANTILES } from "./distribution.ts";
 
-/** Series of one family; what comes after shares one series labelled `other`. */
+/** The most series in one family. Further label values share one series labelled `other`. */
 const SERIES_MAX = 2_000;
 const OVERFLOW_LABEL = "other";
 
@@ -14,7 +14,7 @@ export interface Sample {
   readonly value: number;
 }
 
-/** Kind of a family, in the words of the exposition format. */
+/** The type of a metric family, as named in the Prometheus exposition format. */
 export type FamilyType = "counter" | "gauge" | "summary" | "histogram";
 
 export interface FamilyDescription {
@@ -22,14 +22,14 @@ export interface FamilyDescription {
   readonly name: string;
   readonly help: string;
   readonly type: FamilyType;
-  /** Names of its own labels, beside the global ones and `quantile` or `le`. */
+  /** The family's label names, excluding the global labels and `quantile` or `le`. */
   readonly labels: readonly string[];
 }
 
-/** A family as it is printed. */
+/** A metric family whose samples can be collected for a scrape. */
 export interface Collectable extends FamilyDescription {
   samples(): Sample[];
-  /** Ends a period of sliding windows. */
+  /** Starts a new period of the sliding windows that quantiles cover. */
   rotate(): void;
 }
 
@@ -77,7 +77,7 @@ export class Family<Metric> extends Described implements Collectable {
     return node.metric;
   }
 
-  /** Forgets a series, such as one of a partition that has moved away. */
+  /** Removes a series, such as that of a partition that has moved to another node. */
   remove(...labels: readonly string[]): void {
     let node: LabelNode<Metric> | undefined = this.#root;
     for (const label of labels) node = node?.children.get(label);
@@ -85,7 +85,7 @@ export class Family<Metric> extends Described implements Collectable {
     this.#series.delete(keyOf(labels));
   }
 
-  /** Everything that was asked for so far. */
+  /** Returns all series that have been created so far. */
   series(): { readonly labels: Readonly<Record<string, string>>; readonly metric: Metric }[] {
     return [...this.#series.values()];
   }
@@ -112,7 +112,7 @@ export class Family<Metric> extends Described implements Collectable {
   }
 }
 
-/** The printing side of a metric. */
+/** The interface through which a family collects the samples of one metric. */
 export interface Series {
   samples(labels: Readonly<Record<string, string>>): Sample[];
   rotate?(): void;
@@ -128,7 +128,7 @@ interface LabelNode<Metric> {
   metric: Metric | undefined;
 }
 
-/** A count or a level. */
+/** The value of one counter or gauge. */
 export class Cell implements Counter, Gauge, Series {
   #value = 0;
 
@@ -145,11 +145,11 @@ export class Cell implements Counter, Gauge, Series {
   }
 }
 
-/** Quantiles, sum and count of what was observed. */
+/** One summary series: the quantiles, sum and count of the observed values. */
 export class SummaryCell extends Distribution implements Summary, Series {
   readonly #maxLabels: readonly string[];
 
-  /** @param maxLabels labels under which the maximum is printed */
+  /** @param maxLabels the values of the `quantile` label under which the maximum is printed */
   constructor(maxLabels: readonly string[] = ["1"]) {
     super();
     this.#maxLabels = maxLabels;
@@ -175,8 +175,8 @@ export class SummaryCell extends Distribution implements Summary, Series {
 const HISTOGRAM_BOUNDS: readonly number[] = Array.from({ length: 20 }, (_, i) => 2 ** (i - 13));
 
 /**
- * The same values as a summary family, as a histogram: unlike quantiles it can be added up over
- * nodes. It costs nothing until it is printed.
+ * Exports the values of a summary family as a histogram, which unlike quantiles can be aggregated
+ * over nodes. It costs nothing until it is printed.
  */
 export class HistogramView extends Described implements Collectable {
   readonly #source: Family<Summary>;
@@ -207,19 +207,24 @@ function bucket(labels: Readonly<Record<string, string>>, bound: string, value: 
   return { suffix: "_bucket", labels: { ...labels, le: bound }, value };
 }
 
-/** A series that is read: its label values, in the order of the names, and the value. */
+/**
+ * One series of a `ReadFamily`: its label values, in the order of the label names, and its value.
+ */
 export type Reading = readonly [labels: readonly string[], value: number];
 
-/** A family whose values are read when they are printed: measuring costs nothing in between. */
+/**
+ * A metric family whose values come from a callback at scrape time, so it costs nothing between
+ * scrapes.
+ */
 export class ReadFamily extends Described implements Collectable {
   #read: () => Iterable<Reading> = () => [];
 
-  /** States where the values come from; until then nothing is printed. */
+  /** Sets the callback that supplies the values. Until then, the family prints nothing. */
   from(read: () => Iterable<Reading>): void {
     this.#read = read;
   }
 
-  /** As `from`, for a family without labels. */
+  /** Sets the callback that supplies the single value of a family without labels. */
   fromValue(read: () => number): void {
     this.#read = () => [[[], read()]];
   }

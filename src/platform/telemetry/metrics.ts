@@ -16,12 +16,12 @@ import { addProcessMetrics } from "./process-metrics.ts";
 import { Registry } from "./registry.ts";
 import { systemClock } from "./system-clock.ts";
 
-/** Labels and facts that every scrape shows. */
+/** The node's identity, as every scrape shows it. */
 export interface MetricsOptions {
   readonly clusterName: string;
   readonly nodeName: string;
   readonly version: string;
-  /** False for a node that comes and goes in the process of a test: nothing watches that. */
+  /** If false, process metrics are omitted. This is for short-lived nodes inside a test process. */
   readonly watchesProcess?: boolean;
 }
 
@@ -31,10 +31,12 @@ export interface MetricsOptions {
  */
 export type Metrics = ReturnType<typeof createMetrics>;
 
-/** Families of the store's engine: all that is left when metrics are switched off. */
+/**
+ * The prefix of the storage engine's families, the only ones exported when metrics are disabled.
+ */
 const ENGINE_PREFIX = "restate_rocksdb_";
 
-/** Declares the metrics. Names and labels are those of the original, whose dashboards read them. */
+/** Declares the metrics. Names and labels follow Restate's, so that its dashboards work. */
 export function createMetrics(options: MetricsOptions) {
   const registry = new Registry({
     cluster_name: options.clusterName,
@@ -62,7 +64,10 @@ export function createMetrics(options: MetricsOptions) {
     families: registry.families,
     /** Prints everything in the Prometheus text format. */
     render: (): Promise<string> => registry.render(systemClock.monotonicMs()),
-    /** Prints the engine's families without global labels, for nodes without metrics. */
+    /**
+     * Prints only the storage engine's families, without global labels. Used when metrics are
+     * disabled.
+     */
     renderEngine: (): Promise<string> =>
       registry.render(systemClock.monotonicMs(), ({ name }) => name.startsWith(ENGINE_PREFIX)),
   };

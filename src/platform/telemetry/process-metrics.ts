@@ -15,7 +15,7 @@ import type { Registry } from "./registry.ts";
 const NANOSECONDS = 1e-9;
 const MAIN = "main";
 
-/** Adds what the process itself can tell; nearly all of it is read when it is printed. */
+/** Adds metrics about the process itself. Nearly all of them are read at scrape time. */
 export function addProcessMetrics(registry: Registry, version: string): void {
   const read = (type: "counter" | "gauge", name: string, help: string, value: () => number): void =>
     registry.read(type, name, help).fromValue(value);
@@ -32,7 +32,7 @@ export function addProcessMetrics(registry: Registry, version: string): void {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
   });
-  // The original's names for the memory of its allocator; its dashboards read them.
+  // Restate's dashboards read memory usage under the names of its allocator.
   read("gauge", "jemalloc_resident_bytes", "Resident memory.", process.memoryUsage.rss);
   read("gauge", "jemalloc_allocated_bytes", "Memory that the program uses.", () => {
     const { heapUsed, external } = process.memoryUsage();
@@ -55,7 +55,8 @@ export function addProcessMetrics(registry: Registry, version: string): void {
 
 function addEventLoopMetrics(registry: Registry): void {
   const lag = measureLoopLag();
-  // What earlier scrapes have seen: quantiles are of the time since the last one, totals are not.
+  // The totals of earlier scrapes. Quantiles cover only the time since the last scrape, but totals
+  // accumulate.
   const past = { sum: 0, count: 0 };
   registry.observe({
     name: "restate_eventloop_lag_seconds",
@@ -106,7 +107,10 @@ const COLLECTION_KINDS: ReadonlyMap<unknown, string> = new Map([
   [constants.NODE_PERFORMANCE_GC_WEAKCB, "weak-callbacks"],
 ]);
 
-/** Pauses come some ten times per second under load; the runtime tells of them in batches. */
+/**
+ * Records GC pauses. There are about ten per second under load, and the runtime reports them in
+ * batches.
+ */
 function addGarbageCollection(registry: Registry): void {
   const pauses = registry.summary("gc_pause_seconds", "Pauses for garbage collection.", [
     "thread",
@@ -126,6 +130,6 @@ function countOpenFiles(): number {
   try {
     return readdirSync(operatingSystem.openFilesFolder).length;
   } catch {
-    return 0; // Not every system tells.
+    return 0; // Some operating systems do not list open files.
   }
 }

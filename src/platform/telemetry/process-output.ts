@@ -4,7 +4,7 @@ import { operatingSystem } from "#async/operating-system";
 import type { LogLevel } from "./log-filter.ts";
 import { LogOutput, type LogOutputOptions } from "./log-output.ts";
 
-/** Time in which lines that wait may still leave when the process ends. */
+/** At process exit, each output may block for this long to flush its buffered lines. */
 const LAST_WORDS_MS = 500;
 const STDOUT = 1;
 const STDERR = 2;
@@ -14,7 +14,8 @@ export function writeToProcess(
   options: Omit<LogOutputOptions, "write">,
 ): (level: LogLevel, line: string) => void {
   const output = openOutput(STDOUT, options);
-  // With both in one place, lines keep their order also after the reader has stopped.
+  // If both go to the same file, share one buffer, so that lines stay in order when the reader
+  // stalls.
   const problems = isSamePlace(STDOUT, STDERR) ? output : openOutput(STDERR, options);
   process.on("exit", () => {
     for (const each of new Set([problems, output])) each.flush(LAST_WORDS_MS);
@@ -31,17 +32,17 @@ function openOutput(descriptor: number, options: Omit<LogOutputOptions, "write">
 }
 
 /**
- * A descriptor for the same place whose writes fail when they would have to wait.
+ * Returns a non-blocking descriptor for the same output. A regular file keeps its descriptor.
  *
- * Opened anew, since a program that shares the old one (such as a shell that writes to the same
- * pipe) does not expect that of it.
+ * Other outputs are reopened, since programs that share the inherited descriptor (such as a shell
+ * that writes to the same pipe) do not expect it to become non-blocking.
  */
 function openWithoutWaiting(descriptor: number): number {
   if (fstatSync(descriptor).isFile()) return descriptor;
   const reopened = operatingSystem.reopenWithoutWaiting(descriptor);
   if (reopened !== undefined) return reopened;
-  // Sockets, such as the journal's, cannot be opened again, nor can anything on macOS; the
-  // runtime's own streams do the same to the descriptor that they are made for.
+  // Sockets, such as journald's, cannot be reopened, and on macOS nothing can. Creating Node's own
+  // stream makes the inherited descriptor non-blocking instead.
   void (descriptor === STDOUT ? process.stdout : process.stderr);
   return descriptor;
 }

@@ -1,4 +1,6 @@
-/** Values with the labels of the original's gauges over partitions. */
+/**
+ * Returns quantiles of the values, with the labels that Restate uses for gauges over partitions.
+ */
 export function quantilesOf(values: readonly number[]): (readonly [readonly string[], number])[] {
   const sorted = values.toSorted((left, right) => left - right);
   if (sorted.length === 0) return [];

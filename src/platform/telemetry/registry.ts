@@ -3,13 +3,16 @@ import { printFamilies } from "./exposition.ts";
 import type { Collectable, FamilyDescription, FamilyType, Series } from "./metric-family.ts";
 import { Cell, Family, HistogramView, ReadFamily, SummaryCell } from "./metric-family.ts";
 
-/** Begins every name that does not say otherwise, as in the original. */
+/**
+ * The prefix of all metric names, as in Restate, except those that begin with `stet_` or
+ * `process_`.
+ */
 const PREFIX = "restate_";
 
 /** Length of one of the two periods that a quantile covers. */
 const WINDOW_MS = 30_000;
 
-/** Where metrics are declared, and printed in the Prometheus text format. */
+/** Declares metrics, and prints them in the Prometheus text format. */
 export class Registry {
   readonly #families: Collectable[] = [];
   readonly #globalLabels: Readonly<Record<string, string>>;
@@ -20,12 +23,12 @@ export class Registry {
     this.#globalLabels = globalLabels;
   }
 
-  /** What was declared, in that order. */
+  /** All declared families, in the order of declaration. */
   get families(): readonly FamilyDescription[] {
     return this.#families;
   }
 
-  // A cell is both a counter and a gauge; the family hands it out as what was declared.
+  // A `Cell` implements both counter and gauge. The family exposes it as the declared type.
   readonly counter = this.#declaring<Counter>("counter", () => new Cell());
   readonly gauge = this.#declaring<Gauge>("gauge", () => new Cell());
   readonly summary = this.#declaring<Summary>("summary", () => new SummaryCell());
@@ -36,7 +39,9 @@ export class Registry {
     (family) => this.#add(new HistogramView(family)),
   );
 
-  /** A summary whose maximum is printed under both spellings that the original's dashboards use. */
+  /**
+   * A summary whose maximum is printed as both `1` and `1.0`, since Restate's dashboards use both.
+   */
   readonly poolSummary = this.#declaring<Summary>("summary", () => new SummaryCell(["1", "1.0"]));
 
   /** A family whose values are read when they are printed. */
@@ -61,9 +66,9 @@ export class Registry {
   }
 
   /**
-   * Prints all metrics. `nowMs` is a clock that never goes backwards; it moves the windows.
-   *
-   * @param isShown  leaves out the families for which it is false, and then the global labels
+   * Prints all metrics.
+   * @param nowMs monotonic time, which rotates the quantile windows
+   * @param isShown if given, selects the families to print, and the global labels are omitted
    */
   async render(nowMs: number, isShown?: (family: FamilyDescription) => boolean): Promise<string> {
     const text =

@@ -1,6 +1,8 @@
 import type { Registry } from "../registry.ts";
 
-/** Backups of the cluster; every node with a destination shows the same. */
+/**
+ * Metrics of the cluster's backups. Every node with a backup destination reports the same values.
+ */
 export function backupFamilies(registry: Registry) {
   return {
     age: registry.readGauge(

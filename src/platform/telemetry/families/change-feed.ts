@@ -1,6 +1,6 @@
 import type { Registry } from "../registry.ts";
 
-/** The change feed and those who read it. */
+/** Metrics of the change feed and its readers. */
 export function changeFeedFamilies(registry: Registry) {
   return {
     bytes: registry.gauge(

@@ -1,6 +1,6 @@
 import type { Registry } from "../registry.ts";
 
-/** What clients see, and how their requests reach the leaders. */
+/** Metrics of client requests, and of their routing to partition leaders. */
 export function ingressFamilies(registry: Registry) {
   return {
     /**

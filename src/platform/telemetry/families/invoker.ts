@@ -1,6 +1,6 @@
 import type { Registry } from "../registry.ts";
 
-/** Attempts, and the connections that carry them. */
+/** Metrics of invocation attempts and their traffic to deployments. */
 export function invokerFamilies(registry: Registry) {
   return {
     /** Labels: status = started, completed, suspended, failed; partition; transient if failed. */

@@ -1,6 +1,8 @@
 import type { Registry } from "../registry.ts";
 
-/** Flow control. Each node tells of the limits for which it decides, by the pattern of the rule. */
+/**
+ * Metrics of flow control. Each node reports the limits that it coordinates, by the rule's pattern.
+ */
 export function limitFamilies(registry: Registry) {
   return {
     waiting: registry.readGauge(

@@ -1,6 +1,6 @@
 import type { Registry } from "../registry.ts";
 
-/** The shared log, under the names of the original's log. */
+/** Metrics of the shared log, under the names that Restate uses for its log. */
 export function logFamilies(registry: Registry) {
   const sequencer = "bifrost_sequencer";
   const loglet = "bifrost_replicatedloglet";
@@ -42,7 +42,10 @@ export function logFamilies(registry: Registry) {
   };
 }
 
-/** Consensus: the groups of this node. `partition` is `metadata` for the metadata group. */
+/**
+ * Metrics of the Raft groups on this node. The label `partition` is `metadata` for the metadata
+ * group.
+ */
 export function raftFamilies(registry: Registry) {
   return {
     /** Labels: role = leader, voter, learner, candidate, stopped. */
@@ -115,7 +118,7 @@ export function raftFamilies(registry: Registry) {
   };
 }
 
-/** The metadata group, under the names of the original. */
+/** Metrics of the metadata group, under Restate's names. */
 export function metadataFamilies(registry: Registry) {
   const replicated = "metadata_server_replicated";
   const operation = (name: string, plural: string) => ({
@@ -148,7 +151,7 @@ export function metadataFamilies(registry: Registry) {
       "Last entry of the log of the documents.",
     ),
     leaderId: registry.readGauge(`${replicated}_leader_id`, "Node that leads the documents."),
-    /** The name is a mistake of the original, whose dashboards read the term here. */
+    /** Restate reports the term under this mistaken name, and its dashboards read it here. */
     term: registry.readGauge(
       `${replicated}_snapshot_bytes`,
       "Term of the leader of the documents; the name is Restate's.",

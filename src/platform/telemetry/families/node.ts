@@ -1,6 +1,6 @@
 import type { Registry } from "../registry.ts";
 
-/** State of the node and of its part of the cluster; read when it is printed. */
+/** Metrics of the node's state and its part of the cluster. Most are read at scrape time. */
 export function nodeFamilies(registry: Registry) {
   return {
     /** Labels: state = alive, suspect, dead, failing_over. */
@@ -25,7 +25,6 @@ export function nodeFamilies(registry: Registry) {
     diskState: registry.readGauge("disk_state", "1 for the present state of the log's disk.", [
       "state",
     ]),
-    /** Labels: name. */
     poolUsageBytes: registry.readGauge(
       "memory_pool_usage_bytes",
       "Memory in use, by what it is for.",

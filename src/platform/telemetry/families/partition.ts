@@ -1,6 +1,6 @@
 import type { Registry } from "../registry.ts";
 
-/** What partition processors and leaders do. */
+/** Metrics of partition processors and leaders. */
 export function partitionFamilies(registry: Registry) {
   return { ...replicaFamilies(registry), ...leaderFamilies(registry), ...storeFamilies(registry) };
 }
@@ -15,7 +15,10 @@ function replicaFamilies(registry: Registry) {
       "partition",
       "type",
     ]),
-    /** Labels: partition; reason = apply-failed. Exists while it is raised. */
+    /**
+     * Labels: partition; reason = apply-failed. The series exists only while the replica is
+     * blocked.
+     */
     blocked: registry.readGauge(
       "partition_blocked_flare",
       "1 if a replica has stopped after a defect and cannot run.",
@@ -46,7 +49,6 @@ function replicaFamilies(registry: Registry) {
 
 function leaderFamilies(registry: Registry) {
   return {
-    /** Labels: action. */
     leaderActions: registry.counter(
       "partition_handle_leader_action_total",
       "What leaders have done after a record was applied, by kind.",

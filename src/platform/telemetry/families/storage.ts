@@ -11,14 +11,17 @@ export interface EngineDistribution {
   readonly sum: number;
 }
 
-/** What an engine reports about itself, by the engine's own names. */
+/** The statistics of the storage engine, under the engine's own names. */
 export interface EngineReport {
   readonly counters: ReadonlyMap<string, number>;
   readonly distributions: ReadonlyMap<string, EngineDistribution>;
   readonly properties: ReadonlyMap<string, number>;
 }
 
-/** The one database: it holds the partitions and the metadata; the log has files of its own. */
+/**
+ * The name of the only database, which holds the partitions and the metadata. The log has separate
+ * files.
+ */
 const DATABASE = "db";
 const COLUMN_FAMILY = "default";
 const MICROSECONDS = 1e-6;
@@ -90,12 +93,12 @@ const COLUMN_FAMILY_LEVELS: Named = [
   ),
 ];
 
-/** Properties that the composition root asks the engine for. */
+/** The properties that the composition root requests from the storage engine. */
 export const ENGINE_PROPERTIES: readonly string[] = [
   ...new Set([...DATABASE_LEVELS, ...COLUMN_FAMILY_LEVELS].map(([, source]) => source)),
 ];
 
-/** Families of the key-value engine, all from its own report. */
+/** Metrics of the key-value engine, all taken from its `EngineReport`. */
 export function storageFamilies(registry: Registry) {
   let report: EngineReport | undefined;
   registry
@@ -129,14 +132,14 @@ export function storageFamilies(registry: Registry) {
     registry.observe({ ...family, samples: () => samplesOf(report?.distributions.get(source)) });
   }
   return {
-    /** Takes the latest report; it is printed until the next. */
+    /** Stores the latest report, which scrapes print until the next report arrives. */
     report: (latest: EngineReport): void => {
       report = latest;
     },
   };
 }
 
-/** With the quantiles of the original's engine families, which differ from those of the others. */
+/** Uses the quantiles of Restate's RocksDB metrics, which differ from those of other summaries. */
 function samplesOf(distribution: EngineDistribution | undefined): Sample[] {
   if (distribution === undefined) return [];
   const { p50, p95, p99, max, sum, count } = distribution;

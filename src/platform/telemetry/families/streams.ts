@@ -1,6 +1,6 @@
 import type { Registry } from "../registry.ts";
 
-/** What clients do with streams over HTTP. */
+/** Metrics of the clients that use streams over HTTP. */
 export function streamFamilies(registry: Registry) {
   return {
     appends: registry.counter("stet_stream_appends_total", "Appends that came over HTTP."),
@@ -8,7 +8,7 @@ export function streamFamilies(registry: Registry) {
       "stet_stream_appended_bytes_total",
       "Bytes of the appends that came over HTTP.",
     ),
-    /** Labels: code = the code of the error. */
+    /** Labels: code = the error code. */
     refusals: registry.counter(
       "stet_stream_refusals_total",
       "Requests for streams that were refused.",
