@@ -1,7 +1,7 @@
 /**
- * The one place where a call becomes an invocation, whichever way it came in: its id, how long it
- * is kept, its limit and its group. The target is resolved apart, since an edge refuses a bad
- * target before it reads the body.
+ * Turns a call into an invocation, for every way in: chooses its id, retention, limit and group.
+ * The target is resolved separately, since the ingress refuses a bad target before it reads the
+ * body.
  */
 import {
   bucketOfGroup,
@@ -16,14 +16,14 @@ import type { HandlerEntry } from "./handler-cache.ts";
 import { type Checked, checkScope, type FlowFeatures } from "./scope-checks.ts";
 import { WAYS_IN, type WayIn } from "./ways-in.ts";
 
-/** Which instance of a service is called. */
+/** The key and scope that select an instance of a service. */
 export interface Instance {
-  /** Undefined exactly for plain services. */
+  /** Undefined if and only if the service is a plain one. */
   readonly key: string | undefined;
   readonly scope: string | undefined;
 }
 
-/** The target of a call of this handler. */
+/** Returns the target of a call to a handler, or the problem with its scope. */
 export function resolveTarget(
   { plainTarget }: HandlerEntry,
   { key, scope }: Instance,
@@ -40,17 +40,23 @@ interface IncomingCall extends GroupedCall {
   readonly wayIn: WayIn;
 }
 
-/** A call with its contents in the clear. Its limit key has passed `checkLimitKey`. */
+/** A call whose contents are not encrypted yet. Its limit key has passed `checkLimitKey`. */
 export interface NewCall extends IncomingCall, IdDetails {
-  /** Chooses the partition where nothing else does, instead of its group or chance. */
+  /**
+   * Selects the partition if the call's id is not determined otherwise. Without it, the call's
+   * group or a random bucket does.
+   */
   readonly bucket?: number;
 }
 
-/** The terms on which an invocation runs, as its handler's metadata sets them. */
+/** The retention and flow control of an invocation, as its handler's metadata sets them. */
 export interface CallTerms {
   readonly retention: Retention;
   readonly flow: CallFlow | undefined;
-  /** Why the call is to be refused. If no caller can hear that, its limit or group refuses it. */
+  /**
+   * The reason to refuse the call. If no caller can be notified, the call's limit or group refuses
+   * it.
+   */
   readonly problem: string | undefined;
 }
 
@@ -59,14 +65,14 @@ export type BuiltCall = CallIdentity & CallTerms;
 export function buildCall(entry: HandlerEntry, call: NewCall, sources: IdSources): BuiltCall {
   const found = readFlow(entry, call);
   const group = found?.flow.group;
-  // In the partition of its group, a call keeps its order.
+  // A call in a group goes to the group's partition, so that the group's calls keep their order.
   const bucket = call.bucket ?? (group && bucketOfGroup(group));
   const { id, isFresh, idempotencyKey } = identify(call, bucket, sources);
   const retention = idempotencyKey === undefined ? entry.retention : entry.retentionWithKey;
   return { id, isFresh, idempotencyKey, retention, flow: found?.flow, problem: found?.problem };
 }
 
-/** Builds all but the id, for schedules and restarts, whose ids follow from their origin. */
+/** Builds everything but the id, for schedules and restarts, whose ids derive from their origin. */
 export function buildTerms(
   entry: HandlerEntry,
   call: IncomingCall,
@@ -83,6 +89,6 @@ function readFlow(entry: HandlerEntry, call: IncomingCall): FoundFlow | undefine
   const found = declared && withGroup(declared, entry, call);
   const { refusable } = WAYS_IN[call.wayIn];
   if (refusable === "until-start" || !entry.allowsWaits()) return found;
-  // A call without metadata needs this too, since its scope may have a rule.
+  // A call without flow metadata needs `refusable` too, since its scope may have a rule.
   return { flow: { cost: [], ...found?.flow, refusable }, problem: found?.problem };
 }

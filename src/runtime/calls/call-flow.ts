@@ -1,4 +1,6 @@
-/** The limit, cost and priority of a call, which must be read before its contents are encrypted. */
+/**
+ * Reads the limit, cost and priority of a call. This must happen before its contents are encrypted.
+ */
 import {
   asComponent,
   type CallFacts,
@@ -11,34 +13,39 @@ import {
 import { type HandlerFlow, parsePriority, type UnitsTemplate } from "#core/model/flow-metadata";
 import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
 
-/** Hears that a template of a handler has found no value. The detail quotes no user's text. */
+/**
+ * Called when a template in a handler's metadata finds no value. `detail` contains no user data.
+ */
 export type ReportUnreadable = (
   metadata: "limit" | "cost" | "used" | "group",
   detail: string,
 ) => void;
 
-/** A handler, as far as flow control goes. */
+/** The parts of a handler that flow control needs. */
 export interface FlowSource {
   readonly flow: HandlerFlow | undefined;
   /** Whether all nodes can read what flow control stores. */
   allowsFlow(): boolean;
-  /** Whether all nodes know leases, with which every call asks its scope first. */
+  /** Whether all nodes support leases, with which every call acquires its scope's limit first. */
   allowsWaits(): boolean;
   readonly reportUnreadable: ReportUnreadable;
 }
 
-/** The flow control of a call. Its problem quotes no value, since it may be stored in the clear. */
+/** The flow control of a call. `problem` quotes no value, since it may be stored unencrypted. */
 export interface FoundFlow {
-  /** A cost that cannot be read is `UNREADABLE_COST` here, and a wrong priority is left out. */
+  /** An unreadable cost appears as `UNREADABLE_COST`, and an invalid priority is left out. */
   readonly flow: CallFlow;
   readonly problem: string | undefined;
 }
 
-/** Stands in the path of a limit for a value that cannot be read. */
+/** Replaces an unreadable value in the path of a limit. */
 const MISSING = "_";
 const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
 
-/** Undefined for a call that neither its handler nor its caller says anything about. */
+/**
+ * Returns undefined if neither the handler's metadata nor the priority header sets any flow
+ * control.
+ */
 export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
@@ -81,10 +88,9 @@ function readCost({ flow, reportUnreadable }: FlowSource, call: CallFacts) {
 }
 
 /**
- * The units that a result says its invocation has used. The work is done, so Stet cannot refuse
+ * Reads from an invocation's result how many units it used. The work is done, so Stet cannot refuse
  * anything here: it rounds a fraction up, and leaves out a unit that it cannot read.
- *
- * @param results that of a call, or the part of each call of a batch
+ * @param results the result of a single call, or each call's part of the result of a batch
  */
 export function readUsed(
   template: UnitsTemplate,
@@ -114,7 +120,7 @@ export function readUsed(
   });
 }
 
-/** Programs also write amounts as `1200.0`, `1.2e3` and `"1200"`. */
+/** Also accepts the forms `1200.0`, `1.2e3` and `"1200"`, in which programs write amounts. */
 function readAmount(
   amount: UnitsTemplate[number][1],
   call: CallFacts,

@@ -1,4 +1,4 @@
-/** The group of a call, which must be read before its contents are encrypted. */
+/** Reads the group of a call. This must happen before its contents are encrypted. */
 import { type CallFacts, readField, type Template } from "#core/model/call-template";
 import {
   BATCH_BYTES_MAX,
@@ -15,16 +15,19 @@ import type { FlowSource, FoundFlow, ReportUnreadable } from "./call-flow.ts";
 
 /** The parts of a call that decide which group it is in. */
 export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload"> & {
-  /** The limits of the token that calls. Handlers and schedules have none. */
+  /** The restrictions of the caller's token. Calls from handlers and schedules have none. */
   readonly tokenLimits?: TokenRestrictions | undefined;
 };
 
-/** The lists are joined as bytes, so no invalid byte and no mark of the byte order may pass. */
+/**
+ * A batch joins its JSON lists as bytes, so invalid UTF-8 and byte order marks must be rejected.
+ */
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Adds the group to what `findFlow` has found, if the handler combines calls. A call that lacks a
- * value of the group's name gets no group and runs alone, or strangers would share one result.
+ * Adds the group to the result of `findFlow`, if the handler combines calls. A call that lacks a
+ * value for the group's name gets no group and runs alone. Otherwise unrelated callers would share
+ * a result.
  */
 export function withGroup(
   found: FoundFlow,
@@ -35,19 +38,20 @@ export function withGroup(
   const { policy, name } = source.flow.group;
   const isBatch = policy.mode === "batch";
   const items = isBatch ? lengthOf(payload) : undefined;
-  // The group refuses such a call too, but only a caller that waits would hear that.
+  // The group would refuse such a call too, but only a waiting caller would see that refusal.
   const problem = found.problem ?? (isBatch && items === undefined ? NO_LIST_PROBLEM : undefined);
   const facts = { key: target.key, scope: target.scope, headers, payload };
   const fields = name && readName(name, facts, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
-  // A singleton with a name keeps the id that it had in format 5, since its call may run for ever.
+  // A named singleton keeps the group id that it had in format 5, since its call may run forever.
   const staysInKey = isBatch || name === undefined || (hasKey && policy.mode === "debounce");
   const isOfKey = (staysInKey && isExclusive(target) && source.allowsWaits()) || undefined;
   const key = isOfKey || (name === undefined && !isWorkflowRun(target)) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
-  // The calls of a group get each other's results and cancel each other, except with `refuse`. So
-  // a token for some keys shares a group of several keys only with tokens for the same keys.
+  // The calls of a group get each other's results and cancel each other, except in mode `refuse`.
+  // So if a group spans keys, a token that is restricted to some keys shares it only with tokens
+  // for the same keys.
   const spansKeys = key !== target.key && !hasKey && policy.mode !== "refuse";
   const keys = spansKeys ? keysWithin(tokenLimits, target) : undefined;
   // One invocation runs a whole batch, and it has one key and counts against one limit.
@@ -58,7 +62,9 @@ export function withGroup(
   return { flow: { ...found.flow, group }, problem };
 }
 
-/** The parts stay apart, or "{$.a}{$.b}" would make one group of "1", "23" and "12", "3". */
+/**
+ * Returns the parts unjoined, or "{$.a}{$.b}" would put "1", "23" and "12", "3" in the same group.
+ */
 function readName(
   name: Template,
   call: CallFacts,
@@ -71,7 +77,10 @@ function readName(
   return undefined;
 }
 
-/** A list that is too large to share a batch cannot spoil others, so it is only scanned. */
+/**
+ * Returns the length of a JSON list. A list that is too large to share a batch cannot corrupt other
+ * calls' input, so it is only scanned, not parsed.
+ */
 function lengthOf(payload: Uint8Array): number | undefined {
   if (payload.length > BATCH_BYTES_MAX) return countJsonItems(payload);
   try {

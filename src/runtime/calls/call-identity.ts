@@ -21,40 +21,44 @@ export interface IdDetails {
   /** Ignored for the run of a workflow, which its key identifies. */
   readonly idempotencyKey: string | undefined;
   /**
-   * Whether the caller may not hear of the outcome. Its call then gets an idempotency key if it has
-   * none: the outcome is kept, and a retry inside the cluster cannot run it twice.
+   * Whether the caller may miss the outcome. A call without an idempotency key then gets a
+   * generated one, so that the outcome is retained and a retry inside the cluster cannot run the
+   * call twice.
    */
   readonly mayMissOutcome: boolean;
 }
 
 export interface CallIdentity {
   readonly id: InvocationId;
-  /** The id was minted just now: nothing can exist under it. */
+  /** True if the id was just generated, so no invocation with it can exist. */
   readonly isFresh: boolean;
   readonly idempotencyKey: string | undefined;
 }
 
-/** Where fresh ids come from. */
+/** The dependencies for generating invocation ids. */
 export interface IdSources {
   readonly clock: Clock;
   readonly random: Random;
-  /** Left out where calls may go anywhere. */
+  /** Omitted if calls need not prefer the partitions that this node leads. */
   readonly partitions?: Home;
 }
 
-/** Knows which calls stay with the node that took them. */
+/** Lets a node choose ids in partitions that it leads, so that calls need not be forwarded. */
 export interface Home {
   /**
-   * Buckets of a plain service whose partitions are led here, one byte each, which is 1 for them;
-   * undefined if its next call may go anywhere.
+   * Returns one byte for each bucket of a plain service: 1 if this node leads the bucket's
+   * partition. Returns undefined if the service's next call may go to any partition.
    */
   homeBuckets(service: string): Uint8Array | undefined;
 }
 
-/** Each ULID becomes a text before the next is made. */
+/** A shared buffer. Each ULID is formatted as a string before the next is generated. */
 const ulidBytes = new Uint8Array(16);
 
-/** @param bucket chooses the partition where nothing else does, instead of chance */
+/**
+ * Derives or generates the id of a call.
+ * @param bucket selects the partition if nothing else determines it; undefined picks one at random
+ */
 export function identify(
   details: IdDetails,
   bucket: number | undefined,
@@ -81,7 +85,9 @@ export function identify(
   return { id, idempotencyKey: generatedKey, isFresh: true };
 }
 
-/** Tries for an id whose partition is led here; after that the call goes to another node. */
+/**
+ * Tries to find an id in a partition that this node leads, before the call goes to another node.
+ */
 const HOME_TRIES_MAX = 64;
 
 function chooseBucket(random: Random, home: Uint8Array | undefined): number {
@@ -92,7 +98,9 @@ function chooseBucket(random: Random, home: Uint8Array | undefined): number {
   return bucket;
 }
 
-/** The key with other last digits, if that brings its call home. */
+/**
+ * Varies the key's last two digits until it maps to a local bucket. If none does, returns the key.
+ */
 function keyAtHome(key: string, home: Uint8Array): string {
   if (home[serviceBucketOf(key)] === 1) return key;
   const start = key.slice(0, -2);

@@ -1,4 +1,4 @@
-/** Names for an invocation other than its id. */
+/** Identifies an invocation by workflow key or idempotency key instead of its id. */
 import { assertPresent } from "#base/assert";
 import { deriveInvocationId, type InvocationId } from "#core/model/index";
 
@@ -13,14 +13,13 @@ export type CallSubject =
   | {
       readonly kind: "idempotent-request";
       readonly service: string;
-      /** Undefined exactly for plain services. */
+      /** Undefined if and only if the service is a plain one. */
       readonly key: string | undefined;
       readonly handler: string;
       readonly idempotencyKey: string;
       readonly scope: string | undefined;
     };
 
-/** The id of what is named. */
 export function invocationIdOf(subject: CallSubject): InvocationId {
   return assertPresent(
     subject.kind === "workflow" ? runIdOf(subject) : requestIdOf(subject),
@@ -30,7 +29,7 @@ export function invocationIdOf(subject: CallSubject): InvocationId {
 
 function runIdOf({ workflow, key, scope }: CallSubject & { readonly kind: "workflow" }) {
   const types = { serviceType: "workflow", handlerType: "workflow" } as const;
-  // There is one run for a key, whatever its handler is called.
+  // A workflow key has only one run, so the handler's name does not matter.
   const target = { ...types, service: workflow, handler: "", key, scope };
   return deriveInvocationId({ target, idempotencyKey: undefined });
 }
@@ -38,7 +37,7 @@ function runIdOf({ workflow, key, scope }: CallSubject & { readonly kind: "workf
 function requestIdOf(subject: CallSubject & { readonly kind: "idempotent-request" }) {
   const { service, handler, key, scope, idempotencyKey } = subject;
   const serviceType = key === undefined ? "service" : "virtual-object";
-  // The id depends on the types only in so far as this is no workflow run.
+  // The types affect the id only by saying that this is not a workflow run.
   const target = { serviceType, handlerType: "shared", service, handler, key, scope } as const;
   return deriveInvocationId({ target, idempotencyKey });
 }

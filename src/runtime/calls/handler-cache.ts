@@ -9,20 +9,20 @@ const PROTOCOL_VERSION_MIN = 5;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 const DEFAULT_CONTENT_TYPE = "application/json";
 
-/** A handler with everything that the ingress derives from it. */
+/** A handler, with everything that the ingress derives from its registration. */
 export interface HandlerEntry extends FlowSource {
   readonly resolved: ResolvedHandler;
   /** Target of a plain service without a scope, which is the same for every call. */
   readonly plainTarget: InvocationTarget;
   readonly retention: Retention;
   readonly retentionWithKey: Retention;
-  /** Content type of results; undefined sets none. */
+  /** Content type of results. If undefined, responses have none. */
   readonly contentType: string | undefined;
-  /** Deployment whose protocol version is no longer spoken; undefined if all is well. */
+  /** The handler's deployment if its protocol version is no longer supported, else undefined. */
   readonly deprecatedDeployment: DeploymentId | undefined;
 }
 
-/** A service of the registry and the handlers that were asked for so far. */
+/** A registered service, and those of its handlers that were looked up so far. */
 export interface ServiceEntry {
   readonly name: string;
   readonly type: ServiceType;
@@ -30,9 +30,8 @@ export interface ServiceEntry {
 }
 
 /**
- * Lookups in the registry, kept until the registry changes.
- *
- * Bounded by the registry: only services and handlers that exist are kept.
+ * Caches lookups of services and handlers until the registry changes. The cache cannot outgrow the
+ * registry, since it stores only services and handlers that exist.
  */
 export class HandlerCache {
   readonly #schema: () => SchemaView;
@@ -72,7 +71,7 @@ export class HandlerCache {
     return this.#schema().serviceNames();
   }
 
-  /** Handlers on the latest revision of a service. */
+  /** Returns the handler names of the latest revision of a service. */
   handlerNames(service: string): readonly string[] {
     return this.#schema().handlerNames(service);
   }
@@ -130,7 +129,7 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
   };
 }
 
-/** A content type from a manifest becomes a header, so it must not be able to end one. */
+/** A manifest's content type becomes a header value, so it must not allow header injection. */
 function safeContentType(contentType: string | undefined): string | undefined {
   if (contentType === undefined || HEADER_VALUE.test(contentType)) return contentType;
   return DEFAULT_CONTENT_TYPE;

@@ -8,30 +8,28 @@ import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { scopeRuleOf } from "#runtime/schema/scope-rule";
 
-/** Why a confined handler does not get what it has asked for. */
+/** The error message for a confined handler that names another scope. */
 export const CONFINED_PROBLEM = "the service is confined to the scope of its call (stet.scope)";
 
 /**
- * Whether a confined handler names another scope than its own.
- *
- * @param named `undefined` names no scope, and an empty text names what is outside all scopes
+ * Returns true if a confined handler names a scope other than its own.
+ * @param named scopes in the command: `undefined` names none, and "" means outside all scopes
  */
 export function leavesScope(caller: CallingHandler | undefined, ...named: unknown[]): boolean {
   if (!caller?.scopeRule?.isConfined) return false;
   return named.some((scope) => scope !== undefined && scope !== (caller.target.scope ?? ""));
 }
 
-/** The name of a stream in a scope. Only the prefix of this scope is not a part of the name. */
+/** Returns the name of a stream in a scope. Strips only this scope's prefix from the key. */
 export function nameInScope(key: string, scope: string | undefined): string {
   const prefix = `@${scope}/`;
   return scope !== undefined && key.startsWith(prefix) ? key.slice(prefix.length) : key;
 }
 
 /**
- * The stream that a call of `stet.streams` is for, or a problem that quotes nothing of the call.
- *
- * The key may name the scope, since not every SDK can give its generic call one. Keys are often
- * made of users' text, so the key of a confined handler cannot.
+ * Returns the stream that a call of `stet.streams` addresses, or a problem that quotes nothing from
+ * the call. The key may name the scope, since not every SDK can set a scope on its generic call.
+ * The key of a confined handler may not, since keys are often built from user input.
  */
 export function streamOfCall(
   { key, scope: named }: CallRequest,
@@ -53,7 +51,10 @@ function checked(address: StreamAddress): StreamAddress | string {
   return findAddressProblem(address) ?? address;
 }
 
-/** A handler finds a workflow or an idempotent call in the scope where its call would go. */
+/**
+ * Returns the scope in which a handler finds a workflow run or an idempotent call: the scope that
+ * its own call to that service would get.
+ */
 export function scopeOfAttach(
   schema: SchemaView,
   target: Exclude<AttachTarget, { readonly kind: "invocation" }>,

@@ -1,4 +1,4 @@
-/** A call that names its handler. */
+/** A call that identifies its handler by service name and handler name. */
 export interface NamedCall {
   readonly service: string;
   readonly handler: string;
@@ -8,11 +8,11 @@ export interface NamedCall {
   readonly idempotencyKey: string | undefined;
   readonly headers: readonly (readonly [name: string, value: string])[];
   readonly payload: Uint8Array;
-  /** When it is to run; undefined: at once. */
+  /** The time at which the call is to run. Undefined means immediately. */
   readonly startMs: number | undefined;
 }
 
-/** The rules of the ingress, for payloads that get into a journal without a call. */
+/** The checks of the ingress, for payloads that enter a journal without a call. */
 export interface PayloadRules {
   /** @throws ServerError `PAYLOAD_TOO_LARGE` */
   checkSize(payload: Uint8Array): void;

@@ -1,36 +1,36 @@
 /**
- * Hands over the records of a source that numbers them: many at a time, those of one key one after
- * the other. Tells up to which offset all are done, which is where the source goes on after a cut.
- *
- * It knows nothing of where records come from, nor of what a refusal says.
+ * Submits the records of a source that numbers them by offset: many concurrently, but those with
+ * the same key in order. Reports the offset up to which all records are done, from which the source
+ * resumes after an interruption. The stream does not depend on the kind of source or the content of
+ * a refusal.
  */
 
-/** What may be under way before the source has to wait. */
+/** Bounds on the work in flight. When one is reached, the source has to wait. */
 export interface RecordLimits {
   readonly records: number;
   readonly bytes: number;
-  /** Refusals that the source has not read; some send all before they read. */
+  /** Refusals that the source has not read yet. Some sources send all records before they read. */
   readonly refusals: number;
 }
 
 const LIMITS: RecordLimits = { records: 1_024, bytes: 32 * 1024 * 1024, refusals: 50_000 };
-/** Refusals that are told at once: most clients of gRPC take no message above 4 MiB. */
+/** Refusals per progress message, since most gRPC clients accept no message above 4 MiB. */
 const TOLD_MAX = 1_000;
 
-/** A record that can be handed over. */
+/** A record that is ready to be submitted. */
 export interface SourceRecord {
-  /** Rises from record to record. */
+  /** Increases from record to record. */
   readonly offset: number;
   /** Records of the same key keep their order; undefined if the order does not matter. */
   readonly orderKey: string | undefined;
   readonly byteCount: number;
-  /** Resolves when the record is durable; rejects if that is not known, or if it is refused. */
+  /** Resolves when the record is durable. Rejects if it is refused or the outcome is unknown. */
   readonly submit: () => Promise<unknown>;
 }
 
-/** What has happened since the last look. */
+/** The progress since the previous report. */
 export interface RecordProgress<Refusal> {
-  /** All records up to here are durable, or refused. */
+  /** All records up to this offset are durable or refused. */
   readonly committedOffset: number | undefined;
   readonly refused: readonly Refusal[];
 }
@@ -41,11 +41,11 @@ interface Entry<Refusal> {
   refusal?: Refusal;
 }
 
-/** Records between two cuts. */
+/** The records of one uninterrupted session with a source. */
 export class RecordStream<Refusal> {
   readonly #limits: RecordLimits;
   readonly #refusalOf: (offset: number, error: unknown) => Refusal | undefined;
-  /** In order of their offsets. */
+  /** Records in flight, ordered by offset. */
   readonly #underWay: Entry<Refusal>[] = [];
   readonly #lastOfKey = new Map<string, Promise<void>>();
   #bytes = 0;
@@ -54,12 +54,14 @@ export class RecordStream<Refusal> {
   #refused: Entry<Refusal>[] = [];
   #hasNews = false;
   #isEnded = false;
-  /** Why no more records are taken, although some come. */
+  /** The reason why further records are not accepted. `isCut` is set once a record was dropped. */
   #stop: { readonly error: unknown; isCut: boolean } | undefined;
   #failure: { readonly error: unknown } | undefined;
   #onChange: (() => void)[] = [];
 
-  /** @param refusalOf tells errors by which a record is refused for good from all others */
+  /**
+   * @param refusalOf returns a refusal if the error rejects the record permanently, else undefined
+   */
   constructor(
     limits: Partial<RecordLimits> = {},
     refusalOf: (offset: number, error: unknown) => Refusal | undefined = () => undefined,
@@ -68,7 +70,7 @@ export class RecordStream<Refusal> {
     this.#refusalOf = refusalOf;
   }
 
-  /** Takes a record; resolves when there is room for the next one, and rejects after a failure. */
+  /** Adds a record. Resolves when there is capacity for the next, and rejects after a failure. */
   async add(record: SourceRecord): Promise<void> {
     const entry = this.#enter(record.offset);
     if (entry === undefined) return;
@@ -83,7 +85,7 @@ export class RecordStream<Refusal> {
     await this.#room();
   }
 
-  /** Takes a record that will have no effect; resolves and rejects as `add`. */
+  /** Adds a record that is already refused. Resolves and rejects like `add`. */
   async refuse(offset: number, refusal: Refusal): Promise<void> {
     const entry = this.#enter(offset);
     if (entry === undefined) return;
@@ -97,28 +99,31 @@ export class RecordStream<Refusal> {
     while (this.#underWay.length > 0 && this.#failure === undefined) await this.#changed();
   }
 
-  /** No more records come. */
+  /** Signals that the source has no more records. */
   end(): void {
     this.#isEnded = true;
     this.#wake();
   }
 
-  /** Takes no more records; once the others are done, the progress ends with the error. */
+  /** Accepts no more records. Once those in flight are done, `progress` throws the error. */
   stop(error: unknown): void {
     this.#stop ??= { error, isCut: false };
     this.#wake();
   }
 
   /**
-   * Hands over nothing more: what is not known to be durable has to come again, and nothing of its
-   * key may overtake it.
+   * Stops submitting. The source must resend every record that is not known to be durable, and no
+   * later record with the same key may overtake it.
    */
   fail(error: unknown): void {
     this.#failure ??= { error };
     this.#wake();
   }
 
-  /** What happens, as it happens; ends when all records are done, throws what stops the stream. */
+  /**
+   * Yields progress as it occurs. Ends when all records are done, or throws the error that stopped
+   * the stream.
+   */
   async *progress(): AsyncGenerator<RecordProgress<Refusal>> {
     try {
       while (!this.#isOver()) {
@@ -130,7 +135,7 @@ export class RecordStream<Refusal> {
     }
   }
 
-  /** @throws what has stopped the stream */
+  /** @throws the error that stopped the stream */
   #isOver(): boolean {
     if (this.#hasNews) return false;
     if (this.#failure !== undefined) throw this.#failure.error;
@@ -155,7 +160,10 @@ export class RecordStream<Refusal> {
     yield { committedOffset, refused: refusalsOf(refused) };
   }
 
-  /** Undefined if no more records are taken. @throws what has failed */
+  /**
+   * Registers a record as in flight, or returns undefined if the stream was stopped.
+   * @throws the error with which the stream has failed
+   */
   #enter(offset: number): Entry<Refusal> | undefined {
     if (this.#failure !== undefined) throw this.#failure.error;
     if (this.#stop !== undefined) {
@@ -167,7 +175,7 @@ export class RecordStream<Refusal> {
     return entry;
   }
 
-  /** Submits a record behind the earlier ones of its key. */
+  /** Submits a record after the earlier records with the same key. */
   async #handOver(
     entry: Entry<Refusal>,
     { orderKey, byteCount, submit }: SourceRecord,

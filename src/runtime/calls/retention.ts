@@ -1,14 +1,14 @@
 import type { HandlerType, Retention } from "#core/model/index";
 import type { HandlerOptions } from "#runtime/schema/index";
 
-/** What decides how long a new invocation is kept. */
+/** The inputs that decide how long a new invocation is retained. */
 export interface RetentionFacts {
   readonly handlerType: HandlerType;
   readonly options: HandlerOptions;
   readonly hasIdempotencyKey: boolean;
 }
 
-/** How long result and journal of a new invocation are kept. */
+/** Returns how long the result and the journal of a new invocation are retained. */
 export function retentionOf({
   handlerType,
   options,

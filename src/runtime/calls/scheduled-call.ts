@@ -1,4 +1,4 @@
-/** Reads the call that a schedule makes for one due time, as that of a client would be read. */
+/** Builds the call that a schedule makes for one due time, by the same rules as a client's call. */
 import { hasCode } from "#core/errors/index";
 import { findHeaderValue } from "#core/model/call-template";
 import {
@@ -19,14 +19,14 @@ export interface CalleeSources {
   readonly schema: SchemaView;
   /** Decrypts the payload and the headers, which flow control may have to read. */
   readonly encryption?: Encryption | undefined;
-  /** Stored format in which records may be written. */
+  /** The storage format version in which records may be written. */
   readonly format: number;
 }
 
 /**
- * The handler as it is registered; undefined if there is none that can be called like this.
- *
- * @param dueMs undefined for a record that is to start no call
+ * Resolves the handler that a schedule calls. Returns undefined if it is not registered, or if the
+ * presence of a key does not match its service type.
+ * @param dueMs undefined for a record that starts no call
  */
 export function resolveCallee(
   { schema, encryption, format }: CalleeSources,
@@ -48,7 +48,7 @@ export function resolveCallee(
     const { flow, problem } = buildTerms(entry, contents, { hasIdempotencyKey: true });
     return { flow, problem };
   };
-  // In format 5, any record may start waiting calls, and they take the flow that was read last.
+  // In format 5, any record may start waiting calls, which use the flow that was read last.
   if (!allows(format, "read-firings")) return { ...callee, flow: read(dueMs ?? 0).flow };
   return {
     ...callee,
@@ -65,7 +65,8 @@ function readable(call: ScheduledCallee, encryption: Encryption | undefined): Sc
   try {
     return { ...call, headers, payload: decryptor.value(call.payload) };
   } catch (error) {
-    // Templates find nothing in it. That must fail this call alone, and not its partition.
+    // Templates find no values in a damaged payload. That must fail only this call, not its
+    // partition.
     if (hasCode(error, "SEALED_DATA_DAMAGED")) return { ...call, headers };
     throw error;
   }

@@ -1,8 +1,8 @@
-/** Scopes and limit keys: what of a call decides with whom it shares room. */
+/** Validates scopes and limit keys, which decide with which other calls a call shares capacity. */
 import type { ServiceType } from "#core/model/index";
 import { findValueProblem } from "#core/model/scope-name";
 
-/** What of flow control is switched on. */
+/** The flow control features that are enabled. */
 export interface FlowFeatures {
   /** Scopes and limit keys. */
   readonly scopes: boolean;
@@ -12,7 +12,7 @@ export interface FlowFeatures {
 
 export const ALL_FLOW_FEATURES: FlowFeatures = { scopes: true, scopedVirtualObjects: true };
 
-/** Why scope or limit key of a call are refused; each edge has its own words for it. */
+/** The reason for refusing a call's scope or limit key. Each API words its own message for it. */
 export type FlowProblem =
   | { readonly kind: "scope-malformed"; readonly reason: string }
   | { readonly kind: "scopes-off" }
@@ -20,7 +20,7 @@ export type FlowProblem =
   | { readonly kind: "limit-key-malformed"; readonly reason: string }
   | { readonly kind: "limit-key-without-scope" };
 
-/** A value that passed its checks, or what is wrong with it. */
+/** A value that passed its checks, or the problem that they found. */
 export type Checked<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: FlowProblem };

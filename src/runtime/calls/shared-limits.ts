@@ -3,8 +3,9 @@ import { globOf, type SchemaView } from "#runtime/schema/index";
 import type { IsShared } from "#security/permissions/rule-limits";
 
 /**
- * Tells which names the limits in the metadata of handlers can begin with. A limit that begins with
- * `{scope}` is left out, since only the calls of that scope count against it.
+ * Returns a test for whether a limit in some handler's metadata can begin with a given name. A
+ * limit that begins with `{scope}` is left out, since only the calls of that scope count against
+ * it.
  */
 export function findSharedLimits(schema: SchemaView): IsShared {
   const patterns = new Set<string>();

@@ -1,23 +1,22 @@
 /**
- * The ways in which a call reaches Stet, and what a refusal means for each. The rule for all:
- * a call that Stet has confirmed runs, or its sender hears why not.
+ * The ways in which a call reaches Stet, and what a refusal means for each. In all of them, a call
+ * that Stet has confirmed either runs, or its sender gets the reason why not.
  *
- * `buildCall` asks for a row. `docs/flow-control.md` has the same rows, and one test sends the same
- * calls through each of them (`test/integration/ways-in/`).
+ * `buildCall` looks up a row here. `docs/flow-control.md` has the same rows, and one test sends the
+ * same calls through each of them (`test/integration/ways-in/`).
  */
 import type { CallFlow } from "#core/model/index";
 
 interface WayInRules {
-  /** Its name in the manual's table. */
+  /** The name of the row in the manual's table. */
   readonly title: string;
   /**
-   * Until when a limit may refuse the call.
-   *
+   * The latest point at which a limit may refuse the call.
    * - `until-start`: the sender can read the result of each call, so it finds a late refusal there.
-   * - `on-arrival`: the sender hears of each record once. A record that is confirmed waits.
-   * - `never`: the partition cannot answer for a single record, so every record waits.
+   * - `on-arrival`: the sender gets one response per record. A confirmed record waits.
+   * - `never`: the partition cannot respond for a single record, so every record waits.
    *
-   * With the last two, `RecordGate` refuses beforehand what waiting cannot help.
+   * With the last two, `RecordGate` refuses in advance the records that waiting cannot help.
    */
   readonly refusable: "until-start" | NonNullable<CallFlow["refusable"]>;
 }

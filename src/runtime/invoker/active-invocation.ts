@@ -50,50 +50,52 @@ export class ActiveInvocation implements Deadline, Waiting {
   owner: ContentOwner;
   phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
     "following";
-  /** What it was doing when it came to its end. */
+  /** The phase that `status` showed when the invocation ended. */
   #lastPhase: InvokerStatus["phase"] | undefined;
   #hidesFailures = false;
-  /** Reports that its partition has not said to be applied. */
+  /** Reports that the partition has not yet confirmed as applied. */
   unappliedReports = 0;
 
   /** Attempts so far, the current one included. */
   attemptCount = 0;
   /** Failed attempts that count against the retry policy. */
   budgetUsed = 0;
-  /** Failed attempts since something was stored. */
+  /** Failed attempts since the last journal entry was stored. */
   failuresSinceEntry = 0;
-  /** From a failed attempt until one gets further. */
+  /** True from a failed attempt until a later attempt makes progress beyond it. */
   isFailing = false;
-  /** Start of the first of these attempts. */
+  /** Start time of the first attempt in the current series of failures. */
   failingSinceMs: number | undefined;
   retryPolicy: RetryPolicy = DEFAULT_RETRY_POLICY;
   /** The version of the registry with which the last attempt was planned. */
   schemaVersion = 0;
   /** When the last attempt found its deployment down, in monotonic time; undefined otherwise. */
   unreachableAtMs: number | undefined;
-  /** When the retry was due before which the current attempt was started early. */
+  /** The due time of the retry, if the current attempt was started before that time. */
   skippedRetryAtMs: number | undefined;
 
-  /** Undefined unless it is under a limit. */
+  /** Flow control state. Undefined unless the invocation is under a limit. */
   limits: InvocationLimits | undefined;
-  /** Its last failure has left it the slots of its limits, since the retry was to come soon. */
+  /**
+   * True if the invocation kept its limits' slots after its last failure, since the retry was near.
+   */
   keepsLimitSlots = false;
-  /** The stream whose calls wait in `pendingCalls` although it is open; see `late-grants.ts`. */
+  /** An open stream whose calls are still held in `pendingCalls`; see `late-grants.ts`. */
   heldStream: AttemptStream | undefined;
 
-  /** Entries that the current attempt began with. */
+  /** Number of journal entries when the current attempt began. */
   journalLength = 0;
-  /** True while it waits before its first attempt; see `RepeatedSuspensions`. */
+  /** True while the first attempt is delayed; see `RepeatedSuspensions`. */
   isHeldBack = false;
 
   stream: AttemptStream | undefined;
-  /** Of the current attempt, if the node exports traces. */
+  /** The trace of the current attempt, if the node exports traces. */
   trace: AttemptTrace | undefined;
-  /** Of the current attempt, if a release compares it. */
+  /** The trial of the current attempt, if a gradual release compares its outcome. */
   trial: Trial | undefined;
   /** The trace context of the last attempt, for the deployment and the log. */
   traceParent: string | undefined;
-  /** When it began to wait for a slot; only set if the node exports traces. */
+  /** The time at which the wait for a slot began. Only set if the node exports traces. */
   readyAtMs = 0;
   lastStartAtMs: number | undefined;
   startedAtMs = 0;
@@ -103,7 +105,7 @@ export class ActiveInvocation implements Deadline, Waiting {
   lastFailure: AttemptFailure | undefined;
   lastAwaitingOn: Future | undefined;
   earlierRaces: Future | undefined;
-  /** Calls that arrived while the journal was being read, to be repeated on the stream. */
+  /** Operations that arrived while the journal was being read, to run once the stream is open. */
   pendingCalls: ((stream: AttemptStream) => void)[] = [];
 
   // Fields of `Deadline`, written by `Deadlines`.
@@ -148,19 +150,19 @@ export class ActiveInvocation implements Deadline, Waiting {
     this.host.report(this.invocationId, this.token, events, this.owner);
   }
 
-  /** The key of its contents was destroyed: what its handler says is no longer shown. */
+  /** Hides the handler's failures, since the encryption key of the invocation was destroyed. */
   forgetContents(): void {
     this.#hidesFailures = true;
     this.lastFailure = undefined;
   }
 
-  /** Ends it; `status` goes on showing what it did last. */
+  /** Ends the invocation. `status` keeps showing its last phase. */
   end(): void {
     this.#lastPhase = this.#printedPhase();
     this.phase = "over";
   }
 
-  /** Shows what the handler has sent to the trace and the trial of the attempt. */
+  /** Passes the handler's events to the attempt's trace and trial. */
   noteEvents(events: AttemptEvent[]): void {
     this.trace?.note(events);
     this.trial?.note(events);
@@ -178,7 +180,7 @@ export class ActiveInvocation implements Deadline, Waiting {
     return this.phase === "starting" || this.phase === "running";
   }
 
-  /** What introspection shows. */
+  /** Returns the status that introspection shows. */
   status(): InvokerStatus {
     return {
       phase: this.#lastPhase ?? this.#printedPhase(),
@@ -197,7 +199,7 @@ export class ActiveInvocation implements Deadline, Waiting {
 
   #printedPhase(): InvokerStatus["phase"] {
     if (this.holdsSlot) return "running";
-    // A new leader has seen no failure of it.
+    // It waits for its limits without a known failure, as after a change of leader.
     if (this.limits?.isAsking === true && this.lastFailure === undefined) return "ready";
     return this.phase === "ready" || this.phase === "following" ? "ready" : "backing-off";
   }

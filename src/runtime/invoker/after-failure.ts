@@ -6,13 +6,13 @@ import { decideRetry } from "./retry-policy.ts";
 
 export interface FailedAttempt {
   readonly cause: AttemptFailure;
-  /** What the handler or a proxy has asked for. */
+  /** The retry delay that the handler or a proxy requested. */
   readonly retryDelayMs: number | undefined;
-  /** Its handler cannot have run, so no limit charges it. */
+  /** True if the handler cannot have run, so no limit charges for the attempt. */
   readonly neverStarted: boolean;
 }
 
-/** Notes a failure in the invocation and the log, and asks the retry policy what follows. */
+/** Records a failure in the invocation and the log, and applies the retry policy. */
 export function decideAfterFailure(
   active: ActiveInvocation,
   failed: FailedAttempt,
@@ -25,7 +25,8 @@ export function decideAfterFailure(
   active.lastFailure = cause;
   if (!active.isFailing) active.failingSinceMs = active.lastStartAtMs;
   active.isFailing = true;
-  // A limit that backs off decides when the retry comes, and no policy counts the attempt.
+  // If a limit backs off, it decides when to retry, and the retry policy does not count the
+  // attempt.
   const found = active.limits?.findRejection(
     cause.failure.message,
     clock.nowMs(),
@@ -43,7 +44,7 @@ export function decideAfterFailure(
     },
     random,
   );
-  // A rejection that no longer closes the limit still says how long this call has to wait.
+  // A rejection that no longer closes the limit still sets the minimum delay for this call.
   const decision =
     planned.kind === "retry"
       ? { ...planned, delayMs: Math.max(planned.delayMs, found?.delayMs ?? 0) }

@@ -31,7 +31,7 @@ import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { InvokerLimits } from "./limits.ts";
 import type { Joined } from "./release-trial.ts";
 
-/** Where an attempt runs. */
+/** The deployment, protocol version and options with which an attempt runs. */
 export interface AttemptPlan {
   readonly deployment: ResolvedDeployment;
   readonly version: ProtocolVersion;
@@ -41,7 +41,7 @@ export interface AttemptPlan {
   readonly side?: Joined["side"] | undefined;
 }
 
-/** A plan, or why there is none; the policy says how to go on. */
+/** A plan, or the reason why there is none. In that case the retry policy decides what follows. */
 export type PlannedAttempt =
   | { readonly ok: true; readonly plan: AttemptPlan }
   | {
@@ -52,11 +52,10 @@ export type PlannedAttempt =
     };
 
 /**
- * Chooses deployment and version: the pinned ones, else the latest deployment of the service. The
- * call was accepted, so that it may go where new ones do not.
- *
+ * Chooses the deployment and protocol version: the pinned ones, or else the service's latest
+ * deployment. The call is already accepted, so it may use deployments that new calls may not.
  * @param versionMax newest protocol version for invocations that are not pinned
- * @param joined the side of a running release that takes the call, in place of the latest
+ * @param joined the side of a running gradual release that gets the call instead of the latest
  */
 export function planAttempt(
   input: AttemptInput,
@@ -88,8 +87,9 @@ export function planAttempt(
     template &&
     ((result: Uint8Array) =>
       readUsed(template, resultsOf(input, result), unreadableReporter(view, handler)));
-  // A handler that a release adds also has the rule of the old side, but only until it is pinned.
-  // Its streams must not move then, so every attempt takes the rule of its own deployment.
+  // A handler that a gradual release adds also has the old side's rule, but only until it is
+  // pinned. Its streams must not change scope then, so every attempt uses the rule of its own
+  // deployment.
   const scopeRule =
     handler.scopeRule && view.allowsFlow?.() !== false
       ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule
@@ -97,12 +97,14 @@ export function planAttempt(
   return { ok: true, plan: { deployment, version, options, used, scopeRule, side: joined?.side } };
 }
 
-/** The calls of a batch each have their cost, so each part of its result says what one has used. */
+/**
+ * Splits the result of a batch by call, since each call has its own cost and reports its own usage.
+ */
 function resultsOf({ group }: AttemptInput, result: Uint8Array): readonly Uint8Array[] {
   return (group?.parts.length && divideList(result, group.parts)) || [result];
 }
 
-/** Says what is missing, and how the call can go on. */
+/** Returns a message that says which deployment or handler is missing, and how to fix that. */
 function describeMissing(
   { pinnedDeploymentId: id, target }: AttemptInput,
   schema: SchemaView,
@@ -149,10 +151,13 @@ function versionOf(
   );
 }
 
-/** Journal and state of a call of Lambda: with base64, this is within its 6 MiB. */
+/** Bytes of journal and state per Lambda call. In base64, this stays within Lambda's 6 MiB. */
 const LAMBDA_EAGER_BYTES_MAX = 4 * 1024 * 1024;
 
-/** How much state goes with Start; 0 for none. The handler reads the rest on demand. */
+/**
+ * Returns how many bytes of state the Start message may carry, or 0 for none. The handler reads the
+ * rest on demand.
+ */
 export function eagerStateRoom(
   input: AttemptInput,
   plan: AttemptPlan,
@@ -166,10 +171,13 @@ export function eagerStateRoom(
   return Math.max(0, Math.min(room, eagerStateBytesMax));
 }
 
-/** State of handlers that get none with Start: they must not take it for complete. */
+/**
+ * The state in a Start message that carries none. It is marked partial, so the handler reads on
+ * demand.
+ */
 export const NO_EAGER_STATE: EagerState = { entries: [], partial: true };
 
-/** Facts for the state machine of the attempt. */
+/** Builds the fixed inputs of the attempt's state machine. */
 export function factsOf(
   input: AttemptInput,
   plan: AttemptPlan,
@@ -204,7 +212,7 @@ export function factsOf(
 
 const idBytes = new Uint8Array(INVOCATION_ID_BYTES);
 
-/** Start and the journal, as buffers to send. */
+/** Encodes the Start message and the journal as buffers to send. */
 export function encodeReplay(
   invocationId: InvocationId,
   input: AttemptInput,

@@ -28,9 +28,12 @@ export interface StarterParts {
   readonly calls: DeploymentCalls;
   readonly relief: SlotRelief;
   readonly resolveCommand: ResolveCommand;
-  /** Hears what the stream of an invocation reports. */
+  /** Returns the listener for the events of an invocation's stream. */
   ownerOf(active: ActiveInvocation): AttemptOwner;
-  /** There is no stream. Such failures do not count in what the SDK is told about retries. */
+  /**
+   * Called if an attempt fails without a stream. Such failures do not count in the retry count that
+   * the SDK gets.
+   */
   onFailed(active: ActiveInvocation, failed: FailedAttempt): void;
 }
 
@@ -124,7 +127,7 @@ export class AttemptStarter {
       );
   }
 
-  /** Goes on when a read has answered, unless the invocation went another way meanwhile. */
+  /** Calls `proceed` when the read resolves, unless the attempt is no longer the current one. */
   #whenRead<T>(active: ActiveInvocation, read: Promise<T>, proceed: (value: T) => void): void {
     const { attemptCount } = active;
     const isCurrent = () => active.phase === "starting" && active.attemptCount === attemptCount;
@@ -191,7 +194,10 @@ export class AttemptStarter {
   }
 }
 
-/** A start takes its part of a rate for longer, the later the deployment confirms it. */
+/**
+ * Tracks when the deployment confirms the request, since a start counts against a rate for longer
+ * if the confirmation is late.
+ */
 function withReceipt(
   request: OpenRequest,
   { limits }: ActiveInvocation,

@@ -28,42 +28,42 @@ import {
   type TransportError,
 } from "./transport/transport.ts";
 
-/** Messages from here on are read in turns when there are many; smaller ones never wait. */
+/** Messages of at least this size wait for memory if many arrive. Smaller messages never wait. */
 const LARGE_BYTES = 1024 * 1024;
 
-/** A command that waits for its answer. */
+/** A command that waits for the result of a lookup. */
 type HeldCommand = Extract<AttemptAction, { readonly kind: "look-up" }> & {
-  /** What has arrived behind it. Reading is paused, so that is little. */
+  /** Data that arrived after the command. Reading is paused, so there is little of it. */
   readonly chunks: Uint8Array[];
   isAsked: boolean;
-  /** The response has ended meanwhile. */
+  /** True if the response ended while the command was held. */
   isLast: boolean;
 };
 
-/** Hears what a stream reports. Called at most once per received chunk. */
+/** Receives the events of a stream, at most once per received chunk. */
 export interface AttemptOwner {
-  /** Events in stream order; with the outcome, the attempt is over. */
+  /** Delivers events in stream order. If `outcome` is set, the attempt is over. */
   onProgress(
     stream: AttemptStream,
     events: AttemptEvent[],
     outcome: AttemptOutcome | undefined,
   ): void;
-  /** The handler has said that it waits, perhaps for something else than before. */
+  /** Called when the handler reports what it awaits, which may differ from before. */
   onAwaiting(stream: AttemptStream): void;
 }
 
-/** What all streams of an invoker share. */
+/** The dependencies that all streams of an invoker share. */
 export interface StreamEnvironment {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
   readonly limits: InvokerLimits;
   readonly memory: MemoryBudget;
-  /** Notes whose large message is being read, in case that it ends the process. */
+  /** Records which invocation's large message is being read, in case it crashes the process. */
   readonly suspects: Suspects | undefined;
   readonly observer: InvokerObserver;
-  /** Streams whose handlers can be asked to suspend, the one that is silent for longest first. */
+  /** Streams whose handlers can be asked to suspend, longest idle first. */
   readonly silent: Line<AttemptStream>;
-  /** The owner calls `onReportApplied` for each report, so that reading can be held back. */
+  /** True if the owner calls `onReportApplied` for each report, which enables backpressure. */
   readonly countsAppliedReports: boolean;
   /** Called for the head of each response that is no gateway error. */
   onResponse(invocationId: InvocationId): void;
@@ -79,10 +79,11 @@ export interface StreamParts {
 }
 
 /**
- * Runs one attempt on one stream: feeds its state machine, and carries out what it asks for.
+ * Runs one attempt on one stream: feeds events to the attempt's state machine (`attempt/`), and
+ * carries out the actions that it returns.
  *
- * Has one timer at a time: inactivity while the request is open, then abort, then drain; and
- * farewell, when the stream is gone but its handler may not be.
+ * One timer runs at a time: `inactivity` while the request is open, then `abort`, then `drain`.
+ * `farewell` runs when the stream is closed but its handler may still be running.
  */
 export class AttemptStream
   implements StreamHandlers, Deadline, InLine<AttemptStream>, MemoryWaiter
@@ -96,9 +97,9 @@ export class AttemptStream
   readonly #decoder: FrameDecoder;
   #request: RequestStream | undefined;
   #timer: "inactivity" | "abort" | "drain" | "farewell" = "inactivity";
-  /** What is left of the inactivity timeout of a handler that was asked to suspend before it. */
+  /** The unused part of the inactivity timeout, if the handler was asked to suspend early. */
   #patienceMs = 0;
-  /** The handler has had the time that it gets to come to its end. */
+  /** True once the handler's grace period for ending has expired. */
   #hadGrace = false;
   #lastActivityMs = 0;
   #isRequestEnded = false;
@@ -110,9 +111,9 @@ export class AttemptStream
   #chunkBytes = 0;
   readonly #reportBytes: number[] = [];
   #isPaused = false;
-  /** What this stream holds of the common memory. */
+  /** Bytes that this stream holds of the shared memory budget. */
   #heldBytes = 0;
-  /** What it has taken, or waits for, of the room for large messages. */
+  /** Bytes that this stream has reserved, or waits for, in the budget for large messages. */
   #largeBytes = 0;
   #awaitsMemory = false;
   #held: HeldCommand | undefined;
@@ -128,14 +129,14 @@ export class AttemptStream
 
   /** Value of `x-restate-server` of the response. */
   server: string | undefined;
-  /** Where it was opened. */
+  /** The transport on which the stream was opened. */
   transport: Transport | undefined;
   /**
-   * True once the attempt is over while its handler may still run, for all that is known here. It
-   * becomes false when the response ends or the handler has had its time; then `onGone` is called.
+   * True while the attempt is over but its handler may still be running. It becomes false when the
+   * response ends or the grace period expires, and then `onGone` is called.
    */
   isDeparting = false;
-  /** Its invocation had a grant of its limits when it began. */
+  /** True if the invocation had a grant from its limits when the stream opened. */
   isLimited = false;
   /** The deployment has confirmed that it has the request, before the head of its response. */
   isReceived = false;
@@ -143,7 +144,7 @@ export class AttemptStream
   isUnreachable = false;
   /** The attempt has failed before its handler can have run. */
   neverStarted = false;
-  /** The response has a status with which proxies say that no server is behind them. */
+  /** The response has status 502 or 503, with which a proxy reports that its backend is down. */
   isGatewayError = false;
   onGone: (() => void) | undefined;
 
@@ -168,9 +169,8 @@ export class AttemptStream
   }
 
   /**
-   * True once the handler has got further than the attempt before it, which failed.
-   *
-   * @param failedCommand place of the command at which it failed, if that is known
+   * Returns true once the handler has progressed beyond the previous, failed attempt.
+   * @param failedCommand index of the command at which that attempt failed, if known
    */
   isBeyond(failedCommand: number | undefined): boolean {
     const { unfinishedSteps, hasProgress, isAwaiting } = this.#attempt;
@@ -180,12 +180,12 @@ export class AttemptStream
     return hasProgress || (isAwaiting && !isInStep(this.#attempt));
   }
 
-  /** What the handler says that it awaits. */
+  /** The future that the handler reports it is waiting for. */
   get awaitingOn(): Future | undefined {
     return this.#attempt.awaitingOn;
   }
 
-  /** The handler has said that it waits, and was sent nothing since. */
+  /** True if the handler has reported that it waits, and nothing was sent to it since. */
   get isAwaiting(): boolean {
     return this.#attempt.isAwaiting;
   }
@@ -195,7 +195,7 @@ export class AttemptStream
     return isInStep(this.#attempt) || this.#request?.hidesSteps === true;
   }
 
-  /** How long nothing was heard or sent. */
+  /** Time since the last message in either direction. */
   get silentMs(): number {
     return this.#environment.clock.monotonicMs() - this.#lastActivityMs;
   }
@@ -217,20 +217,20 @@ export class AttemptStream
     this.#advanceAndSettle({ kind: "notification", entryIndex, entry });
   }
 
-  /** Answers a command that asked for an acknowledgement. */
+  /** Sends the acknowledgement that a command requested. */
   acknowledgeCommand(commandIndex: number): void {
     this.#advanceAndSettle({ kind: "command-durable", commandIndex });
   }
 
-  /** Answers a proposal that asked for the short acknowledgement. */
+  /** Sends the short acknowledgement that a proposal requested. */
   acknowledgeRun(entryIndex: number, completionId: number): void {
     this.#advanceAndSettle({ kind: "run-durable", entryIndex, completionId });
   }
 
   /**
-   * The oldest report that was not applied yet is applied.
-   *
-   * @param leftCount reports that still wait; those to limits among them are not from this stream
+   * Called when the partition has applied the oldest pending report.
+   * @param leftCount reports still pending, including reports to limits, which this stream did not
+   *   send
    */
   onReportApplied(leftCount: number): void {
     if (this.#reportBytes.length <= leftCount) return;
@@ -243,25 +243,25 @@ export class AttemptStream
     this.#readOn();
   }
 
-  /** Called by `MemoryBudget`: the large message can be read on. */
+  /** Called by `MemoryBudget` when reading of the large message can resume. */
   onMemory(): void {
     this.#awaitsMemory = false;
     this.#noteActivity();
     this.#readOn();
   }
 
-  /** Wants the handler to suspend now. What it has of the inactivity timeout is not lost to it. */
+  /** Asks the handler to suspend now. It keeps the rest of its inactivity timeout. */
   askToSuspend(): void {
     if (this.#attempt.phase !== "live") return;
     this.#patienceMs = Math.max(0, this.#inactivityTimeoutMs - this.silentMs);
     this.#advanceAndSettle({ kind: "inactivity-timeout" });
   }
 
-  /** Leaves the handler to itself: nothing is reported any more, and it gets a moment to end. */
+  /** Stops reporting the handler's events, and gives the handler a short time to end. */
   abandon(): void {
     if (this.#isClosed) return;
     if (!this.#attempt.hasHead && this.#request?.hidesSteps !== true) {
-      // It may not have been sent yet, and never will be.
+      // The request may not have been sent yet. Closing ensures that it never is.
       this.close();
       return;
     }
@@ -270,7 +270,7 @@ export class AttemptStream
     this.#drain();
   }
 
-  /** Cuts the stream; nothing is reported any more. */
+  /** Resets the stream, and stops reporting. */
   close(): void {
     if (this.#isClosed) return;
     this.#attempt.phase = "over";
@@ -378,8 +378,8 @@ export class AttemptStream
       this.close();
       return;
     }
-    // A stream that is not read cannot show signs of life, and neither can a running function.
-    // Giving that up would not stop it, only lose its result.
+    // A stream that is not being read cannot show activity, and neither can a running Lambda
+    // function. A timeout would not stop the function, only lose its result.
     const isMute = this.#awaitsMemory || this.#request?.hidesSteps === true;
     const idleMs = isMute ? 0 : this.silentMs;
     const timeoutMs = this.#timeoutMs();
@@ -394,8 +394,8 @@ export class AttemptStream
   }
 
   /**
-   * A handler that is late with its suspension gets a little more time than the abort timeout:
-   * what it finishes then is kept, and its next attempt does not run beside it.
+   * A handler that is late to suspend gets a little more than the abort timeout, so that what it
+   * finishes in that time is kept, and its next attempt does not run concurrently.
    */
   #timeoutMs(): number {
     if (this.#timer === "inactivity") return this.#inactivityTimeoutMs;
@@ -424,7 +424,9 @@ export class AttemptStream
     else this.line?.remove(this);
   }
 
-  /** Messages of both sides keep the request open; only the peer's hold off the abort. */
+  /**
+   * Messages in both directions reset the inactivity timer. Only the peer's reset the abort timer.
+   */
   #isActivity({ kind }: AttemptInputEvent): boolean {
     if (kind === "head") return true;
     const isSent = kind === "notification" || kind === "run-durable" || kind === "command-durable";
@@ -464,7 +466,9 @@ export class AttemptStream
     }
   }
 
-  /** Reports what one input brought, as one record, and leaves the stream if it is over. */
+  /**
+   * Reports the events from one input as one record, and leaves the stream if the attempt is over.
+   */
   #settle(): void {
     const outcome = this.#outcome;
     if (this.#events.length === 0 && outcome === undefined) return;
@@ -493,8 +497,8 @@ export class AttemptStream
   }
 
   /**
-   * A large message is read on only when there is room for it, which it has until it is handed
-   * over. The deployment waits meanwhile.
+   * Reserves memory for a large message until it is reported. Without memory, reading pauses and
+   * the deployment waits.
    */
   #makeRoom(): void {
     const bytes = this.#decoder.awaitedBytes;
@@ -515,7 +519,7 @@ export class AttemptStream
     if (!memory.withdraw(this)) memory.releaseLarge(bytes);
   }
 
-  /** After the outcome: cut the stream, or give the peer a moment to end it. */
+  /** After the outcome, resets the stream or gives the peer a short time to end it. */
   #leave(outcome: AttemptOutcome): void {
     if (outcome.kind === "failed" && outcome.isReset) this.close();
     else this.#drain();
@@ -533,14 +537,14 @@ export class AttemptStream
     deadlines.schedule(this, limits.drainTimeoutMs);
   }
 
-  /** Notes how much this stream holds of the common memory. */
+  /** Updates this stream's share of the memory budget. */
   #hold(bytes: number): void {
     if (bytes === this.#heldBytes) return;
     this.#environment.memory.change(bytes - this.#heldBytes);
     this.#heldBytes = bytes;
   }
 
-  /** The stream is closed; its handler may still be at a step, which cannot be stopped. */
+  /** Cleans up the closed stream. Its handler may still be in a step, which cannot be stopped. */
   #finishStream(): void {
     const { deadlines, limits } = this.#environment;
     this.#isClosed = true;

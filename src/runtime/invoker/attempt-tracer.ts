@@ -11,18 +11,22 @@ export interface BegunAttempt {
   readonly plan: { readonly deployment: ResolvedDeployment; readonly version: number } | undefined;
   /** Number of the attempt since the handover, from 1. */
   readonly number: number;
-  /** When it began to wait for a slot, and when it got one, on the monotonic clock. */
+  /**
+   * The times at which the attempt began to wait for a slot and got one, on the monotonic clock.
+   */
   readonly readyAtMs: number;
   readonly startedAtMs: number;
 }
 
-/** Follows one attempt. Its methods are cheap and do not throw. */
+/** Traces one attempt. Its methods are cheap and do not throw. */
 export interface AttemptTrace {
   /** The trace context for the deployment. */
   readonly context: string;
-  /** Notes what the handler has sent, and adds the trace context to its calls, in place. */
+  /** Records the handler's events, and adds the trace context to its calls in place. */
   note(events: AttemptEvent[]): void;
-  /** `abandoned`: it was killed, or its node no longer leads. */
+  /**
+   * Ends the trace. `abandoned` means that the invocation was killed or its node no longer leads.
+   */
   end(result: AttemptResult | "abandoned", cause?: AttemptFailure): void;
 }
 

@@ -3,28 +3,33 @@ import type { ActiveInvocation } from "./active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
 import type { ParkedRows, Row } from "./parked-rows.ts";
 
-/** A retry is rounded up to share its timer: by at most a 16th of its delay, or this. */
+/** Retry times are rounded up to share timers, by at most a 16th of the delay and at most this. */
 export const LATE_MS_MAX = 64;
-/** Retries that were made when due, and that the deployment has not taken yet. */
+/** Maximum of started retries that the deployment has not taken yet (see `isTaken`). */
 const UNTAKEN_MAX = 512;
-/** Pause between two looks at those. */
+/** Interval between two checks of which retries the deployment has taken. */
 const LOOK_MS = 50;
-/** A request counts as taken after this time, since some deployments answer only at the end. */
+/** A request counts as taken after this time, since some deployments respond only at the end. */
 const TAKEN_MS = 250;
-/** Retries without a response. More would only slow a deployment that is behind. */
+/** Maximum of retries without a response. More would only slow a deployment that is behind. */
 const UNANSWERED_MAX = 1_024;
-/** A request no longer counts among those after this time: its handler is a long one. */
+/**
+ * After this time a request no longer counts against `UNANSWERED_MAX`: its handler is just slow.
+ */
 const LONG_MS = 60_000;
-/** Due retries that are dealt with before the event loop serves others. */
+/** Due retries that are processed before yielding to the event loop. */
 const AT_ONCE_MAX = 10_000;
 
 export interface BacklogParts {
   readonly rows: ParkedRows<unknown>;
   readonly clock: Clock;
   readonly deadlines: Deadlines;
-  /** Counts a due retry as failed and gives the delay of the next; undefined if it must be made. */
+  /**
+   * Counts a due retry as failed without sending it, and returns the delay until the next. Returns
+   * undefined if the retry must really be sent.
+   */
   shareFailure(row: Row): number | undefined;
-  /** Takes an invocation out of the table, and makes the retry that is due. */
+  /** Takes an invocation out of the table of parked rows, and starts its due retry. */
   retry(row: Row): ActiveInvocation;
 }
 
@@ -34,18 +39,19 @@ interface Batch extends Deadline {
 }
 
 /**
- * When the parked invocations of one service retry at one deployment. Those that are due wait in
- * the table until the deployment, the slots and the store have taken the ones before them.
+ * Schedules and paces the retries of the parked invocations of one service at one deployment. Due
+ * retries stay in the table until earlier retries have got a slot, read their journal and been
+ * taken by the deployment.
  */
 export class Backlog implements Deadline {
   readonly #parts: BacklogParts;
   readonly #batches = new Map<number, Batch>();
   readonly #due: Row;
   #unanswered: ActiveInvocation[] = [];
-  /** How long that list may get before the next look at it. */
+  /** The length that `#unanswered` may reach before it is checked again. */
   #room = UNTAKEN_MAX;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
-  /** Its owner counts the rows, and closes it with the last one. */
+  /** Number of rows. The owner maintains it, and closes the backlog when it reaches 0. */
   count = 0;
 
   // Fields of `Deadline`, written by `Deadlines`.
@@ -57,7 +63,7 @@ export class Backlog implements Deadline {
     this.#due = parts.rows.addList();
   }
 
-  /** The list of the rows that are due after this delay. */
+  /** Returns the list for rows that are due after this delay. */
   listAfter(delayMs: number): Row {
     const { rows, clock, deadlines } = this.#parts;
     let stepMs = LATE_MS_MAX;
@@ -81,7 +87,7 @@ export class Backlog implements Deadline {
     return this.#parts.rows.firstOf(this.#due);
   }
 
-  /** One whose retry is still to come. */
+  /** A row whose retry is not due yet. */
   get firstEarly(): Row | undefined {
     for (const [dueMs, batch] of this.#batches) {
       const row = this.#parts.rows.firstOf(batch.list);
@@ -91,7 +97,7 @@ export class Backlog implements Deadline {
     return undefined;
   }
 
-  /** Deals with the retries that are due, in their order. */
+  /** Processes the due retries in order. */
   fire(): void {
     const { rows, deadlines } = this.#parts;
     for (let left = AT_ONCE_MAX; this.count > 0; left--) {
@@ -107,7 +113,7 @@ export class Backlog implements Deadline {
     }
   }
 
-  /** Gives back its lists, which are empty, and its timers. */
+  /** Frees the backlog's lists, which must be empty, and cancels its timers. */
   close(): void {
     for (const [dueMs, batch] of this.#batches) this.#drop(dueMs, batch);
     this.#parts.deadlines.cancel(this);
@@ -115,7 +121,7 @@ export class Backlog implements Deadline {
   }
 
   #onDue(dueMs: number, batch: Batch): void {
-    // A deadline that was due with this one may have emptied and dropped it.
+    // Another deadline that fired at the same time may have emptied and dropped this batch.
     if (this.#batches.get(dueMs) !== batch) return;
     this.#parts.rows.moveAll(batch.list, this.#due);
     this.#drop(dueMs, batch);

@@ -1,4 +1,4 @@
-/** Resolves what commands name against the latest schema. */
+/** Resolves the services, handlers and ids that commands name, against the latest registry. */
 
 import { assertNever } from "#base/assert";
 import type { CallingHandler } from "#core/model/calling-handler";
@@ -43,13 +43,16 @@ const PERMITS_TARGET: InvocationTarget = {
   scope: undefined,
 };
 
-/** A `problem` is the handler's mistake; after `notYet`, the same call may succeed later. */
+/**
+ * The result of parsing a built-in call. `problem` is the handler's mistake. After `notYet`, the
+ * same call may succeed later.
+ */
 export type BuiltInAnswer =
   | BuiltInRequest
   | { readonly problem: string }
   | { readonly notYet: string };
 
-/** Reads a call of `stet.streams`, `stet.links` or `stet.objects`. `lookUp` never rejects. */
+/** Parses a call of `stet.streams`, `stet.links` or `stet.objects`. `lookUp` never rejects. */
 export type BuiltInCalls = (
   request: CallRequest,
   call: {
@@ -65,7 +68,10 @@ export interface CallResolverOptions extends IdSources {
   readonly features: FlowFeatures;
 }
 
-/** Resolves commands of one node; answers at once. */
+/**
+ * Resolves the commands of all handlers on a node. It works synchronously, except for built-in
+ * calls that need a lookup, for which it returns a `LateCommand`.
+ */
 export class CallResolver {
   readonly #options: CallResolverOptions;
   readonly #handlers: HandlerCache;
@@ -75,7 +81,7 @@ export class CallResolver {
     this.#handlers = new HandlerCache(options.schema);
   }
 
-  /** Turns ids and names of a decoded command into what the partition needs. */
+  /** Turns the ids and names of a decoded command into the form that the partition stores. */
   resolve(command: WireCommand, caller: CallingHandler): ResolvedCommand | LateCommand {
     switch (command.kind) {
       case "call":
@@ -126,11 +132,14 @@ export class CallResolver {
     const split = this.#options.schema().splitOf?.(service, handler);
     const side = split && sideOfCaller(split, caller);
     if (side === undefined) return call;
-    // Nobody waits for a send, so it holds up nobody.
+    // The caller does not wait for a send, so a send has no blocker.
     return { ...call, side: kind === "call" ? side : { ...side, blocker: undefined } };
   }
 
-  /** A caller that waits can handle a failure. A send would get lost, so its attempt fails. */
+  /**
+   * Rejects an invalid call. A waiting caller gets a failure that it can handle. A send would be
+   * lost silently, so the attempt fails instead.
+   */
   #invalid(command: CallCommand, reason: string): ResolvedCommand {
     const problem = `${command.request.service}/${command.request.handler}: ${reason}`;
     return command.kind === "call"
@@ -189,7 +198,7 @@ export class CallResolver {
     return { lookUp: (onResolved) => void answer.lookUp().then(resolve).then(onResolved) };
   }
 
-  /** The ids of a call that the state machine answers itself, and that starts no invocation. */
+  /** Returns the ids for a call that the state machine handles itself, without an invocation. */
   #withoutCallee(command: CallCommand) {
     const { clock, random } = this.#options;
     const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
@@ -248,7 +257,7 @@ export class CallResolver {
   }
 }
 
-/** On the wire an empty scope is none. */
+/** On the wire, an empty scope means no scope. */
 function orNone(scope: string | undefined): string | undefined {
   return scope === "" ? undefined : scope;
 }
@@ -311,7 +320,7 @@ function resolveAwakeable(
   const awakeable = parseAwakeableId(command.awakeableId);
   if (!awakeable.ok) return refused(badField("awakeable_id", awakeable.error));
   const { kind, invocationId, index } = awakeable.value;
-  // Invocations that could have made such an id are too old to exist here: nothing to complete.
+  // Invocations with such legacy ids are too old to exist here, so there is nothing to complete.
   if (kind === "legacy") return accepted({ kind: "record-only" });
   const { result } = command;
   return accepted({ kind: "send-signal", targetId: invocationId, signal: index, result });

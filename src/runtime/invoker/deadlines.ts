@@ -1,11 +1,11 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { Heap, NO_PLACE } from "#base/heap";
 
-/** Something with at most one deadline; `dueMs` and `heapIndex` belong to `Deadlines`. */
+/** An object with at most one deadline. Only `Deadlines` writes `dueMs` and `heapIndex`. */
 export interface Deadline {
   /** Monotonic milliseconds. */
   dueMs: number;
-  /** Place in the heap; `NOT_SCHEDULED` when there is no deadline. */
+  /** Index in the heap, or `NOT_SCHEDULED` if there is no deadline. */
   heapIndex: number;
   /** Called once when the deadline has passed; it is no longer scheduled then. */
   fire(): void;
@@ -25,10 +25,10 @@ class DeadlineHeap extends Heap<Deadline> {
 }
 
 /**
- * All timers of the invoker in one heap, with a single timer of the platform behind it.
+ * Keeps all timers of the invoker in one heap, backed by a single platform timer.
  *
- * Changing a deadline costs O(log n); a timer of the platform is set only when the earliest
- * deadline moves forward, since most deadlines are cancelled long before they are due.
+ * Changing a deadline costs O(log n). The platform timer is reset only when the earliest deadline
+ * becomes earlier, since most deadlines are cancelled long before they are due.
  */
 export class Deadlines {
   readonly #clock: Clock;
@@ -61,7 +61,7 @@ export class Deadlines {
     if (item.heapIndex !== NOT_SCHEDULED) this.#heap.removeAt(item.heapIndex);
   }
 
-  /** Stops the timer of the platform; nothing fires any more. */
+  /** Stops the platform timer and drops all deadlines. */
   close(): void {
     this.#armed?.call.cancel();
     this.#armed = undefined;
@@ -83,7 +83,7 @@ export class Deadlines {
   #fireDue(): void {
     this.#armed = undefined;
     const nowMs = this.#clock.monotonicMs();
-    // What is due is taken out first: a callback may schedule again for now.
+    // Remove all due items first, since a callback may schedule an item for the current time again.
     const due: Deadline[] = [];
     for (let item = this.#heap.first; item !== undefined && item.dueMs <= nowMs; ) {
       this.cancel(item);
@@ -91,7 +91,7 @@ export class Deadlines {
       item = this.#heap.first;
     }
     for (const item of due) {
-      // An earlier callback of this round may have set a new deadline; then that one counts.
+      // Skip an item that an earlier callback of this round has rescheduled.
       if (item.heapIndex === NOT_SCHEDULED) item.fire();
     }
     this.#arm();

@@ -8,13 +8,14 @@ interface Departure {
 }
 
 /**
- * Handlers that were left to themselves and may still run. What must not run beside them waits:
- * another attempt of the same invocation, and the next invocation that holds the same key.
+ * Tracks abandoned attempts whose handlers may still be running. Work that must not run
+ * concurrently with such a handler waits here: the next attempt of the same invocation, and the
+ * next invocation that locks the same key.
  */
 export class Departures {
   readonly #byName = new Map<string, Departure>();
 
-  /** Notes the stream of an invocation that has left it, if its handler may still run. */
+  /** Registers a stream that its invocation has left, if the handler may still be running. */
   add(active: ActiveInvocation, stream: AttemptStream): void {
     if (!stream.isDeparting) return;
     const names = namesOf(active);
@@ -28,7 +29,7 @@ export class Departures {
     };
   }
 
-  /** Invocations of a partition whose handlers may still run. */
+  /** Returns the invocations of a partition whose abandoned handlers may still be running. */
   of(partitionId: number): InvocationId[] {
     const invocations = [...this.#byName.values()].map(({ active }) => active);
     const ids = invocations.filter((active) => active.partitionId === partitionId);
@@ -36,9 +37,8 @@ export class Departures {
   }
 
   /**
-   * Calls `follow` when nothing is left that `active` would run beside.
-   *
-   * @returns false if that is so already; then `follow` is not called
+   * Calls `follow` when an abandoned handler that conflicts with `active` has ended.
+   * @returns false if there is no such handler, in which case `follow` is not called
    */
   awaitFor(active: ActiveInvocation, follow: () => void): boolean {
     if (this.#byName.size === 0) return false;

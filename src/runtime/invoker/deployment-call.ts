@@ -16,13 +16,13 @@ type HeaderField = readonly [name: string, value: string];
 
 interface CachedDeployment {
   readonly deployment: ResolvedDeployment;
-  /** By protocol version; the transport caches their encoding by identity. */
+  /** Headers by protocol version. The transport caches their encoding by the array's identity. */
   readonly headers: Map<number, readonly HeaderField[]>;
-  /** By service, then by handler. */
+  /** Request paths by service, then by handler. */
   readonly paths: Map<string, Map<string, string>>;
 }
 
-/** What differs from call to call. */
+/** The parts of a request that differ from attempt to attempt. */
 export interface CallFacts {
   readonly deployment: ResolvedDeployment;
   readonly version: number;
@@ -31,7 +31,7 @@ export interface CallFacts {
   readonly traceParent: string | undefined;
 }
 
-/** Deployments whose paths and headers are kept; beyond, all are dropped and built again. */
+/** Deployments whose paths and headers are cached. Beyond this number, the cache is cleared. */
 const CACHED_DEPLOYMENTS_MAX = 1000;
 
 /** Builds the requests that start attempts. */
@@ -45,7 +45,7 @@ export class DeploymentCalls {
     this.#identity = identity;
   }
 
-  /** The request of one attempt. Throws `TransportError` if the URI cannot be used. */
+  /** Builds the request of one attempt. Throws `TransportError` if the URI cannot be used. */
   requestOf(facts: CallFacts): OpenRequest {
     const cached = this.#lookUp(facts.deployment);
     const { service, handler, key } = facts.target;
@@ -66,7 +66,7 @@ export class DeploymentCalls {
 
   #lookUp(deployment: ResolvedDeployment): CachedDeployment {
     const cached = this.#cache.get(deployment.id);
-    // Updating a deployment makes another object.
+    // An update of a deployment creates a new object, so comparing identity detects it.
     if (cached !== undefined && cached.deployment === deployment) return cached;
     if (this.#cache.size >= CACHED_DEPLOYMENTS_MAX) this.#cache.clear();
     const fresh: CachedDeployment = {

@@ -8,7 +8,7 @@ import type { InvokerOptions } from "./invoker-options.ts";
 import type { ParkedInvocations } from "./parked-invocations.ts";
 import type { StoredQueues } from "./stored-queues.ts";
 
-/** `awaiting`: its request is open, but the handler has said that it waits. */
+/** In the state `awaiting`, the request is open but the handler has reported that it waits. */
 export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as const;
 export type WorkState = (typeof WORK_STATES)[number];
 export type WorkCounts = Record<WorkState, number>;
@@ -19,10 +19,13 @@ interface CountedInvocations {
   readonly stored: Pick<StoredQueues, "all">;
 }
 
-/** Invocations that are counted before the event loop serves others. */
+/** Invocations that are counted before yielding to the event loop. */
 const AT_ONCE_MAX = 10_000;
 
-/** Visits the invocations, but no parked rows. Deployments without work are missing. */
+/**
+ * Counts invocations by deployment and state, without visiting parked rows. Deployments without
+ * work are omitted.
+ */
 export async function countWork(
   invocations: readonly ActiveInvocation[],
   { parked, stored }: CountedInvocations,
@@ -55,7 +58,10 @@ export async function countWork(
   return work;
 }
 
-/** Undefined while it waits for a limit or for an earlier attempt: more handlers would not help. */
+/**
+ * Returns undefined while the invocation waits for a limit or an earlier attempt, since more
+ * handler capacity would not help it.
+ */
 function stateOf({ phase, limits, stream }: ActiveInvocation): WorkState | undefined {
   if (phase === "ready") return "ready";
   if (phase === "starting" || phase === "running")
@@ -65,8 +71,9 @@ function stateOf({ phase, limits, stream }: ActiveInvocation): WorkState | undef
 }
 
 /**
- * Where the calls of a handler go that have had no attempt. A release gets its share of them:
- * drawing the side of each would hold up the node for seconds when a million wait.
+ * Returns the deployments that will get a handler's unattempted calls, each with its share. A
+ * gradual release is estimated by its percentage, since computing the side of a million waiting
+ * calls would block the node for seconds.
  */
 function partsOf(
   schema: SchemaView,
@@ -85,7 +92,10 @@ function partsOf(
   ];
 }
 
-/** Where an accepted call without a pin runs, unless a gradual release takes it. */
+/**
+ * Returns the deployment for an accepted call that is neither pinned nor taken by a gradual
+ * release.
+ */
 export function latestDeploymentOf(schema: SchemaView, service: string, handler: string) {
   return (schema.forAcceptedCalls ?? schema).resolveHandler(service, handler)?.deploymentId;
 }

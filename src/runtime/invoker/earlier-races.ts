@@ -1,6 +1,7 @@
 /**
- * Remembers what a handler has raced against something else, as against a timeout. No journal says
- * that, and a signed link needs it to tell "no longer awaited" from "not awaited yet".
+ * Remembers which futures a handler has raced against others, such as a timeout. The journal does
+ * not record that, and a signed link needs it to distinguish "no longer awaited" from "not awaited
+ * yet".
  */
 import {
   CANCEL_SIGNAL,
@@ -9,10 +10,10 @@ import {
   type InvocationTarget,
 } from "#core/model/index";
 
-/** Of completions, and of signals; the newest stay. */
+/** Maximum of remembered completion ids, and likewise of signal ids. The newest are kept. */
 const IDS_MAX = 256;
 
-/** Adds what the handler awaits now, if that is a race in which a link may take part. */
+/** Adds the awaited future to the earlier races, if it is a race in which a link may take part. */
 export function withRace(
   earlier: Future | undefined,
   awaited: Future | undefined,
@@ -22,7 +23,7 @@ export function withRace(
   const flat = flattenFuture(awaited);
   const signals = flat.signals.filter((signal) => signal !== CANCEL_SIGNAL);
   if (flat.completions.length + signals.length + flat.namedSignals.length < 2) return earlier;
-  // A completion may stand for a promise, but only the run of a workflow counts for a link.
+  // A completion may belong to a promise, but links complete promises only for a workflow's run.
   const completions = handlerType === "workflow" ? flat.completions : [];
   if (completions.length + signals.length === 0) return earlier;
   const merge = (before: readonly number[] = [], added: readonly number[]) =>
@@ -35,7 +36,9 @@ export function withRace(
   };
 }
 
-/** The part of the earlier races that a suspension does not name itself; undefined for none. */
+/**
+ * Returns the earlier races without the ids that a suspension awaits, or undefined if none remain.
+ */
 export function withoutAwaited(earlier: Future | undefined, awaited: Future): Future | undefined {
   if (earlier === undefined) return undefined;
   const flat = flattenFuture(awaited);

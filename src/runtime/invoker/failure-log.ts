@@ -14,13 +14,13 @@ export interface FailedAttempt {
   readonly attempt: number;
   readonly traceParent?: string | undefined;
   readonly cause: AttemptFailure;
-  /** What follows: a retry after this time, or nothing, since the policy is exhausted. */
+  /** The next action: a retry after this time, or pause or kill if the policy is exhausted. */
   readonly next: { readonly retryInMs: number } | "pause" | "kill";
-  /** True if the attempt before failed with the same code. */
+  /** True if the previous attempt failed with the same code. */
   readonly isRepeated: boolean;
 }
 
-/** Failures of one deployment with one code, in the present period. */
+/** Failures of one deployment with one error code, in the current period. */
 interface Group {
   readonly deploymentId: DeploymentId | undefined;
   readonly code: string | undefined;
@@ -32,18 +32,18 @@ interface Group {
   last: FailedAttempt | undefined;
 }
 
-/** Failures are gathered for so long before they are summarised. */
+/** Length of the period over which failures are summarised. */
 const PERIOD_MS = 10_000;
 /** Failures of a group that are logged in full, in one period; further ones are counted. */
 const LINES_PER_PERIOD_MAX = 5;
-/** Groups of a period; what comes after shares one. */
+/** Maximum of groups per period. Further failures share the group `OTHER`. */
 const GROUPS_MAX = 256;
 const OTHER = "other";
 
 /**
- * Logs failed attempts without repeating itself: an invocation's first failure in full, the same
- * one again only as a number, in one line per deployment and code every ten seconds. However many
- * invocations fail, a deployment that is down costs some lines per period.
+ * Logs failed attempts without flooding the log. An invocation's first failure is logged in full.
+ * Repetitions are only counted, in one line per deployment and code every ten seconds. So a
+ * deployment that is down costs a few lines per period, however many invocations fail.
  */
 export class FailureLog {
   readonly #logger: Logger;
@@ -73,7 +73,7 @@ export class FailureLog {
     group.last = failure;
   }
 
-  /** Summarises what was counted, and stops. */
+  /** Logs the pending summaries, and stops the timer. */
   close(): void {
     this.#periodEnd?.cancel();
     this.#periodEnd = undefined;
@@ -114,7 +114,7 @@ export class FailureLog {
     });
   }
 
-  /** Groups in which nothing was counted are forgotten; with the last of them the timer ends. */
+  /** Drops the groups that counted no failure. The timer stops when no group is left. */
   #startNextPeriod(): void {
     for (const [key, group] of this.#groups) {
       if (group.countedFailures === 0) this.#groups.delete(key);

@@ -1,9 +1,9 @@
 /**
- * Runs attempts: quota, retries, one stream per attempt.
+ * Runs attempts: slots, retries, and one stream per attempt.
  *
- * It does not know partitions or the log: a host reads for it and takes its reports. The caller
- * must pass each notification of a live attempt once it is durable, in journal order, and must call
- * `attemptFailureRecorded` before a retry can start.
+ * The invoker does not depend on partitions or the log: an `InvokerHost` reads for it and receives
+ * its reports. The caller must pass each notification of a live attempt once it is durable, in
+ * journal order, and must call `attemptFailureRecorded` before a retry can start.
  */
 
 export { encodeReplay } from "./attempt-plan.ts";

@@ -1,40 +1,55 @@
-/** The invoker asks limits before retries, and reports starts and rejections to them. */
+/**
+ * Flow control in the invoker: it requests a grant from an invocation's limits before each retry,
+ * and reports starts and rejections to them.
+ */
 import type { Random } from "#base/random";
 import type { AttemptEvent, FailureNote, LimitGrant, Rejection } from "#core/model/index";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
 import { findRetryAfter } from "./retry-after.ts";
 
-/** A start is reported this long after the deployment has answered, when its step is under way. */
+/**
+ * Poll interval. A start is reported this long after the deployment responds, when its step is
+ * running.
+ */
 const LOOK_MS = 50;
-/** Lambda and some proxies answer only when the handler has finished. A start counts after this. */
+/**
+ * Polls after which a start counts without a response. Lambda and some proxies respond only when
+ * the handler has finished.
+ */
 const SILENT_LOOKS_MAX = 100;
-/** An invocation that backs off for this long gives its slots to others. */
+/** An invocation that backs off at least this long frees its slots in its limits. */
 export const FREES_SLOTS_MS = 2_000;
-/** The longest time for which the text of an error can close a limit. */
+/** The longest time for which a delay in an error message can close a limit. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
-/** Further rejections in a row are ordinary failures: the error may be about this call alone. */
+/**
+ * Consecutive rejections beyond this are ordinary failures, since the error may concern only this
+ * call.
+ */
 const REJECTIONS_MAX = 20;
 /**
- * SDKs ask for 50 ms by themselves once a step has any retry option, such as `maxRetryAttempts`. So
- * a delay below this one says nothing about the provider, and the limit chooses its own.
+ * SDKs request 50 ms by default once a step has any retry option, such as `maxRetryAttempts`. So a
+ * delay below this value says nothing about the provider, and the limit chooses the delay.
  */
 const REQUESTED_MS_MIN = 1_000;
 
-/** What the invoker knows of the limits of one invocation. */
+/**
+ * The invoker's flow control state for one invocation: its pending request for a grant, the start
+ * that it still has to report, and its rejections.
+ */
 export class InvocationLimits implements Deadline {
   readonly #active: ActiveInvocation;
   readonly #deadlines: Deadlines;
   #backOffOn: readonly string[] = [];
   #askNumber: number | undefined;
-  /** The last grant whose start is not reported. */
+  /** Index of the last grant whose start is not reported yet. */
   #owedIndex: number | undefined;
-  /** The last grant at the previous look at which the deployment had answered. */
+  /** `#owedIndex` at the previous poll, if the deployment had responded by then. */
   #seenIndex: number | undefined;
   #silentLooks = 0;
-  /** The rejections since its attempts began to fail. */
+  /** The rejections in the current series of failed attempts. */
   #rejections: { readonly sinceMs: number | undefined; count: number } | undefined;
-  /** When the last grant came that a rate or budget counts. */
+  /** Time of the last grant, if a rate or budget counts it. */
   grantedAtMs: number | undefined;
 
   // Fields of `Deadline`, written by `Deadlines`.
@@ -46,30 +61,33 @@ export class InvocationLimits implements Deadline {
     this.#deadlines = deadlines;
   }
 
-  /** True from a request for a retry until its limits grant that. */
+  /** True from the request for a retry until the limits grant it. */
   get isAsking(): boolean {
     return this.#askNumber !== undefined;
   }
 
-  /** True if a rate or budget counts its attempts. */
+  /** True if a rate or budget counts the invocation's attempts. */
   get isMetered(): boolean {
     return this.grantedAtMs !== undefined;
   }
 
-  /** Asks the limits for a retry. The number tells their answer from one to an earlier leader. */
+  /**
+   * Requests a grant for a retry. A random number distinguishes the response from one to an earlier
+   * leader's request.
+   */
   ask(random: Random): void {
     this.#askNumber = random.nextBelow(2 ** 30);
     this.#active.report([{ kind: "ask-limits", number: this.#askNumber }]);
   }
 
-  /** Takes a grant; true if it is the answer that the retry has waited for. */
+  /** Accepts a grant. Returns true if it is the response that the retry was waiting for. */
   take({ index, atMs, askNumber, owesReport, backOffOn }: LimitGrant): boolean {
     const isAnswer = this.isAsking && askNumber === this.#askNumber;
     if (this.isAsking && !isAnswer) return false;
     this.#askNumber = undefined;
     this.#backOffOn = backOffOn;
     this.grantedAtMs = owesReport ? atMs : undefined;
-    // A permit that comes between two attempts is charged again before the retry.
+    // A permit that arrives between two attempts is charged again before the retry.
     const { phase } = this.#active;
     if (!owesReport || (!isAnswer && (phase === "recording" || phase === "backing-off")))
       return isAnswer;
@@ -91,7 +109,7 @@ export class InvocationLimits implements Deadline {
     if (upTo !== undefined) this.#active.report([{ kind: "started", upTo }]);
   }
 
-  /** The attempt is over, and its last event reports its start. */
+  /** Stops polling when an attempt ends. The attempt's last event reports its start. */
   endAttempt(): void {
     this.#deadlines.cancel(this);
     this.#owedIndex = undefined;
@@ -100,9 +118,9 @@ export class InvocationLimits implements Deadline {
   }
 
   /**
-   * Whether an error says that what the handler calls is overloaded, and for how long.
-   *
-   * @param requestedMs the retry delay that the SDK has asked for
+   * Returns a rejection, with its delay, if an error message says that a service that the handler
+   * calls is overloaded.
+   * @param requestedMs the retry delay that the SDK requested
    */
   findRejection(message: string, nowMs: number, requestedMs = 0): Rejection | undefined {
     const word = this.#backOffOn.find((each) => hasWord(message, each));
@@ -112,7 +130,10 @@ export class InvocationLimits implements Deadline {
     return { word, delayMs: Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX) || undefined };
   }
 
-  /** The SDK records the last failure of a step as its result, and the attempt does not fail. */
+  /**
+   * Marks steps that failed with a rejection. The SDK records a step's last failure as its result,
+   * so no attempt fails in that case.
+   */
   markRejectedSteps(events: AttemptEvent[], nowMs: number): void {
     for (const [index, event] of events.entries()) {
       if (event.kind !== "run-completion" || event.result.kind !== "failure") continue;
@@ -121,7 +142,7 @@ export class InvocationLimits implements Deadline {
     }
   }
 
-  /** Counts a rejection; false if it is one too many in a row to close a limit. */
+  /** Counts a rejection. Returns false if there were too many in a row for it to close a limit. */
   countRejection(): boolean {
     const sinceMs = this.#active.failingSinceMs;
     if (this.#rejections === undefined || this.#rejections.sinceMs !== sinceMs) {
@@ -131,7 +152,7 @@ export class InvocationLimits implements Deadline {
   }
 }
 
-/** What the limits of an invocation are told of its failed attempt. */
+/** Builds the note that informs an invocation's limits of a failed attempt. */
 export function failureNoteOf(
   { neverStarted }: Pick<FailureNote, "neverStarted">,
   waitMs: number,
@@ -141,7 +162,7 @@ export function failureNoteOf(
   return { freesSlots, neverStarted, ...rejection };
 }
 
-/** `429` is no word of `14290`, nor of the id `a429b`. */
+/** Matches whole words only: `429` matches neither `14290` nor the id `a429b`. */
 function hasWord(text: string, word: string): boolean {
   const isLetter = (at: number): boolean => /[\p{L}\p{N}]/u.test(text[at] ?? "");
   for (let at = text.indexOf(word); at >= 0; at = text.indexOf(word, at + 1)) {

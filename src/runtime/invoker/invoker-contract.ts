@@ -13,7 +13,7 @@ import type {
   Uint64Halves,
 } from "#core/model/index";
 
-/** Names one handover of an invocation to the invoker; a later one has a larger token. */
+/** Identifies one handover of an invocation to the invoker. Later handovers have larger tokens. */
 export type AttemptToken = number;
 
 /** An invocation that is handed over, to run until it suspends, ends or pauses. */
@@ -21,17 +21,20 @@ export interface Handover {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
-  /** Its pin, for counting. An attempt reads the pin from the store. */
+  /** The pinned deployment, only for counting. An attempt reads the pin from the store. */
   readonly pinnedId?: DeploymentId | undefined;
-  /** Its limits have let it go. */
+  /** The grant with which the invocation's limits admitted it. */
   readonly grant?: LimitGrant;
-  /** It is under a limit, and ran under an earlier leader: its next attempt counts as a retry. */
+  /**
+   * True if the invocation is under a limit and ran under an earlier leader. Its next attempt then
+   * needs a grant, like a retry.
+   */
   readonly mustAsk?: boolean;
-  /** The invoker had left it in the store, where a pass has found it. */
+  /** True if the invoker had left the invocation in the store, and a scan pass has found it. */
   readonly isFromPass?: boolean;
 }
 
-/** What an attempt needs from the partition when it starts. */
+/** The data that an attempt reads from its partition when it starts. */
 export interface AttemptInput {
   readonly target: InvocationTarget;
   readonly limitKey: string | undefined;
@@ -43,19 +46,26 @@ export interface AttemptInput {
   readonly traceParent: string | undefined;
   readonly invokedBy?: InvokedBy;
   readonly createdAtMs: number;
-  /** When it first ran. */
+  /** The time at which the invocation first ran. */
   readonly runningAtMs?: number;
-  /** Undefined unless it runs for a group. */
+  /** Undefined unless the invocation runs for a group. */
   readonly group?: Pick<CallGroup, "mode" | "parts"> | undefined;
-  /** Seed of the journal that it goes on with; undefined: its own. */
+  /**
+   * The random seed of the journal that the invocation continues. If undefined, it derives its own.
+   */
   readonly randomSeed?: Uint64Halves | undefined;
-  /** The id that the handler is told, if it is not its own: that of an event that is sent again. */
+  /**
+   * The id shown to the handler instead of the invocation's own: that of an event that is resent.
+   */
   readonly shownId?: InvocationId | undefined;
-  /** Comes back with each report; undefined if the scope of the target says all. */
+  /**
+   * The owner of the contents, passed back with each report. Undefined if the target's scope
+   * determines it.
+   */
   readonly owner?: ContentOwner | undefined;
 }
 
-/** State of a keyed instance, in byte order of the keys, cut at the size limit. */
+/** State of a keyed instance, in byte order of the keys, truncated at the size limit. */
 export interface EagerState {
   readonly entries: readonly (readonly [key: string, value: Uint8Array])[];
   /** True if entries may be missing. */
@@ -64,24 +74,27 @@ export interface EagerState {
   readonly isCut?: boolean;
 }
 
-/** What of the state goes with Start. */
+/** Selects the state that the Start message carries. */
 export interface StateSelection {
-  /** Of keys and values together. */
+  /** Maximum size of keys and values together. */
   readonly bytesMax: number;
-  /** Only these; undefined: all. */
+  /** The keys to read, or undefined for all. */
   readonly keys: readonly string[] | undefined;
 }
 
-/** What the invoker asks of the partition leader. One per partition. */
+/** The partition leader, as the invoker uses it. There is one host per partition. */
 export interface InvokerHost {
   /** For metrics. */
   readonly partitionId: number;
-  /** Consistent with every notification pushed before; synchronous when in memory. */
+  /**
+   * Reads the input of an attempt, consistent with every notification pushed before. Synchronous if
+   * the data is in memory.
+   */
   readInput(invocationId: InvocationId): AttemptInput | Promise<AttemptInput>;
   readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState>;
   /**
-   * Proposes events of the current attempt, in order, as one record. The host answers later with
-   * `notify`, `acknowledge…`, `attemptFailureRecorded`, or by `abort`. Never throws.
+   * Proposes events of the current attempt, in order, as one record. The host responds later with
+   * `notify`, `acknowledge…`, `attemptFailureRecorded` or `abort`. Never throws.
    */
   report(
     invocationId: InvocationId,
@@ -89,15 +102,26 @@ export interface InvokerHost {
     events: readonly AttemptEvent[],
     owner?: ContentOwner,
   ): void;
-  /** Whether a rule may limit the calls of a target, so that their retries have to ask first. */
+  /** Whether a rule may limit the calls of a target, so that their retries need a grant. */
   isLimited(target: InvocationTarget): boolean;
-  /** Makes sure that no other node leads by now, or rejects; undefined where no other could. */
+  /**
+   * Confirms that this node still leads, or rejects. Returns undefined if no other node could lead.
+   */
   confirm?(): Promise<void> | undefined;
-  /** Those of some waiting handlers that have to give up their slots in a limit. Never rejects. */
+  /**
+   * Returns those of the given waiting invocations that must free their slots in a limit. Never
+   * rejects.
+   */
   findInTheWay(invocationIds: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>>;
-  /** The invoker begins to leave invocations in the store; the host then makes passes over it. */
+  /**
+   * Called when the invoker begins to leave invocations in the store. The host then scans for them
+   * in passes.
+   */
   onLeftInStore?(): void;
-  /** A handler waits: `status` says for what, and no event does. */
+  /**
+   * Called when a handler reports that it waits. No event records that; `status` shows what it
+   * awaits.
+   */
   onAwaiting(invocationId: InvocationId): void;
 }
 
@@ -106,7 +130,9 @@ export interface InvokerHost {
  * cause is reported through the host.
  */
 export interface Invoker {
-  /** Takes an invocation over with a fresh retry budget, replacing one with a lower token. */
+  /**
+   * Accepts an invocation with a fresh retry budget, and replaces a handover with a lower token.
+   */
   invoke(host: InvokerHost, handover: Handover): void;
   /** A notification was journaled at `entryIndex`: push it on the live stream, if there is one. */
   notify(
@@ -126,20 +152,22 @@ export interface Invoker {
   ): void;
   /** All events up to a `fail-attempt` are applied: the retry may be scheduled. */
   attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void;
-  /** Limits have granted a retry or a permit. */
+  /** Called when the invocation's limits have granted a retry or a permit. */
   grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void;
   /** True while a step of the handler may be running. */
   isInStep(invocationId: InvocationId): boolean;
   /**
-   * Asks the handler to suspend: the steps that are running may still deliver their results.
-   * Reports a `pause` if no attempt is under way.
+   * Asks the handler to suspend. Running steps may still deliver their results. Reports a `pause`
+   * if no attempt is in progress.
    */
   endAfterStep(invocationId: InvocationId, token: AttemptToken): void;
   /** Drops the invocation, resetting the stream if one is open. */
   abort(invocationId: InvocationId): void;
   /** Drops every invocation of a partition that lost leadership. */
   abortAll(host: InvokerHost): void;
-  /** Retries at once what is backing off; false if it was not. */
+  /**
+   * Retries immediately an invocation that is backing off. Returns false if it is not backing off.
+   */
   retryNow(invocationId: InvocationId): boolean;
   status(invocationId: InvocationId): InvokerStatus | undefined;
 }
@@ -155,10 +183,10 @@ export interface InvokerStatus {
   readonly lastAttemptServer: string | undefined;
   readonly lastFailure: AttemptFailure | undefined;
   readonly lastAwaitingOn: Future | undefined;
-  /** See `earlier-races.ts`. It stays on this node. */
+  /** Futures that the handler raced earlier; see `earlier-races.ts`. Never sent to other nodes. */
   readonly earlierRaces?: Future | undefined;
-  /** No attempt has got further since that failure. */
+  /** True if no attempt has progressed beyond `lastFailure`. */
   readonly isFailing?: boolean | undefined;
-  /** While it is failing: when the first of the attempts that failed in a row began. */
+  /** While `isFailing`, the start time of the first of the consecutive failed attempts. */
   readonly failingSinceMs?: number | undefined;
 }

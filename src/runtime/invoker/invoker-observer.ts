@@ -1,12 +1,12 @@
 import type { AttemptFailure, DeploymentId, InvocationId } from "#core/model/index";
 
-/** How an attempt ended, as counted. */
+/** The outcome of an attempt, as metrics count it. */
 export type AttemptResult = "completed" | "suspended" | "failed";
 
-/** What becomes of an invocation whose attempt has failed. */
+/** The action that follows a failed attempt. */
 export type AfterFailure = "retry" | "pause" | "kill";
 
-/** How a deployment is spoken to. */
+/** The protocol mode in which the invoker talks to a deployment. */
 export type AttemptMode = "bidi-stream" | "request-response";
 
 export interface FinishedAttempt {
@@ -18,11 +18,11 @@ export interface FinishedAttempt {
   readonly deploymentId: DeploymentId | undefined;
   /** Number of the attempt since the handover, from 1. */
   readonly attempt: number;
-  /** What went wrong, if the attempt failed and the invocation may go on. */
+  /** The cause, if the attempt failed. */
   readonly cause: AttemptFailure | undefined;
 }
 
-/** What the invoker tells about its work, for metrics. Callbacks must be cheap and not throw. */
+/** Receives the invoker's events, for metrics. Callbacks must be cheap and must not throw. */
 export interface InvokerObserver {
   /** An invocation was handed over. */
   onEnqueued?(partitionId: number): void;
@@ -30,15 +30,15 @@ export interface InvokerObserver {
   onSlotReleased?(): void;
   onAttemptStarted?(partitionId: number): void;
   onAttemptFinished?(partitionId: number, attempt: FinishedAttempt): void;
-  /** A retry counts as failed without a request, since its deployment takes no connections. */
+  /** A retry was counted as failed without a request, since its deployment is unreachable. */
   onFailureShared?(partitionId: number): void;
-  /** An attempt has got further than the failed one before it. */
+  /** An attempt has progressed beyond the previous, failed attempt. */
   onRecovered?(invocationId: InvocationId, deploymentId: DeploymentId | undefined): void;
-  /** No attempt follows: it has ended, waits, or was taken away. */
+  /** The invocation has left the invoker: it ended, suspended, paused or was aborted. */
   onLeft?(invocationId: InvocationId): void;
   onResponseHead?(status: number, mode: AttemptMode): void;
   onBytesSent?(bytes: number, mode: AttemptMode): void;
   onBytesReceived?(bytes: number, mode: AttemptMode): void;
-  /** State did not fit into Start. */
+  /** The state did not fit into the Start message. */
   onEagerStateTruncated?(): void;
 }

@@ -14,11 +14,11 @@ import type { Suspects } from "./suspects.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface InvokerOptions {
-  /** The registry as it is now; asked at each attempt and each call of a handler. */
+  /** Returns the current registry. Called for each attempt and each call that a handler makes. */
   readonly schema: () => SchemaView;
-  /** Reads what other nodes have just registered. Never rejects. */
+  /** Fetches registrations that other nodes have just made. Never rejects. */
   readonly refreshSchema?: () => Promise<unknown>;
-  /** The transport of a deployment; the caller keeps and closes it. */
+  /** Returns the transport of a deployment. The invoker's owner caches and closes transports. */
   readonly transports: (deployment: ResolvedDeployment) => Transport;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -28,22 +28,27 @@ export interface InvokerOptions {
   /** Signs requests; undefined sends no identity headers. */
   readonly identity?: RequestIdentity | undefined;
   readonly limits?: Partial<InvokerLimits>;
-  /** Attempts of a service that may run at a time, if it has a limit of its own. */
+  /** Returns the maximum of concurrent attempts of a service, if the service sets one. */
   readonly slotsMaxOf?: (service: string) => number | undefined;
   /** Newest protocol version for invocations that are not pinned yet. */
   readonly protocolVersionMax?: number;
-  /** All on unless switched off. */
+  /** By default, all features are enabled. */
   readonly features?: FlowFeatures;
   /** Without it, handlers cannot use streams and links. */
   readonly builtIn?: BuiltInCalls | undefined;
-  /** Where calls of handlers go; anywhere if left out. */
+  /**
+   * Keeps handlers' calls in partitions that this node leads. If omitted, they go to any partition.
+   */
   readonly partitions?: Home;
-  /** The owner calls `reportApplied` for every report: reading is held back for slow partitions. */
+  /**
+   * True if the owner calls `reportApplied` for every report. The invoker then pauses reading for
+   * slow partitions.
+   */
   readonly countsAppliedReports?: boolean;
   readonly observer?: InvokerObserver;
   readonly tracer?: AttemptTracer | undefined;
-  /** Counts how the sides of running releases do. */
+  /** Counts the outcomes on both sides of running gradual releases. */
   readonly trials?: Trials | undefined;
-  /** Remembers whose message was read when the process ended; nothing does if undefined. */
+  /** Records which invocation's message was being read when the process crashed. Optional. */
   readonly suspects?: Suspects | undefined;
 }

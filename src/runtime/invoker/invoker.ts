@@ -39,16 +39,20 @@ import { SlotRelief } from "./slot-relief.ts";
 import { StoredQueues } from "./stored-queues.ts";
 import { windDown } from "./wind-down.ts";
 
-/** A new leader is told of this many running handlers, and does not wait for further ones. */
+/** Maximum of running handlers that are reported to a new leader. It does not wait for others. */
 const BUSY_HANDLERS_MAX = 10_000;
 
-/** Pause between two looks at whether a suspect can be tried by itself. */
+/** Interval between two checks of whether an invocation suspected of a crash can run alone. */
 const SUSPECT_LOOK_MS = 500;
 
 export function createInvoker(options: InvokerOptions): NodeInvoker {
   return new AttemptRunner(options);
 }
 
+/**
+ * The node's invoker. It moves each `ActiveInvocation` through its phases: takes a slot from
+ * `Quota`, starts the attempt, reports its events, and schedules the retry.
+ */
 class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly stored: StoredQueues;
   readonly #options: InvokerOptions;
@@ -170,7 +174,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return active.limits;
   }
 
-  /** A rule may have come since the handover. */
+  /** Also checks with the host, since a rule may have been added after the handover. */
   #isLimited({ limits, host, target }: ActiveInvocation): boolean {
     return limits !== undefined || host.isLimited(target);
   }
@@ -181,7 +185,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (!limits.isAsking) limits.ask(this.#options.random);
   }
 
-  /** Asks for a slot, once no abandoned handler of the same invocation or key may still run. */
+  /** Requests a slot, once no abandoned handler of the same invocation or key may still run. */
   #makeReady(active: ActiveInvocation): void {
     active.phase = "following";
     const follow = () => {
@@ -199,7 +203,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#relief.onAcquired();
   }
 
-  /** Starts an invocation later: its last attempts changed nothing, and nor would this one. */
+  /** Delays an invocation that suspends repeatedly without progress, or is suspected of a crash. */
   #holdBack(active: ActiveInvocation, delayMs: number): void {
     active.phase = "backing-off";
     active.isHeldBack = true;
@@ -268,7 +272,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   endAfterStep(invocationId: InvocationId, token: AttemptToken): void {
     const active = this.#wake(invocationId);
-    // If there is none, its last report is on its way.
+    // If the invocation is gone, its last report is already in flight.
     if (active?.token !== token) return;
     if (active.stream !== undefined) {
       active.stream.askToSuspend();
@@ -366,7 +370,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   repeatAttempt(invocationId: InvocationId): void {
     const active = this.#wake(invocationId);
     if (active?.phase !== "recording" && active?.phase !== "backing-off") return;
-    // The retry may start at once, and tells the handler how many attempts have failed.
+    // The retry may start immediately and carries the failure count, so correct the count first.
     active.budgetUsed--;
     active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
     this.retryNow(invocationId);
@@ -376,7 +380,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return windDown(this.#invocations.values(), this.#limits.drainTimeoutMs, this.#options);
   }
 
-  /** The invocations whose handlers have not said that they wait. */
+  /** Returns the invocations whose handlers run and have not reported that they wait. */
   #busyInvocations(): ActiveInvocation[] {
     return this.#invocations.values().filter(({ stream }) => stream?.isAwaiting === false);
   }
@@ -398,14 +402,14 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   /** Called by an invocation whose retry is due. */
   onRetryDue(active: ActiveInvocation): void {
-    // An invocation that was due before it may have started or ended this one.
+    // Another deadline that fired just before may have started or ended this invocation.
     if (active.phase === "backing-off") this.#outages.onRetryDue(active);
   }
 
   #retry(active: ActiveInvocation): void {
     this.#deadlines.cancel(active);
     active.unreachableAtMs = undefined;
-    // One that was held back has its grant, and has not used it.
+    // An invocation that was held back still has its unused grant.
     const mustAsk = !active.isHeldBack && this.#isLimited(active);
     active.isHeldBack = false;
     active.nextRetryAtMs = undefined;
@@ -448,7 +452,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#noteRepetition(active, stream, outcome);
     if (outcome.kind === "failed") {
       active.failuresSinceEntry = stream.hasProgress ? 1 : active.failuresSinceEntry + 1;
-      // A proxy that names a delay, and a limit that may back off, decide on each retry themselves.
+      // A delay from a proxy, or a limit that may back off, overrides the policy for each retry.
       const followsPolicy = outcome.retryDelayMs === undefined && !this.#isLimited(active);
       if (stream.isUnreachable) active.unreachableAtMs = this.#options.clock.monotonicMs();
       else if (stream.isGatewayError) this.#outages.noteGatewayError(active, followsPolicy);
@@ -462,7 +466,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#outages.noteAnswer(active);
   }
 
-  /** Its failure is over as soon as an attempt gets further, not only when that has ended. */
+  /** Clears `isFailing` as soon as an attempt gets past the failure, before that attempt ends. */
   #noteRecovery(active: ActiveInvocation, stream: AttemptStream): void {
     if (!active.isFailing || !stream.isBeyond(active.lastFailure?.relatedCommandIndex)) return;
     active.isFailing = false;
@@ -502,7 +506,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#report(active, events, "recording");
   }
 
-  /** Reports the end of an attempt. The slot is free before the host may answer. */
+  /** Reports the end of an attempt, and frees its slot without waiting for the host. */
   #report(
     active: ActiveInvocation,
     events: readonly AttemptEvent[],

@@ -1,4 +1,4 @@
-/** What the invoker reports and counts when an invocation leaves it. */
+/** Builds the final events and metric labels for an invocation that leaves the invoker. */
 import type { AttemptEvent, AttemptFailure, Future } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
@@ -12,6 +12,7 @@ export function guiltOf(ends: number): string {
   );
 }
 
+/** Returns the event that pauses or fails an invocation whose retries are used up. */
 export function exhaustedEvent(
   onMaxAttempts: RetryPolicy["onMaxAttempts"],
   cause: AttemptFailure,
@@ -21,7 +22,10 @@ export function exhaustedEvent(
     : { kind: "fail", failure: cause.failure };
 }
 
-/** Precedes the end of a last attempt that never started, since only this event tells limits so. */
+/**
+ * Tells the limits that a final attempt never started. It precedes the closing event, which cannot
+ * carry that.
+ */
 export function refundEvent(cause: AttemptFailure): AttemptEvent {
   return { kind: "fail-attempt", cause, limits: { freesSlots: false, neverStarted: true } };
 }
@@ -49,7 +53,7 @@ export function resultOf(outcome: FinalOutcome): AttemptResult {
   return outcome.kind === "suspended" ? "suspended" : "failed";
 }
 
-/** Undefined unless the attempt has failed. */
+/** Returns undefined unless the attempt has failed. */
 export function nextOf({ kind }: FinalOutcome): AfterFailure | undefined {
   if (kind === "paused") return "pause";
   return kind === "failed-for-good" ? "kill" : undefined;

@@ -22,7 +22,7 @@ export class LastReports {
     return this.#invocations.values();
   }
 
-  /** The oldest report of an invocation is applied. */
+  /** Called when the oldest pending report of an invocation is applied. */
   onApplied(invocationId: InvocationId, token: AttemptToken): void {
     const active = this.#invocations.get(invocationId);
     if (active?.token === token && --active.unappliedReports === 0) this.forget(invocationId);
@@ -32,7 +32,9 @@ export class LastReports {
     this.#invocations.delete(invocationId);
   }
 
-  /** A partition that has lost its leadership tells of no further report. */
+  /**
+   * Drops the entries of a partition that lost leadership, since it will confirm no more reports.
+   */
   forgetAll(host: InvokerHost): void {
     for (const active of this.invocations())
       if (active.host === host) this.forget(active.invocationId);

@@ -5,22 +5,23 @@ import type { InvokerHost } from "./invoker-contract.ts";
 import type { Line } from "./line.ts";
 import { onlyWaits, WAIT_MS_MIN } from "./slot-relief.ts";
 
-/** Looks become rarer while all holders stay silent. */
+/** The longest poll interval. Polls slow down while all slot holders stay idle. */
 const LOOK_MS_MAX = 1_000;
 
 /**
- * Names the handlers under a limit that only wait to their partitions, and asks those to suspend
- * that the partitions choose. A parent may wait for the very child that needs its slot.
+ * Preempts handlers that hold a slot in a limit while they only wait. It reports them to their
+ * partitions, and asks those that the partitions choose to suspend. Otherwise a parent could wait
+ * forever for a child that needs its slot.
  */
 export class LimitRelief implements Deadline {
   readonly #deadlines: Deadlines;
   readonly #silent: Line<AttemptStream>;
   /**
-   * Invocations under a limit, until a look finds their attempt over. Each has the time for which
-   * it had been silent when its partition was last asked about it.
+   * Invocations under a limit, until a poll finds their attempt over. The value is how long each
+   * had been idle when its partition was last queried about it.
    */
   readonly #holders = new Map<ActiveInvocation, number>();
-  /** Partitions that have not answered the last question. */
+  /** Partitions with a query in flight. */
   readonly #asked = new Set<InvokerHost>();
   #lookMs = 0;
 
@@ -82,7 +83,10 @@ export class LimitRelief implements Deadline {
   }
 }
 
-/** New holders keep the looks frequent, so each holder has a pace of its own, which slows down. */
+/**
+ * Returns true if a holder is due for another query. Each holder backs off individually, since new
+ * holders keep the polls frequent.
+ */
 function isDue(silentMs: number, askedAtMs: number): boolean {
   const pauseMs = Math.min(askedAtMs / 2, LOOK_MS_MAX - WAIT_MS_MIN);
   return silentMs < askedAtMs || silentMs - askedAtMs >= pauseMs;

@@ -1,11 +1,11 @@
-/** Something that stands in at most one line; the fields belong to `Line`. */
+/** An item that is in at most one `Line` at a time. Only `Line` writes these fields. */
 export interface InLine<T extends InLine<T>> {
   line: Line<T> | undefined;
   before: T | undefined;
   behind: T | undefined;
 }
 
-/** A queue that anything can leave at any time, at no cost. */
+/** An intrusive doubly linked queue, from which any item can be removed in constant time. */
 export class Line<T extends InLine<T>> {
   #first: T | undefined;
   #last: T | undefined;
@@ -19,7 +19,7 @@ export class Line<T extends InLine<T>> {
     return this.#count;
   }
 
-  /** Puts `item` at the end; it leaves the place that it had, here or in another line. */
+  /** Appends `item`, after removing it from this or any other queue that it is in. */
   join(item: T): void {
     if (item === this.#last) return;
     item.line?.remove(item);
@@ -31,7 +31,7 @@ export class Line<T extends InLine<T>> {
     this.#count++;
   }
 
-  /** Takes out what stands in this line. */
+  /** Removes an item, which must be in this queue. */
   remove(item: T): void {
     const { before, behind } = item;
     if (before === undefined) this.#first = behind;

@@ -1,13 +1,15 @@
-/** A stream in the middle of a large message. */
+/** A stream that waits for memory to read a large message. */
 export interface MemoryWaiter {
-  /** There is memory for the message now. */
+  /** Called when memory for the message is reserved. */
   onMemory(): void;
 }
 
 /**
- * Bytes that all streams of an invoker hold, against a common limit, and a room within it for large
- * messages: those that are being read, and those that wait for the log of their partition. A
- * stream that finds no room in it waits for its turn. A message larger than it passes alone.
+ * Counts the bytes that all streams of an invoker hold, against a shared limit.
+ *
+ * Part of the limit is a budget for large messages: those being read, and those that wait for their
+ * partition's log. A stream that does not fit into that budget queues. A message larger than the
+ * whole budget passes when no other is held.
  */
 export class MemoryBudget {
   readonly #bytesMax: number;
@@ -35,7 +37,7 @@ export class MemoryBudget {
     this.#heldBytes += bytes;
   }
 
-  /** Takes room for a large message; false if it comes later, which `waiter` is told. */
+  /** Reserves memory for a large message. Returns false if `waiter` has to wait for `onMemory`. */
   takeLarge(bytes: number, waiter: MemoryWaiter): boolean {
     if (this.#waiting.size > 0 || !this.#fits(bytes)) {
       this.#waiting.set(waiter, bytes);
@@ -45,18 +47,18 @@ export class MemoryBudget {
     return true;
   }
 
-  /** Counts a message that is here already, whether there is room or not. */
+  /** Counts a message that was already received, even if that exceeds the budget. */
   holdLarge(bytes: number): void {
     this.#largeBytes += bytes;
   }
 
-  /** Gives room back; the longest waiting are next. */
+  /** Frees reserved memory, and grants it to the waiters in order. */
   releaseLarge(bytes: number): void {
     this.#largeBytes -= bytes;
     this.#grant();
   }
 
-  /** Takes back a wish that was not fulfilled; false if there is none. */
+  /** Cancels a pending reservation. Returns false if `waiter` had none. */
   withdraw(waiter: MemoryWaiter): boolean {
     const isWaiting = this.#waiting.delete(waiter);
     if (isWaiting) this.#grant();

@@ -3,49 +3,61 @@ import type { WorkCounts } from "./deployment-work.ts";
 import type { AttemptToken, Invoker, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { StoredQueues } from "./stored-queues.ts";
 
-/** An invoker as its owner sees it. */
+/** The invoker's full interface, for the node that owns it. */
 export interface NodeInvoker extends Invoker {
   readonly stored: Pick<StoredQueues, "beginPass" | "wantsMore" | "endPass">;
-  /** Whether it has the invocation in memory, or waits for its last report to be applied. */
+  /**
+   * Whether the invoker has the invocation in memory, or waits for its last report to be applied.
+   */
   has(invocationId: InvocationId): boolean;
-  /** The oldest report of the current attempt that was not applied yet is applied. */
+  /** Called when the oldest pending report of the current attempt is applied. */
   reportApplied(invocationId: InvocationId, token: AttemptToken): void;
-  /** Bytes of reports wait for the log: less is read from deployments until `releaseReports`. */
+  /**
+   * Counts bytes of reports that wait for the log. The invoker reads less from deployments until
+   * `releaseReports`.
+   */
   holdReports(bytes: number): void;
   releaseReports(bytes: number): void;
   /**
-   * Invocations of a partition whose handlers do something here, or may: for the node that leads it
-   * now. At most `BUSY_HANDLERS_MAX`.
+   * Returns the invocations of a partition whose handlers may still be working for this node, to be
+   * passed to the new leader. At most `BUSY_HANDLERS_MAX`.
    */
   busyHandlers(partitionId: number): readonly InvocationId[];
   /**
-   * Asks the handlers that are at work, or under a rate or budget, to suspend. Resolves when they
-   * have, or after the time that a handler gets to end. What they finish is not done again.
+   * Asks the handlers that are working, or are under a rate or budget, to suspend. Resolves when
+   * they have, or after the drain timeout. Work that they finish is not repeated.
    */
   windDown(): Promise<void>;
   /**
-   * Invocations that run or are about to, and neither say that they wait nor wait for a retry.
-   *
-   * @param asksToSuspend asks their handlers to suspend, which they do if all they do is to wait.
-   *   One that is in a step is not asked, since it could then no longer be told of a timeout.
+   * Returns the invocations that run or are about to, except those that report that they wait or
+   * are backing off.
+   * @param asksToSuspend also asks their handlers to suspend, which they do if they only wait. A
+   *   handler in a step is not asked, since it could then no longer be notified of a timeout.
    */
   atWork(asksToSuspend: boolean): readonly KnownAttempt[];
-  /** A partition has new rules, which may limit attempts that run. */
+  /** Called when a partition has new rules, which may limit running attempts. */
   reviewLimits(host: InvokerHost): void;
-  /** When the next retry or timeout of an attempt is due, in monotonic time. */
+  /** Returns the monotonic time at which the next retry or timeout is due. */
   nextDeadlineMs(): number | undefined;
-  /** Retries an attempt that has just failed at once, and counts it for no retry policy. */
+  /**
+   * Immediately retries an attempt that has just failed, without counting it against the policy.
+   */
   repeatAttempt(invocationId: InvocationId): void;
   /**
-   * All invocations, or those of one partition, including those whose last report is not yet
-   * applied. There may be very many, so the caller reads them bit by bit, and only once.
+   * Returns all invocations, or those of one partition, including those whose last report is not
+   * applied yet. There may be very many, so the caller iterates in batches, and only once.
    */
   attempts(partitionId?: number): Iterable<KnownAttempt>;
-  /** Forgets the failures of destroyed scopes, and has their invocations end without a backoff. */
+  /**
+   * Drops the failure details of destroyed scopes, and lets their invocations end without backoff.
+   */
   forgetContents(isDestroyed: IsDestroyed): void;
-  /** What runs and what waits, now. */
+  /** Returns the current counts of running and waiting invocations. */
   statistics(): InvokerStatistics;
-  /** The same by deployment. It visits all but the parked invocations, so it is for scrapes. */
+  /**
+   * Counts invocations by deployment and state. It visits all that are not parked, so it is meant
+   * only for metric scrapes.
+   */
   work(): Promise<ReadonlyMap<DeploymentId, WorkCounts>>;
   /** Drops all invocations and timers. */
   close(): void;

@@ -13,29 +13,29 @@ import type { Waiting } from "./quota.ts";
 import { decideRetry } from "./retry-policy.ts";
 import type { Destination } from "./stored-queues.ts";
 
-/** Fewer invocations than this retry by themselves, which costs little. */
+/** Below this many waiting invocations, each sends its own retries, which costs little. */
 const MANY = 100;
-/** How long one failure counts for the retries of other invocations. */
+/** Time for which one failure also counts for the retries of other invocations. */
 const SHARED_MS = 2_000;
-/** Each service makes one retry in this time all the same, to find out whether it is back. */
+/** Each service still sends one retry per this interval, to probe whether it is back. */
 const PROBE_MS = 100;
-/** A deployment counts as down when its proxy has sent nothing but errors for so long. */
+/** A deployment counts as down when its proxy has returned only errors for this long. */
 const GATEWAY_DOWN_MS = 5_000;
-/** Gateway errors that are further apart than usual retries belong to different faults. */
+/** Gateway errors further apart than this, more than usual retries, belong to different outages. */
 const GATEWAY_GAP_MS = 120_000;
-/** Invocations of one deployment that were started early and have no answer yet. */
+/** Maximum of invocations of one deployment that were started early and have no response yet. */
 const STARTED_MAX = 128;
 
 interface Outage {
-  /** The invocations that back off and are not parked. None of them is in a line of the quota. */
+  /** The invocations that back off and are not parked. None of them is queued in `Quota`. */
   readonly waiting: Line<Waiting>;
-  /** When an attempt last found the deployment down, in monotonic time. */
+  /** Monotonic time at which an attempt last found the deployment down. */
   failedAtMs: number;
-  /** When the latest attempt began that is known to have reached the deployment. */
+  /** Start time of the latest attempt that is known to have reached the deployment. */
   reachedAtMs: number;
-  /** The invocation whose retry was last made as a probe. */
+  /** The invocation whose retry was last sent as a probe. */
   probe: ActiveInvocation | undefined;
-  /** A proxy may fail for one service alone, so each has its own failures and probes. */
+  /** Failures and probes are tracked per service, since a proxy may fail for only one service. */
   readonly services: Map<string, { failedAtMs: number; probedAtMs: number }>;
   isLarge: boolean;
   startedCount: number;
@@ -45,7 +45,7 @@ export interface OutageParts {
   readonly options: InvokerOptions;
   readonly deadlines: Deadlines;
   readonly driver: ActiveInvocationDriver;
-  /** The invocations of the invoker, which do not include the parked ones. */
+  /** The invoker's invocations, without the parked ones. */
   readonly invocations: ChurningMap<InvocationId, ActiveInvocation>;
   readonly unparkedMax: number;
   retry(active: ActiveInvocation): void;
@@ -54,16 +54,16 @@ export interface OutageParts {
 /**
  * Treats a deployment that is down as one fault, however many invocations wait for it.
  *
- * A retry that is due just after another one of its service has failed counts as failed too,
- * without a request or a record. When the deployment answers again, each answer starts further
- * invocations early. Beyond a bound, the waiting invocations are parked.
+ * A retry that is due just after another retry of its service has failed counts as failed too,
+ * without a request or a log record. When the deployment responds again, each response starts
+ * further invocations early. Beyond `unparkedMax`, waiting invocations are parked as table rows.
  */
 export class Outages {
   readonly parked: ParkedInvocations;
   readonly #parts: OutageParts;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
   readonly #started = new Map<ActiveInvocation, Outage>();
-  /** When the gateway errors since a deployment's last answer came, in monotonic time. */
+  /** Monotonic times of the first and last gateway error since each deployment's last response. */
   readonly #gatewayErrors = new Map<DeploymentId | undefined, [firstMs: number, lastMs: number]>();
 
   constructor(parts: OutageParts) {
@@ -81,7 +81,7 @@ export class Outages {
     });
   }
 
-  /** An invocation begins to back off, since its attempt found the deployment down. */
+  /** Adds an invocation that starts to back off because its attempt found the deployment down. */
   add(active: ActiveInvocation, failedAtMs: number): void {
     const known = this.#outages.get(active.lastDeploymentId);
     const outage = known ?? {
@@ -113,7 +113,7 @@ export class Outages {
     waiting.remove(active);
     deadlines.cancel(active);
     invocations.delete(active.invocationId);
-    // Its row carries on. A deadline that is already due must not start this object.
+    // The row replaces this object, which a deadline that is already due must not start.
     active.end();
   }
 
@@ -121,12 +121,12 @@ export class Outages {
   parkedFor({ target: { service, handler }, pinnedId }: Destination): number {
     if (this.parked.size === 0) return 0;
     const schema = this.#parts.options.schema();
-    // In a gradual release, it may go to the side that is healthy.
+    // In a gradual release, an unpinned invocation may go to the healthy side.
     if (pinnedId === undefined && schema.splitOf?.(service, handler) !== undefined) return 0;
     return this.parked.countOf(pinnedId ?? latestDeploymentOf(schema, service, handler), service);
   }
 
-  /** Makes a parked invocation active again; undefined if it is not. */
+  /** Makes a parked invocation active again. Returns undefined if it is not parked. */
   wake(id: InvocationId): ActiveInvocation | undefined {
     const active = this.parked.unpark(id);
     if (active === undefined) return undefined;
@@ -135,7 +135,7 @@ export class Outages {
     return active;
   }
 
-  /** These invocations and those that are parked now, of one partition or of all. */
+  /** Lists the given invocations and the currently parked ones, of one partition or of all. */
   listWithParked(invocations: ActiveInvocation[], partitionId?: number): Iterable<KnownAttempt> {
     const selects = (each: { readonly partitionId: number }) =>
       partitionId === undefined || each.partitionId === partitionId;
@@ -153,7 +153,7 @@ export class Outages {
     }
   }
 
-  /** An invocation no longer backs off, or its attempt is over. */
+  /** Called when an invocation stops backing off, or its attempt ends. */
   remove(active: ActiveInvocation): void {
     const startedBy = this.#started.size > 0 ? this.#started.get(active) : undefined;
     if (startedBy !== undefined) {
@@ -168,7 +168,7 @@ export class Outages {
     this.#outages.delete(active.lastDeploymentId);
   }
 
-  /** Makes the retry of an invocation that backs off, or counts it as failed. */
+  /** Starts an invocation's due retry, or counts the retry as failed without sending it. */
   onRetryDue(active: ActiveInvocation): void {
     const waits = active.line !== undefined;
     const delayMs = waits ? this.#shareFailure(active) : undefined;
@@ -188,21 +188,21 @@ export class Outages {
   }
 
   /**
-   * Counts the retry that is due as failed, if others have just failed. The last attempt that a
-   * policy allows is always made, so no invocation is paused or killed for the failure of another.
-   *
-   * @returns the delay of the next retry, or undefined if this one has to be made
+   * Counts a due retry as failed if other retries have just failed. The last attempt that a policy
+   * allows is always sent, so no invocation is paused or killed for the failure of another.
+   * @returns the delay of the next retry, or undefined if this retry must be sent
    */
   #shareFailure(active: Retries): number | undefined {
     const { clock, random, schema, observer } = this.#parts.options;
     const outage = this.#outages.get(active.lastDeploymentId);
     const service = outage?.services.get(active.service);
     if (outage?.isLarge !== true || service === undefined) return undefined;
-    // A proxy's error may be about one call alone, and then the first retry gets through.
+    // A proxy's error may concern only one call, so the first retry is always sent.
     if (active.attemptCount === 1 && this.#gatewayErrors.has(active.lastDeploymentId)) {
       return undefined;
     }
-    // Its handler may work for a long time before it sends a message.
+    // The probe's response head is enough, since its handler may work long before its first
+    // message.
     if (outage.probe?.stream?.hasHead === true) this.noteReached(outage.probe);
     if (outage.reachedAtMs >= outage.failedAtMs) return undefined;
     const nowMs = clock.monotonicMs();
@@ -211,7 +211,7 @@ export class Outages {
       return undefined;
     }
     if (nowMs - service.probedAtMs >= PROBE_MS) {
-      // The retry that follows takes its place.
+      // The retry that starts next becomes the new probe.
       outage.probe = undefined;
       service.probedAtMs = nowMs;
       return undefined;
@@ -220,13 +220,13 @@ export class Outages {
     const failed = { budgetUsed: active.budgetUsed, requestedDelayMs: undefined, attemptCount };
     const decision = decideRetry(active.retryPolicy, failed, random);
     if (decision.kind === "exhausted") return undefined;
-    // Only a failure that is recorded gives slots back to a limit.
+    // This retry must be sent, since only a recorded failure frees slots in a limit.
     if (active.keepsLimitSlots && decision.delayMs >= FREES_SLOTS_MS) return undefined;
     active.attemptCount = attemptCount;
     active.budgetUsed++;
     active.failuresSinceEntry++;
     const delayMs = Math.ceil(decision.delayMs);
-    // It counts as made when it was due, or the delays of timers would add up.
+    // Date the retry back to its due time, or timer delays would add up.
     const wallMs = clock.nowMs();
     const overdueMs = Math.max(0, wallMs - (active.nextRetryAtMs ?? 0));
     const lateMs = Math.floor(Math.min(overdueMs, LATE_MS_MAX, delayMs / 8));
@@ -237,8 +237,8 @@ export class Outages {
   }
 
   /**
-   * A proxy has answered with 502 or 503. While other attempts get through, the deployment is
-   * overloaded or fails for some calls, and each invocation has to make its own retries.
+   * Records a 502 or 503 from a proxy. While other attempts get through, the deployment is
+   * overloaded or fails only for some calls, and each invocation must send its own retries.
    */
   noteGatewayError(active: ActiveInvocation, mayShare: boolean): void {
     const nowMs = this.#parts.options.clock.monotonicMs();
@@ -248,26 +248,30 @@ export class Outages {
     if (mayShare && nowMs - sinceMs >= GATEWAY_DOWN_MS) active.unreachableAtMs = nowMs;
   }
 
-  /** Ends the run of gateway errors at the deployment of this invocation. */
+  /** Ends the series of gateway errors at this invocation's deployment. */
   noteResponse(id: InvocationId): void {
     if (this.#gatewayErrors.size === 0) return;
     this.#gatewayErrors.delete(this.#parts.invocations.get(id)?.lastDeploymentId);
   }
 
-  /** An attempt of this invocation got a response, so earlier failures no longer count. */
+  /** Records that an attempt got a response, so that earlier failures are no longer shared. */
   noteReached(active: ActiveInvocation): void {
     const outage = this.#outages.get(active.lastDeploymentId);
     if (outage !== undefined) outage.reachedAtMs = Math.max(outage.reachedAtMs, active.startedAtMs);
   }
 
-  /** The deployment has answered an attempt of this invocation. */
+  /**
+   * Called when the deployment has sent messages for an attempt. After a large outage, this starts
+   * waiting invocations early.
+   */
   noteAnswer(active: ActiveInvocation): void {
     this.remove(active);
     if (this.#gatewayErrors.size > 0) this.#gatewayErrors.delete(active.lastDeploymentId);
     if (this.#outages.size === 0) return;
     const deploymentId = active.lastDeploymentId;
     const outage = this.#outages.get(deploymentId);
-    // A deployment that is stopping still answers on the connections that it has.
+    // Ignore attempts from before the failure: a stopping deployment still responds on open
+    // connections.
     if (outage?.isLarge !== true || active.startedAtMs < outage.failedAtMs) return;
     this.noteReached(active);
     while (outage.startedCount < STARTED_MAX) {
@@ -283,7 +287,7 @@ export class Outages {
     this.#started.set(active, outage);
     outage.startedCount++;
     if (!isDue) {
-      // An early attempt is an extra one: the retries of the policy keep their times.
+      // An early attempt is an extra one, so the policy's retries keep their times.
       active.skippedRetryAtMs = active.nextRetryAtMs;
       active.budgetUsed--;
       active.failuresSinceEntry--;

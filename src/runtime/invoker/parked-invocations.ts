@@ -14,16 +14,16 @@ import { InvocationLimits } from "./invocation-limits.ts";
 import type { InvokerHost } from "./invoker-contract.ts";
 import { INTEGER, NUMBER, ParkedRows, type Row } from "./parked-rows.ts";
 
-/** Kinds that a backlog remembers; beyond, it begins anew. */
+/** Maximum of cached `Kind`s per backlog. Beyond it, the cache is cleared. */
 const KINDS_MAX = 1_024;
 
-/** What a retry that counts as failed changes. */
+/** The fields that change when a retry is counted as failed. */
 type Counts = Pick<
   ActiveInvocation,
   "attemptCount" | "budgetUsed" | "failuresSinceEntry" | "lastStartAtMs" | "nextRetryAtMs"
 >;
 
-/** What the retries of an invocation depend on, whether it is parked or not. */
+/** The state that decides an invocation's retries, whether it is parked or not. */
 export type Retries = Counts &
   Pick<
     ActiveInvocation,
@@ -35,7 +35,7 @@ export type Retries = Counts &
     | "keepsLimitSlots"
   >;
 
-/** What many parked invocations have in common. */
+/** The fields that many parked invocations share. */
 interface Kind {
   readonly host: InvokerHost;
   readonly target: InvocationTarget;
@@ -48,7 +48,9 @@ interface Kind {
   readonly keepsLimitSlots: boolean;
 }
 
-/** The value of a row. Invocations without a key and a scope share one. */
+/**
+ * The object value of a row. Invocations of one `Kind` without key and scope share one instance.
+ */
 interface Particulars {
   readonly kind: Kind;
   readonly key: string | undefined;
@@ -65,17 +67,21 @@ export interface ParkingParts {
   readonly driver: ActiveInvocationDriver;
   readonly clock: Clock;
   readonly deadlines: Deadlines;
-  /** Counts a due retry as failed and gives the delay of the next; undefined if it must be made. */
+  /**
+   * Counts a due retry as failed without sending it, and returns the delay until the next. Returns
+   * undefined if the retry must really be sent.
+   */
   shareFailure(retries: Retries): number | undefined;
-  /** An invocation has left the table. It backs off, but has no deadline. */
+  /** Called when an invocation has left the table. It is backing off, but has no deadline yet. */
   onUnparked(active: ActiveInvocation): void;
-  /** Makes the retry of an invocation that has just left the table. */
+  /** Starts the retry of an invocation that has just left the table. */
   retry(active: ActiveInvocation): void;
 }
 
 /**
- * Invocations that back off from an unreachable deployment, as rows instead of objects with timers.
- * A row holds all that the object knew, and becomes one again when anything is to be done to it.
+ * Stores invocations that back off from an unreachable deployment as compact rows, instead of
+ * objects with timers. A row holds all state that outlasts an attempt, and is turned back into an
+ * `ActiveInvocation` before any operation on it.
  */
 export class ParkedInvocations {
   readonly #parts: ParkingParts;
@@ -102,14 +108,14 @@ export class ParkedInvocations {
     return this.#deployments.has(deploymentId);
   }
 
-  /** How many wait for each deployment, in one part per service. */
+  /** Yields the number of parked invocations of each deployment, in one entry per service. */
   *counts(): Iterable<readonly [DeploymentId, number]> {
     for (const [id, services] of this.#deployments) {
       if (id !== undefined) for (const { backlog } of services.values()) yield [id, backlog.count];
     }
   }
 
-  /** Takes the place of an invocation whose retry is due after this delay. */
+  /** Stores a row for an invocation whose retry is due after this delay. */
   park(active: ActiveInvocation, delayMs: number): void {
     const { backlog, kinds } = this.#serviceOf(active);
     const particulars = particularsOf(active, kinds);
@@ -125,7 +131,7 @@ export class ParkedInvocations {
     return row === undefined ? undefined : this.#unpark(row, id);
   }
 
-  /** Unparks one that waits for a deployment: if possible, one whose retry is due. */
+  /** Unparks an invocation that waits for a deployment, preferably one whose retry is due. */
   unparkNext(
     deploymentId: DeploymentId | undefined,
   ): { readonly active: ActiveInvocation; readonly isDue: boolean } | undefined {
@@ -141,7 +147,7 @@ export class ParkedInvocations {
     return { active: this.#unpark(row), isDue: firstDue !== undefined };
   }
 
-  /** A copy to look at; the invocation stays parked. */
+  /** Returns a copy for reading. The invocation stays parked. */
   copyOf(id: InvocationId): ActiveInvocation | undefined {
     const row = this.#rows.find(id);
     return row === undefined ? undefined : this.#activeAt(row, id);

@@ -5,19 +5,19 @@ import {
   writeInvocationId,
 } from "#core/model/index";
 
-/** The number of a row. */
+/** The index of a row in `ParkedRows`. */
 export type Row = number;
 const NONE = -1;
 
 const ID_WORDS = INVOCATION_ID_BYTES / 4;
-/** The integers of a row that follow its id. */
+/** Columns of a row's 32-bit integers, which follow the words of its id. */
 export const INTEGER = { attemptCount: 6, budgetUsed: 7, failuresSinceEntry: 8 } as const;
 const BEFORE = 9;
 const BEHIND = 10;
 /** The next row with the same hash, or the next free one. */
 const CHAIN = 11;
 const INTEGER_COUNT = 12;
-/** The numbers of a row that 32 bits do not hold. */
+/** Columns of a row's values that do not fit into 32 bits. */
 export const NUMBER = { token: 0, failingSinceMs: 1, lastStartAtMs: 2, nextRetryAtMs: 3 } as const;
 const NUMBER_COUNT = 4;
 
@@ -35,21 +35,21 @@ const idWords = new Int32Array(ID_WORDS);
 const idBytes = new Uint8Array(idWords.buffer);
 
 /**
- * A table of invocations in typed arrays, which the garbage collector does not have to visit: less
- * than 100 bytes each. A row has an id, some numbers and a value that it may share with others.
+ * A table of invocations in typed arrays, which the garbage collector need not scan. A row takes
+ * less than 100 bytes: an id, some numbers, and a value that it may share with other rows.
  *
- * Each row is in one list. A list is a ring that begins with a row without a value, so a row can
- * leave its list without knowing it. The table gives its memory back when it is empty.
+ * Each row is in one list. A list is a doubly linked ring whose head is a row without a value, so a
+ * row can be removed without knowing its list. The table frees its memory when it is empty.
  */
 export class ParkedRows<Value> {
   #pages: Page<Value>[] = [];
-  /** The first row of each hash. */
+  /** Hash index by id: the first row of each bucket's chain. */
   #chains = new Int32Array(0);
   #free = NONE;
   #usedCount = 0;
   #size = 0;
 
-  /** Rows of invocations. */
+  /** Number of invocations, which excludes the heads of lists. */
   get size(): number {
     return this.#size;
   }
@@ -95,7 +95,9 @@ export class ParkedRows<Value> {
     this.#free = NONE;
   }
 
-  /** The ids of the rows that are selected now. It makes their texts one by one. */
+  /**
+   * Returns a snapshot of the selected rows' ids. The strings are created lazily, during iteration.
+   */
   ids(selects: (value: Value) => boolean): Iterable<InvocationId> {
     let count = 0;
     this.#forEach((_, value) => {
@@ -203,7 +205,7 @@ export class ParkedRows<Value> {
     for (let at = 0; at < ID_WORDS; at++) idWords[at] = this.integer(row, at);
   }
 
-  /** The place in `#chains` of the id that was read or written last. */
+  /** Returns the index in `#chains` for the id that is currently in `idWords`. */
   #hash(): number {
     let hash = 0;
     for (const word of idWords) {

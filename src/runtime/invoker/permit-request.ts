@@ -1,4 +1,4 @@
-/** Reads what a handler asks of the built-in service for permits. */
+/** Parses a handler's calls of the built-in service for permits. */
 import { asComponent } from "#core/model/call-template";
 import {
   findUnitProblem,
@@ -12,7 +12,7 @@ import { parseWholeMs } from "#core/model/rate-text";
 import { findValueProblem } from "#core/model/scope-name";
 import type { CallRequest } from "#core/service-protocol/index";
 
-/** How the handler calls: it waits for the answer, sends, or sends for later. */
+/** The kind of call: one that waits for the response, a send, or a delayed send. */
 export type PermitMode = "call" | "send" | "delayed";
 
 type Members = Readonly<Record<string, unknown>>;
@@ -25,9 +25,9 @@ const RELEASE_EXAMPLE = '{"permit": "...", "used": {"tokens": 1200}}';
 const decoder = new TextDecoder();
 
 export interface ReadPermitRequest {
-  /** A wrong request is `invalid`, and its problem quotes nothing of it. */
+  /** A malformed request has the kind `invalid`. Its problem quotes nothing from the request. */
   readonly request: PermitRequest;
-  /** What is wrong with a request whose answer no handler awaits. */
+  /** The problem of a request whose response no handler awaits, to be reported to operators. */
   readonly unheard?: string;
 }
 
@@ -40,7 +40,7 @@ export function readPermitRequest(call: CallRequest, mode: PermitMode): ReadPerm
   const read = handler === "acquire" ? readAcquire : readRelease;
   const found = findCallProblem(call, mode) ?? read(membersOf(parameter));
   if (typeof found !== "string" && "kind" in found) return { request: found };
-  // A send hears of no refusal, so it frees the slot of its permit also if the rest is wrong.
+  // A send cannot see a refusal, so it frees its permit's slot even if the rest is invalid.
   if (typeof found !== "string" && mode === "send") {
     const { permit, problem } = found;
     const unheard = `The slot is freed, but the permit keeps its cost: ${problem}`;
@@ -73,7 +73,8 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   if (components.length > LIMIT_COMPONENTS_MAX || components.includes("")) {
     return `"limit" must have 1 to ${LIMIT_COMPONENTS_MAX} parts, like openai/acme`;
   }
-  // Later parts are often values of users, and become hashes as in `stet.limit`.
+  // Only the first part is validated. Later parts often hold user data, and are hashed as in
+  // `stet.limit`.
   const nameProblem = findValueProblem(components[0] ?? "");
   if (nameProblem !== undefined) return `the first part of "limit" is wrong: ${nameProblem}`;
   const units = readUnits("cost", cost);
@@ -94,7 +95,7 @@ function readMaxWait(value: unknown): number | string | undefined {
   return '"max_wait" must be a duration from 1ms to 365d, as a text like "30s"';
 }
 
-/** A release that names its permit, and is wrong otherwise. */
+/** A `release` request that names its permit but is otherwise invalid. */
 interface WrongRelease {
   readonly permit: string;
   readonly problem: string;

@@ -1,49 +1,49 @@
 import { type InLine, Line } from "./line.ts";
 
-/** Something that waits for a slot. */
+/** An invocation that waits for a slot. */
 export interface Waiting extends InLine<Waiting> {
   readonly service: string;
   readonly partitionId: number;
-  /** Called when it has the slot. It must release it, sooner or later, exactly once. */
+  /** Called when the slot is granted. The callee must eventually call `release`, exactly once. */
   start(): void;
 }
 
 /**
- * A service takes another slot while it has less than so many times what is free: however much of
- * it runs, a 64th of the slots is left to others. Small limits are used up to the last slot.
+ * A service may take another slot while it holds fewer than this multiple of the free slots. That
+ * leaves a 64th of the slots to other services. Small limits are used to the last slot.
  */
 const FREE_SLOT_MULTIPLE = 63;
 
-/** What one service has and wants. */
+/** The slots that one service holds, and its queues. */
 interface Share {
   readonly service: string;
   usedCount: number;
   waitingCount: number;
-  /** It is in the list of those that wait for their turn. */
+  /** True while the service is in `#turns`. */
   hasTurn: boolean;
-  /** One line per partition that has invocations waiting, the next one first. */
+  /** One queue per partition with waiting invocations, in round-robin order. */
   readonly lines: Line<Waiting>[];
   readonly byPartition: Map<number, Line<Waiting>>;
 }
 
 /**
- * Slots for attempts of a node.
+ * Hands out the slots for concurrent attempts on a node.
  *
- * At the limit callers wait. Services take turns, and within a service partitions do, so a long
- * line starves no other. `StoredQueues` bounds the lines.
+ * When slots run out, invocations queue. Services are served round-robin, and so are partitions
+ * within a service, so a long queue starves no other. `StoredQueues` bounds the queues.
  */
 export class Quota {
   readonly #slotCount: number;
   readonly #slotsMaxOf: (service: string) => number | undefined;
   /** Grows with the names of services that ever ran here, which the registry bounds. */
   readonly #shares = new Map<string, Share>();
-  /** Services that have invocations waiting, the next one first. */
+  /** Services with waiting invocations, in round-robin order. */
   #turns: Share[] = [];
   #usedCount = 0;
   #waitingCount = 0;
   #isHandingOut = false;
 
-  /** @param slotsMaxOf the limit of a service that has one of its own */
+  /** @param slotsMaxOf returns the maximum of slots for a service, if the service sets one */
   constructor(
     slotCount: number,
     slotsMaxOf: (service: string) => number | undefined = () => undefined,
@@ -56,7 +56,10 @@ export class Quota {
     return this.#slotCount - this.#usedCount;
   }
 
-  /** Without those that wait for the limit of their service: more slots would not help them. */
+  /**
+   * Number of waiting invocations, except those at their service's maximum: more slots would not
+   * help them.
+   */
   get waitingCount(): number {
     let count = this.#waitingCount;
     for (const share of this.#turns) {
@@ -69,7 +72,7 @@ export class Quota {
     return this.#waitingCount === 0 ? 0 : (this.#shares.get(service)?.waitingCount ?? 0);
   }
 
-  /** Starts `waiting` when there is a slot for it: at once, or when its turn comes. */
+  /** Starts `waiting` immediately if a slot is available to it, and otherwise queues it. */
   acquire(waiting: Waiting): void {
     const share = this.#shareOf(waiting.service);
     if (this.#waitingCount > 0 || this.#isHandingOut || !this.#mayStart(share)) {
@@ -83,14 +86,14 @@ export class Quota {
     if (this.#waitingCount > 0) this.#handOut();
   }
 
-  /** Gives a slot of a service back. */
+  /** Frees a slot of a service. */
   release(service: string): void {
     this.#shareOf(service).usedCount--;
     this.#usedCount--;
     if (this.#waitingCount > 0) this.#handOut();
   }
 
-  /** Takes back a request for a slot that was not answered yet. */
+  /** Cancels a queued request for a slot. */
   abandon(waiting: Waiting): void {
     if (waiting.line === undefined) return;
     waiting.line.remove(waiting);
@@ -150,7 +153,10 @@ export class Quota {
     this.#turns.push(share);
   }
 
-  /** A loop, not a recursion: what starts may fail at once and release its slot. */
+  /**
+   * Grants free slots in a loop, not recursively, since an attempt may fail and free its slot
+   * synchronously.
+   */
   #handOut(): void {
     if (this.#isHandingOut) return;
     this.#isHandingOut = true;
@@ -173,11 +179,11 @@ export class Quota {
   }
 }
 
-/** Takes the next one out of its line; partitions take turns. */
+/** Dequeues a service's next invocation, round-robin over its partitions. */
 function nextOf(share: Share): Waiting | undefined {
   for (let line = share.lines.shift(); line !== undefined; line = share.lines.shift()) {
     const waiting = line.first;
-    // All invocations in this line have left.
+    // All invocations in this queue were removed.
     if (waiting === undefined) continue;
     line.remove(waiting);
     if (line.count > 0) share.lines.push(line);

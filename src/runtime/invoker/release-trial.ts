@@ -1,4 +1,7 @@
-/** An attempt of a handler whose calls a running release shares between two deployments. */
+/**
+ * Assigns an attempt to one of the two deployments of a running gradual release, and tracks its
+ * outcome.
+ */
 import {
   type AttemptEvent,
   COMMAND_TYPES,
@@ -17,37 +20,45 @@ import { type Placement, placeOf, placeOn, type Split } from "#runtime/schema/sp
 import type { AttemptInput } from "./invoker-contract.ts";
 import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
 
-/** A node hears of a release within this time, or it is cut off and leads no partition. */
+/**
+ * A node learns of a gradual release within this time, unless it is disconnected and leads no
+ * partition.
+ */
 const REGISTRY_LAG_MS = 60_000;
 
 export interface TrialFacts extends Placement {
   readonly release: Release;
-  /** Such as `Cart/add`. */
+  /** The name of service and handler, such as `Cart/add`. */
   readonly handler: string;
-  /** The first attempt of its invocation. */
+  /** True for the first attempt of an invocation. */
   readonly isFirst: boolean;
-  /** An attempt before it has failed, and the invocation has not suspended since. */
+  /** True if an earlier attempt failed, and the invocation has not suspended since. */
   readonly isRetry: boolean;
   /** The result that an earlier attempt has recorded. */
   readonly output?: InvocationResult | undefined;
-  /** Of a batch: how many items of its result each call gets. */
+  /** For a batch, the number of result items that each call gets. */
   readonly parts?: readonly number[] | undefined;
-  /** The invocation itself, or a caller that waits for it. */
+  /**
+   * The invocation that holds up other calls meanwhile: this one, or a caller that waits for it.
+   */
   readonly blocker?: ReleaseBlocker | undefined;
 }
 
 export interface TrialFailure {
   readonly next: AfterFailure;
-  /** When the first of the attempts began that have failed in a row. */
+  /** Start time of the first of the consecutive failed attempts. */
   readonly sinceMs: number;
 }
 
-/** Follows one attempt. Its methods are cheap and do not throw. */
+/** Tracks one attempt for a gradual release. Its methods are cheap and do not throw. */
 export interface Trial {
-  /** The side with fewer calls waits for a connection more often, which is not its fault. */
+  /**
+   * Restarts the timing once the request has a connection. The side with fewer calls waits for
+   * connections more often, which must not count against it.
+   */
   timeFromNow(): void;
   note(events: readonly AttemptEvent[]): void;
-  /** @param failure is there if the attempt has failed */
+  /** @param failure set if the attempt has failed */
   end(result: AttemptResult | "abandoned", failure?: TrialFailure): void;
 }
 
@@ -55,7 +66,7 @@ export interface Trials {
   begin(facts: TrialFacts): Trial | undefined;
 }
 
-/** What a release needs of `ActiveInvocation`. */
+/** The fields of `ActiveInvocation` that a gradual release needs. */
 interface TrialInvocation {
   readonly invocationId: InvocationId;
   readonly attemptCount: number;
@@ -65,9 +76,12 @@ interface TrialInvocation {
 }
 
 export interface Joined {
-  /** It takes the attempt unless that is pinned. */
+  /** The deployment that runs the attempt, unless the invocation is pinned. */
   readonly deploymentId: DeploymentId;
-  /** For the calls that the attempt makes; undefined if the release does not count it. */
+  /**
+   * The side for the calls that the attempt makes. Undefined if the release does not count the
+   * attempt.
+   */
   readonly side?: ReleaseSide;
 }
 
@@ -86,7 +100,8 @@ export function joinRelease(
     ? placeOn(split, given)
     : placeOf(split, active.invocationId, target, runningAtMs);
   const { step, group } = placement;
-  // This node may have made the first attempt before it heard of a change of the share.
+  // Keep the earlier deployment: this node may have made the first attempt before it learned of a
+  // new share.
   const { lastDeploymentId: lastId } = active;
   const deploymentId =
     lastId === oldId || lastId === release.deploymentId ? lastId : placement.deploymentId;
@@ -111,7 +126,9 @@ export function joinRelease(
   return { deploymentId, side: { release: name, isNew, draw: { step, group }, blocker } };
 }
 
-/** Whether the caller's node may have heard of the call's release before this one has. */
+/**
+ * Whether the caller's node may know of a gradual release that this node's registry still lacks.
+ */
 export function mayLackRelease(input: AttemptInput, schema: SchemaView, nowMs: number): boolean {
   const side = givenSideOf(input);
   if (side?.isNew !== true || nowMs > input.createdAtMs + REGISTRY_LAG_MS) return false;
@@ -123,7 +140,10 @@ function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
   return invokedBy?.kind === "service" ? invokedBy.side : undefined;
 }
 
-/** The run of a `replace` singleton holds up no call, since the next one ends it. */
+/**
+ * Returns what an invocation blocks while it runs. A `replace` singleton blocks nothing, since the
+ * next call ends it.
+ */
 function blockedBy({ group, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
   if (group?.mode === "replace") return undefined;
   if (SINGLETON_MODES.some((mode) => mode === group?.mode)) return "singleton";

@@ -1,12 +1,14 @@
 import { backoffMs } from "#async/backoff";
 import type { InvocationId } from "#core/model/index";
 
-/** Repetitions that start at once: some change nothing because two events have crossed. */
+/** Repetitions that start without delay, since a race between two events can cause a few. */
 const AT_ONCE_MAX = 3;
 const BACKOFF = { firstMs: 10, maxMs: 10_000 };
-/** A suspension did not cause a resumption that comes later than this. */
+/** If an invocation resumes later than this after its suspension, it is not delayed. */
 const WINDOW_MS = 10_000;
-/** Invocations that are remembered; beyond, the one that began first starts anew at once. */
+/**
+ * Maximum of tracked invocations. Beyond it, the oldest entry is dropped, which resets its backoff.
+ */
 const INVOCATIONS_MAX = 10_000;
 
 interface Repeated {
@@ -19,9 +21,9 @@ interface Repeated {
 /**
  * Slows down invocations that suspend on something that has already happened.
  *
- * Such an invocation is due again at once, and nothing that its handler sees has changed: it would
- * suspend again, as fast as the machine allows. Handlers that go on after they were cancelled do
- * this, since some SDKs await the signal of the cancellation again.
+ * Such an invocation is due again immediately, although nothing that its handler sees has changed,
+ * so it would suspend and resume in a busy loop. Handlers that continue after a cancellation do
+ * this, since some SDKs await the cancellation signal again.
  */
 export class RepeatedSuspensions {
   readonly #byInvocation = new Map<InvocationId, Repeated>();
@@ -42,7 +44,7 @@ export class RepeatedSuspensions {
     this.#byInvocation.delete(invocationId);
   }
 
-  /** How long the next attempt has to wait, in milliseconds. */
+  /** Returns the delay before the invocation's next attempt. */
   delayMs(invocationId: InvocationId, nowMs: number): number {
     const repeated = this.#byInvocation.get(invocationId);
     if (repeated === undefined || repeated.count <= AT_ONCE_MAX) return 0;

@@ -6,13 +6,12 @@ const BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
 const SECOND_MS = 1000;
 const EXPIRATION_MS_DEFAULT = 60 * SECOND_MS;
 const EXPIRATION_MS_MIN = SECOND_MS;
-/** Tokens kept; beyond, all are dropped and signed again. */
+/** Maximum of cached tokens. Beyond it, the cache is cleared. */
 const CACHED_TOKENS_MAX = 10_000;
 
 /** Headers that identify this server to a deployment. */
 export type IdentityHeaders = readonly (readonly [name: string, value: string])[];
 
-/** How tokens are made. */
 export interface RequestIdentityOptions {
   readonly clock: Clock;
   /** Lifetime of a token, at least one second. */
@@ -67,7 +66,7 @@ export class RequestIdentity {
     const nowMs = this.#clock.nowMs();
     const cacheKey = subject === undefined ? audience : `${audience}\n${subject}`;
     const cached = this.#cache.get(cacheKey);
-    // A clock that was set back makes tokens invalid that were signed in what is now the future.
+    // If the clock was set back, a cached token may be dated in the future, which makes it invalid.
     const ageMs = cached === undefined ? 0 : nowMs - (cached.staleAtMs - this.#expirationMs / 2);
     if (cached !== undefined && nowMs < cached.staleAtMs && ageMs >= 0) return cached.headers;
     if (this.#cache.size >= CACHED_TOKENS_MAX) this.#cache.clear();

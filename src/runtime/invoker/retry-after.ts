@@ -9,7 +9,8 @@ export function parseRetryAfter(value: string | undefined, nowMs: number): numbe
   if (value === undefined) return undefined;
   const text = value.trim();
   if (/^\d+$/.test(text)) return Math.min(Number(text) * 1000, RETRY_DELAY_MS_MAX);
-  // Anything that Date.parse takes for a date but that starts with a digit or a sign is not one.
+  // Accept only HTTP dates, since Date.parse also takes other text that starts with a digit or
+  // sign.
   if (!/^[A-Za-z]{3}|^\d{1,2} [A-Za-z]{3}/.test(text)) return undefined;
   const dateMs = Date.parse(text);
   if (Number.isNaN(dateMs)) return undefined;
@@ -23,10 +24,9 @@ const DATE = String.raw`(?<date>[a-z]{3,9}, [\w -]{9,11} [\d:]{8} GMT)`;
 const QUOTED_HEADER = new RegExp(`${NAME}(?:${AMOUNT}|${DATE})`, "gi");
 
 /**
- * Finds `retry-after` or `retry-after-ms` in the message of an error, with the value of that
- * header. The second is more exact, so it counts if the message has both.
- *
- * @returns milliseconds from now; undefined if the message names no time that is still to come
+ * Finds the value of a `retry-after` or `retry-after-ms` header that an error message quotes. The
+ * latter is more exact, so it wins if the message has both.
+ * @returns milliseconds from now; undefined if the message names no time in the future
  */
 export function findRetryAfter(message: string, nowMs: number): number | undefined {
   let foundMs: number | undefined;

@@ -1,7 +1,7 @@
 import type { Random } from "#base/random";
 import type { RetryPolicy } from "#runtime/schema/index";
 
-/** Longest delay that a deployment may ask for: one year. Longer ones are cut to it. */
+/** The longest delay that a deployment may request, one year. Longer delays are clamped. */
 export const RETRY_DELAY_MS_MAX = 365 * 24 * 3600 * 1000;
 
 /** Policy of attempts that fail before their handler is known. */
@@ -14,8 +14,8 @@ export const DEFAULT_RETRY_POLICY: RetryPolicy = {
 };
 
 /**
- * Retries without a delay are made at once, and then ever later: each of them costs the deployment
- * a request, and the log a record.
+ * Attempts that may follow each other without delay. Later ones get a growing minimum delay, since
+ * each costs the deployment a request and the log a record.
  */
 const AT_ONCE_MAX = 10;
 const REPEATED_DELAY_MS_MAX = 100;
@@ -23,7 +23,7 @@ const REPEATED_DELAY_MS_MAX = 100;
 const JITTER_STEPS = 1 << 16;
 const JITTER_MAX = 0.3;
 
-/** What to do after a failed attempt. */
+/** The action to take after a failed attempt. */
 export type RetryDecision =
   | { readonly kind: "retry"; readonly delayMs: number; readonly usesBudget: boolean }
   | { readonly kind: "exhausted"; readonly onMaxAttempts: "pause" | "kill" };

@@ -4,45 +4,48 @@ import { Line } from "./line.ts";
 import type { Quota } from "./quota.ts";
 import type { Transport } from "./transport/transport.ts";
 
-/** Part of the slots that is kept free as long as there are handlers that only wait. */
+/** One in this many slots is kept free, as long as some handlers only wait. */
 const RESERVE_SHARE = 8;
-/** Pause between two looks while slots are short; a suspension takes a few milliseconds. */
+/** Poll interval while slots are scarce. A suspension takes a few milliseconds. */
 const LOOK_MS = 50;
-/** Looks for which a queue may stand while a connection is being opened. */
+/** Polls for which streams may queue without preemption while a connection is being opened. */
 const CONNECTING_LOOKS_MAX = 4;
-/** The same while connections have free slots, so that the deployment is only slow to answer. */
+/**
+ * Polls for which streams may queue while connections have free slots, and the deployment is just
+ * slow.
+ */
 const FREE_SLOTS_LOOKS_MAX = 40;
-/** Looks for which a queue has to stand before handlers under a limit suspend for it. */
+/** Polls for which streams must have queued before handlers under a limit are preempted. */
 const LIMITED_LOOKS_MIN = 100;
-/** A wait that is younger may be over before the handler has suspended. */
+/** The shortest wait that is preempted. A shorter wait may end before the handler has suspended. */
 export const WAIT_MS_MIN = 100;
-/** Silence after which a handler counts as waiting though it does not say so. */
+/** Idle time after which a handler counts as waiting, even if it does not report that. */
 const SILENCE_MS_MIN = 2000;
-/** A handler that was asked and has not suspended by then is not expected to. */
+/** Time after which a handler that was asked to suspend is no longer expected to. */
 const ANSWER_MS_MAX = 1000;
 
-/** Whether a handler that is in no step does nothing but wait, for all that is known. */
+/** Whether a handler that is not in a step appears to do nothing but wait. */
 export function onlyWaits({ isAwaiting, silentMs }: AttemptStream): boolean {
   return silentMs >= (isAwaiting ? WAIT_MS_MIN : SILENCE_MS_MIN);
 }
 
 /**
- * Keeps slots free: asks handlers that only wait to suspend, the longest waiting first.
+ * Keeps slots free by asking handlers that only wait to suspend, the longest waiting first.
  *
- * Waiting costs a slot here and a stream at the deployment only as long as no other handler needs
- * them. A suspended handler runs again from its journal when there is something to do for it.
+ * A waiting handler keeps its slot and its stream only as long as no other handler needs them. A
+ * suspended handler replays its journal when it has something to do.
  *
- * Handlers under a limit come last, and never suspend for the reserve: each would give its slot in
- * the limit to a further call.
+ * Handlers under a limit are preempted last, and never just to refill the reserve, since each would
+ * pass its slot in the limit to yet another call.
  */
 export class SlotRelief implements Deadline {
   readonly #quota: Quota;
   readonly #deadlines: Deadlines;
   readonly #silent: Line<AttemptStream>;
   readonly #reserveCount: number;
-  /** Handlers that were asked and have not suspended yet, in the order of asking. */
+  /** Handlers that were asked to suspend and have not done so yet, oldest request first. */
   readonly #asked = new Line<AttemptStream>();
-  /** Where streams were opened and may wait for others to end, with the looks that found some. */
+  /** Transports whose streams may be queued, each with the number of polls that found a queue. */
   readonly #transports = new Map<Transport, number>();
 
   // Fields of `Deadline`, written by `Deadlines`.
@@ -61,7 +64,7 @@ export class SlotRelief implements Deadline {
     this.#reserveCount = Math.floor(parts.slotCount / RESERVE_SHARE);
   }
 
-  /** Must be called after an invocation asked for a slot. */
+  /** Must be called after an invocation has requested a slot. */
   onAcquired(): void {
     if (this.heapIndex === NOT_SCHEDULED && this.#missingSlots() > 0) this.#look();
   }
@@ -105,7 +108,7 @@ export class SlotRelief implements Deadline {
     return Math.max(0, waitingCount + this.#reserveCount - freeCount);
   }
 
-  /** Asks handlers until `count` are about to suspend. */
+  /** Asks handlers to suspend until `count` of them are about to. */
   #ask(count: number, selects: (stream: AttemptStream) => boolean): void {
     let left = count - this.#asked.count;
     let stream = this.#silent.first;

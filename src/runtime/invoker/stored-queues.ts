@@ -1,15 +1,15 @@
 import type { Handover, InvokerHost } from "./invoker-contract.ts";
 
-/** What decides where an invocation runs. */
+/** The fields that decide on which deployment an invocation runs. */
 export type Destination = Pick<Handover, "target" | "pinnedId">;
 
-/** The invocations of one handler and pin that a partition keeps for the invoker. */
+/** The invocations of one handler and pinned deployment that stay in a partition's store. */
 export interface StoredQueue extends Destination {
-  /** It includes those that have ended in the store, until the end of the next pass. */
+  /** Number of invocations. It includes those that ended in the store, until the next pass ends. */
   count: number;
-  /** Those that were left in the store since the present pass began. */
+  /** Invocations that were left in the store since the current pass began. */
   leftInPass: number;
-  /** Passes that have to end, with or without room, before the count is right again. */
+  /** Passes that must complete, even without free capacity, before `count` is correct again. */
   passesToRecount: number;
 }
 
@@ -23,7 +23,9 @@ export class StoredQueues {
   readonly #countWaiting: (destination: Destination) => number;
   readonly #hosts = new Map<InvokerHost, Map<string, StoredQueue>>();
 
-  /** @param countWaiting counts the invocations in memory behind which another one would wait */
+  /**
+   * @param countWaiting counts the invocations in memory that are queued for the same destination
+   */
   constructor(waitingMax: number, countWaiting: (destination: Destination) => number) {
     this.#waitingMax = waitingMax;
     this.#countWaiting = countWaiting;
@@ -41,9 +43,10 @@ export class StoredQueues {
   keeps(host: InvokerHost, handover: Handover): boolean {
     const queue = this.#hosts.get(host)?.get(keyOf(handover));
     const isCounted = queue !== undefined && handover.isFromPass === true;
-    // New invocations get only half of the room, or they would starve the stored ones.
+    // New invocations get only half of the capacity, or they would starve the stored ones.
     const room = queue === undefined || isCounted ? this.#waitingMax : this.#waitingMax / 2;
-    // Only an attempt gives back the slots of a limit, for which other services may wait.
+    // Always accept these: only an attempt frees a limit's slots, for which other services may
+    // wait.
     const isLimited = handover.grant !== undefined || handover.mustAsk === true;
     if (isLimited || this.#countWaiting(handover) < room) {
       if (isCounted && queue.count > 0) queue.count--;
@@ -55,12 +58,14 @@ export class StoredQueues {
     return true;
   }
 
-  /** Counts all queues again. That takes two passes, since the present one is partly done. */
+  /**
+   * Requests a recount of all queues. That takes two passes, since the current one is partly done.
+   */
   recount(): void {
     for (const queue of this.all()) queue.passesToRecount = 2;
   }
 
-  /** Whether a pass should go on: the invoker has room, or has to count again. */
+  /** Whether a pass should continue, because the invoker has capacity or needs a recount. */
   wantsMore(host: InvokerHost): boolean {
     const wants = (queue: StoredQueue) =>
       queue.passesToRecount > 0 || this.#countWaiting(queue) < this.#waitingMax;

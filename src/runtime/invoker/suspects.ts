@@ -1,23 +1,26 @@
 /**
- * Which invocations may have ended this node.
+ * Detects invocations whose messages may have crashed this node.
  *
- * While a large message of a deployment is read, a file says whose it is. Reading takes one turn of
- * the event loop, so that a file which a start finds names the one that was being read when the
- * process ended. It is tried again once, while no other large message is held; after a second end
- * it is paused. Small messages, which are nearly all, cost nothing.
+ * While a large message from a deployment is read, a marker file names its invocation. Reading
+ * takes a single tick of the event loop, so a file that is found at startup names the invocation
+ * that was being read during the crash. That invocation is retried once, while no other large
+ * message is held, and is paused after a second crash. Small messages, which are nearly all, cost
+ * nothing.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { InvocationId } from "#core/model/index";
 
-/** Size from which a message is worth a file: reading it takes much longer than writing that. */
+/**
+ * Messages of at least this size get a marker file. Reading them takes much longer than writing it.
+ */
 export const SUSPECT_BYTES_MIN: number = 4 * 1024 * 1024;
 
-/** Ends of the process after which an invocation is not tried any more. */
+/** Crashes after which an invocation is paused. */
 const ENDS_MAX = 2;
-/** Looks at whether other large messages are held; then a suspect starts all the same. */
+/** Polls for which a suspect waits while other large messages are held. Then it starts anyway. */
 const LOOKS_MAX = 60;
-/** Files that are remembered; each stands for an end of the process. */
+/** Maximum of marker files that are read at startup. Each stands for a crash. */
 const FILES_MAX = 100;
 
 interface Suspect {
@@ -25,12 +28,14 @@ interface Suspect {
   looks: number;
 }
 
-/** Invocations whose messages were being read when the process ended, in a folder of their own. */
+/**
+ * Tracks invocations whose messages were being read during a crash, as files in a dedicated folder.
+ */
 export class Suspects {
   readonly #folder: string;
   readonly #suspects = new Map<string, Suspect>();
 
-  /** Reads what earlier processes have left. */
+  /** Reads the marker files that earlier processes left. */
   constructor(folder: string) {
     this.#folder = folder;
     if (!existsSync(folder)) return;
@@ -40,35 +45,38 @@ export class Suspects {
     }
   }
 
-  /** A large message is about to be read. */
+  /** Writes the marker file, before a large message is read. */
   startsReading(id: InvocationId): void {
     const ends = (this.#suspects.get(id)?.ends ?? 0) + 1;
     try {
       mkdirSync(this.#folder, { recursive: true });
       writeFileSync(join(this.#folder, id), String(ends));
     } catch {
-      // A full disk: the message is read without a witness.
+      // The disk may be full. The message is then read without a marker.
     }
   }
 
-  /** The message was read, and the process is well: nothing is left of a suspicion. */
+  /** Removes the marker and clears any suspicion, since the message was read without a crash. */
   hasRead(id: InvocationId): void {
     this.#suspects.delete(id);
     try {
       rmSync(join(this.#folder, id), { force: true });
     } catch {
-      // It would count as an end at the next start; one more has to follow to have an effect.
+      // The leftover file counts as one crash at the next start, and a pause takes two.
     }
   }
 
-  /** True if an attempt should wait until less is held. */
+  /** Returns true if a suspect's attempt should wait until the invoker holds less memory. */
   shouldWait(id: InvocationId, heldBytes: number): boolean {
     const suspect = this.#suspects.get(id);
     if (suspect === undefined || heldBytes < SUSPECT_BYTES_MIN) return false;
     return ++suspect.looks <= LOOKS_MAX;
   }
 
-  /** Ends of the process if there were too many; resuming the invocation starts anew. */
+  /**
+   * Returns the number of crashes if it has reached the maximum, and resets it so that a resume
+   * starts afresh.
+   */
   takeGuilty(id: InvocationId): number | undefined {
     const ends = this.#suspects.get(id)?.ends ?? 0;
     if (ends < ENDS_MAX) return undefined;

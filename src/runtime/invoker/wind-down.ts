@@ -2,13 +2,13 @@ import { sleep } from "#async/sleep";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 
-/** Pause between two looks at handlers that were asked to suspend before a stop. */
+/** Poll interval while waiting for handlers to suspend before a shutdown. */
 const LOOK_MS = 10;
 
 /**
- * Asks handlers to suspend, and resolves when they have, or when the time is over. A handler that
- * only waits loses no work, so it is asked only under a rate or budget: the next leader would
- * charge its attempt as a retry, and resuming costs nothing.
+ * Asks handlers to suspend before a shutdown, and resolves when they have or the timeout expires. A
+ * handler that only waits loses no work, so it is asked only if it is under a rate or budget: the
+ * next leader would charge its attempt as a retry, whereas resuming is free.
  */
 export async function windDown(
   invocations: readonly ActiveInvocation[],

@@ -1,4 +1,4 @@
-/** Answers what a handler asks of the built-in service `stet.objects`. */
+/** Handles a handler's calls of the built-in service `stet.objects`. */
 import { errorMessage } from "#base/error-message";
 import { encodeJson } from "#base/json-bytes";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
@@ -10,7 +10,7 @@ import type { BuiltInAnswer, BuiltInCalls } from "#runtime/invoker/index";
 import type { ListRange, ObjectLists } from "./object-lists.ts";
 import { parseQuery } from "./read-query.ts";
 
-/** The handler gets these as terminal errors. After all others, Stet retries its attempt. */
+/** The handler gets these as terminal errors. After any other error, Stet retries the attempt. */
 const TERMINAL: ReadonlySet<ErrorCode> = new Set([
   "INVALID_ARGUMENT",
   "SERVICE_NOT_FOUND",

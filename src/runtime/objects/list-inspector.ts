@@ -1,4 +1,4 @@
-/** How the leader of a partition answers its part of a list. */
+/** The inspector with which a partition's leader computes its part of a list of objects. */
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import { UNREADABLE } from "#core/model/object-settings";
@@ -17,9 +17,9 @@ export const LIST_INSPECTOR = "objects.list";
 const MEBIBYTE = 1024 * 1024;
 const ENCRYPTED_ROWS_MAX = 100_000;
 const ENCRYPTED_BYTES_MAX = 64 * 1024 * 1024;
-/** What a list reads of one partition in a cluster that encrypts. */
+/** Bounds on the state that a list scans in one partition, in a cluster that encrypts. */
 export const ENCRYPTED_SCAN = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: ENCRYPTED_BYTES_MAX };
-/** The same while an index is built. Beyond it, the list has what the index has. */
+/** Bounds on the scan while an index is built. Beyond them, the list uses the incomplete index. */
 const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
 
 export interface ListInspectorOptions {
@@ -68,7 +68,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
         unreadable: await findUnreadable(place, query),
       };
     });
-    // The rule may have changed meanwhile, and taken entries away.
+    // The index definition may have changed during the read, and removed entries.
     const isIntact = service.fields.every(({ number }) =>
       serviceNow()?.fields.some((field) => field.number === number),
     );
@@ -76,7 +76,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
   };
 }
 
-/** No more travels than a page can hold. */
+/** Builds the response, with no more objects than a page can hold. */
 function answer(page: Omit<SpaceAnswer, "state">, state: SpaceAnswer["state"]): SpaceAnswer {
   const found = page.found.slice(0, countFitting(page.found));
   const frontier = found.length < page.found.length ? found.at(-1)?.position : page.frontier;

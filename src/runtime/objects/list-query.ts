@@ -1,11 +1,16 @@
-/** What one partition is asked for a list of objects, and what it answers. Both travel as JSON. */
+/**
+ * The query that one partition gets for a list of objects, and its response. Both are sent as JSON.
+ */
 import type { IndexValue } from "#core/model/object-settings";
 import { encodeValue } from "#runtime/partition-store/index-keys";
 
-/** A page ends with the object whose key and values pass this, so that it fits into a journal. */
+/**
+ * A page ends with the object whose key and values take it past this size, so that it fits into a
+ * journal.
+ */
 const PAGE_CHARACTERS_MAX = 1_000_000;
 
-/** Encoded values or positions, from `from` to before `to`. */
+/** A range of encoded values or positions, from `from` inclusive to `to` exclusive. */
 export interface Bounds {
   readonly from: string;
   readonly to: string;
@@ -19,11 +24,13 @@ export interface SpaceQuery {
   readonly service: string;
   /** A scope, `NO_SCOPE` or `ALL_SCOPES`. */
   readonly space: string;
-  /** The sources of the values that each object comes with. They include all that follow. */
+  /**
+   * The sources of the values to return for each object, including those of `filters` and `order`.
+   */
   readonly sources: readonly string[];
-  /** At most one for each source. */
+  /** At most one filter per source. */
   readonly filters: readonly FieldFilter[];
-  /** The field that gives the order, and the positions in it that the page may have. */
+  /** The field to sort by, and the range of positions in it that the page may cover. */
   readonly order: FieldFilter;
   readonly isDescending: boolean;
   readonly limit: number;
@@ -37,13 +44,13 @@ export interface FoundObject {
 }
 
 export interface SpaceAnswer {
-  /** In their order. */
+  /** The matching objects, in the query's order. */
   readonly found: readonly FoundObject[];
-  /** The last position that was looked at; missing if there is nothing behind it. */
+  /** The last position that was examined. Missing if nothing follows it. */
   readonly frontier?: string | undefined;
-  /** `building`: the index lacks a field, and the answer is right nevertheless. */
+  /** With `building`, the index still lacks a field, but the response is correct. */
   readonly state: "complete" | "building" | "incomplete" | "too-large";
-  /** One object that may match, since the state that a filter asks about is not JSON. */
+  /** One object that may match, but whose state for a filtered field is not JSON. */
   readonly unreadable?: { readonly instance: string; readonly source: string } | undefined;
 }
 
@@ -57,7 +64,7 @@ export function isWithin(text: string, { from, to }: Bounds): boolean {
   return text >= from && text < to;
 }
 
-/** What is left of the bounds once a walk has passed a position. */
+/** Returns the part of the bounds that remains after a scan has passed a position. */
 export function boundsAfter(last: string, { from, to }: Bounds, isDescending: boolean): Bounds {
   return isDescending ? { from, to: last } : { from: `${last}\0`, to };
 }
@@ -67,14 +74,14 @@ export function comparePositions(left: string, right: string, isDescending: bool
   return left < right === isDescending ? 1 : -1;
 }
 
-/** The first objects of all that match, which come in any order. */
+/** Sorts all matching objects in place, and returns the first page of them. */
 export function firstOf(all: FoundObject[], { isDescending, limit }: SpaceQuery) {
   all.sort((left, right) => comparePositions(left.position, right.position, isDescending));
   const found = all.slice(0, limit);
   return { found, frontier: all.length > limit ? found.at(-1)?.position : undefined };
 }
 
-/** How many of these objects a page has room for. */
+/** Returns how many of these objects fit into a page. */
 export function countFitting(found: readonly FoundObject[]): number {
   let left = PAGE_CHARACTERS_MAX;
   const last = found.findIndex(({ instance, values }) => {

@@ -10,7 +10,7 @@ import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
 import { comparePositions, countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
 import { cursorOf, readQuery } from "./read-query.ts";
 
-/** Whose objects are listed. `scope: undefined` are those without one. */
+/** The scopes whose objects are listed. `scope: undefined` selects objects without a scope. */
 export type ListRange = { readonly scope: string | undefined } | "all-scopes";
 
 export interface ObjectListsOptions {
@@ -21,10 +21,13 @@ export interface ObjectListsOptions {
   requireKey(scope: string): void;
 }
 
-/** Questions to partitions that one node has under way. */
+/** Maximum of queries to partitions that one node has in flight. */
 const ASKED_MAX = 2_000;
 
-/** Lists objects by the fields that their service has declared, from any node. */
+/**
+ * Lists objects by the fields that their service has declared. It runs on any node: it queries the
+ * leaders of the partitions, and merges their pages.
+ */
 export class ObjectLists {
   readonly #options: ObjectListsOptions;
   #askedCount = 0;
@@ -34,19 +37,19 @@ export class ObjectLists {
   }
 
   /**
-   * @param asked an `ObjectListQuery` that has not been checked yet
-   * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`,
-   *   and as the options do
+   * @param asked an `ObjectListQuery` that has not been validated yet
+   * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`, and the errors
+   *   of `fieldsOf` and `requireKey`
    */
   async list(service: string, range: ListRange, asked: unknown): Promise<ObjectList> {
     const fields = this.#options.fieldsOf(service);
     const query = readQuery(asked, fields);
-    // One more tells whether there is another page.
+    // Request one extra object, to find out whether there is another page.
     const answers = await this.#ask(range, { ...query, service, limit: query.limit + 1 });
     if (answers.some(({ state }) => state === "too-large")) throw tooLarge();
     const compare = (left: string, right: string) =>
       comparePositions(left, right, query.isDescending);
-    // Behind the first frontier, one of the partitions may have objects that it has not named.
+    // Beyond the earliest frontier, some partition may have objects that it has not returned.
     const [frontier] = answers.flatMap((each) => each.frontier ?? []).sort(compare);
     const certain = answers
       .flatMap(({ found }) => found)

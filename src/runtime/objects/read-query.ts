@@ -1,4 +1,4 @@
-/** Checks what a caller asks of a list. A problem quotes names of fields, and no values. */
+/** Validates a caller's query for a list. Error messages quote field names, but never values. */
 import { ServerError } from "#core/errors/index";
 import { xxh3 } from "#core/model/index";
 import {
@@ -13,19 +13,22 @@ import { type Bounds, boundsAfter, type FieldFilter, type SpaceQuery } from "./l
 const PAGE_MAX = 1_000;
 export const PAGE_SIZES = { usual: 50, max: PAGE_MAX };
 const EVERYTHING: Bounds = { from: "\0", to: "\xff" };
-/** A cursor has a key in it, and that may be as long as the path of a call. */
+/** This is large because a cursor contains a key, which may be as long as the path of a call. */
 export const QUERY_BYTES_MAX = 128 * 1024;
 
 type Members = Readonly<Record<string, unknown>>;
 
-/** The members of a query that has come as JSON. @throws ServerError `INVALID_ARGUMENT` */
+/**
+ * Parses a query from JSON, without validating its members.
+ * @throws ServerError `INVALID_ARGUMENT`
+ */
 export function parseQuery(bytes: Uint8Array): Members {
   if (bytes.length > QUERY_BYTES_MAX) throw invalid(`A query has at most ${QUERY_BYTES_MAX} bytes`);
   let asked: unknown;
   try {
     asked = bytes.length === 0 ? {} : JSON.parse(new TextDecoder().decode(bytes));
   } catch {
-    // The message of the parser would quote the query.
+    // The parser's message is dropped, since it would quote the query.
   }
   if (!isObject(asked)) throw invalid("A query is a JSON object");
   return asked;
@@ -60,7 +63,8 @@ export function readQuery(
   const isDescending = sort?.startsWith("-") === true;
   const sortName = sort?.slice(isDescending ? 1 : 0) ?? "key";
   const source = sortName === "key" ? KEY_SOURCE : sourceOf(sortName, fields);
-  // The objects of one value are in the order of their keys, and far fewer than all.
+  // To sort by key, scan an equality filter's entries: they are in key order, and far fewer than
+  // all.
   const single = sortName === "key" ? filters.find(isSingleValue) : undefined;
   const whole = single ??
     filters.find((each) => each.source === source) ?? { source, ...EVERYTHING };
@@ -78,7 +82,7 @@ function sourceOf(name: string, fields: readonly IndexField[]): string {
   throw invalid(`The index has no field ${JSON.stringify(name.slice(0, 60))}; it has ${names}`);
 }
 
-/** Two names may stand for one source. */
+/** Merges the filters for each source, since two field names may have the same source. */
 function joinFilters(filters: readonly FieldFilter[]): readonly FieldFilter[] {
   const joined = new Map<string, FieldFilter>();
   for (const filter of filters) {
@@ -114,12 +118,15 @@ function conditionOf(name: string, how: string, value: unknown): Bounds {
   );
 }
 
-/** The index has no more of a long text than its start. */
+/** Whether a text can be used as a prefix. The index stores only the start of a long text. */
 function isPrefix(text: string): boolean {
   return text.length <= TEXT_LENGTH_MAX && asIndexValue(text) === text;
 }
 
-/** A whole value ends as a prefix of texts never does, or has the length of its type. */
+/**
+ * Whether the bounds select exactly one value. A whole text has a terminator that a prefix lacks,
+ * and a whole number has a fixed length.
+ */
 function isSingleValue({ from, to }: Bounds): boolean {
   const zero = encodeValue(0);
   const isWhole = from.startsWith(encodeStart(""))
@@ -136,7 +143,7 @@ function intersect(left: Bounds, right: Bounds): Bounds {
 
 type Ordered = Pick<SpaceQuery, "order" | "isDescending">;
 
-/** It does not depend on partitions, so it stays valid through a resize. */
+/** Encodes a cursor. It does not depend on partitions, so it stays valid across a resize. */
 export function cursorOf(position: string, query: Ordered): string {
   return `${markOf(query)}.${Buffer.from(position, "latin1").toString("base64url")}`;
 }

@@ -1,12 +1,14 @@
 import { Semaphore } from "#async/semaphore";
 import type { Clock } from "#base/clock";
 
-/** Scans that run on a node at a time. */
+/** Maximum of concurrent scans on a node. */
 const SCANS_MAX = 2;
-/** How long a scan may wait for others of its range. Its caller has probably left by then. */
+/** Time that a scan may wait for other scans of its range. Its caller has probably left by then. */
 const WAIT_MS_MAX = 10_000;
 
-/** Gives scans of state their turns. Ranges take turns, so that no tenant keeps another waiting. */
+/**
+ * Limits concurrent scans of state. Each range runs one at a time, so no tenant can starve another.
+ */
 export class ScanQueue {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #running = new Semaphore(SCANS_MAX);
@@ -16,7 +18,7 @@ export class ScanQueue {
     this.#clock = clock;
   }
 
-  /** Resolves with `late`, and does not scan, if the scans of the range before it took too long. */
+  /** Runs a scan. Resolves with `late` instead if earlier scans of the same range took too long. */
   async run<T>(name: string, scan: () => Promise<T>): Promise<T | "late"> {
     const range = this.#ranges.get(name) ?? { turn: new Semaphore(), count: 0 };
     this.#ranges.set(name, range);

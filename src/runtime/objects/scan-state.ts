@@ -23,9 +23,12 @@ import {
 export interface ScanPlace {
   readonly partitionId: number;
   readonly reader: KeyValueReader;
-  /** Values of state that it reads at most, of all services in the range, and bytes with keys. */
+  /**
+   * Maximum of state values to read, over all services in the range, and of their bytes including
+   * keys.
+   */
   readonly bounds: { readonly rowsMax: number; readonly bytesMax: number };
-  /** Undefined if the key of the scope is destroyed, and its objects are as good as gone. */
+  /** Returns undefined if the scope's key is destroyed, in which case its objects are skipped. */
   decryptorOf(scope: string | undefined): ((value: Uint8Array) => Uint8Array) | undefined;
 }
 
@@ -34,7 +37,7 @@ interface StoredObject {
   readonly state: Map<string, Uint8Array>;
 }
 
-/** Undefined if the state is too large to read. */
+/** Returns undefined if the state exceeds the bounds. */
 export async function scanState(
   place: ScanPlace,
   query: SpaceQuery,
@@ -77,7 +80,7 @@ function prefixOf(partitionId: number, space: string): Uint8Array {
   return space === NO_SCOPE || space === ALL_SCOPES ? table : scopePrefix(table, space);
 }
 
-/** Undefined for an object of another service or scope. */
+/** Returns an object's values and position, or undefined if it is of another service or scope. */
 function examine(
   place: ScanPlace,
   query: SpaceQuery,

@@ -22,14 +22,20 @@ import {
   type SpaceQuery,
 } from "./list-query.ts";
 
-/** Entries that one request looks at in its order. A page that they do not fill has a cursor. */
+/**
+ * Index entries that one request examines in sort order. If they do not fill the page, it has a
+ * cursor.
+ */
 const WALKED_MAX = 10_000;
 /** If a filter leaves at most this many objects, they are read and sorted. */
 const SORTED_MAX = 1_000;
 const PAGE = 1_000;
-/** Keys may be long. A walk ends after so many bytes of them, and so does the look at a filter. */
+/**
+ * A walk in sort order, or a read of one filter's entries, ends after this many bytes, since keys
+ * may be long.
+ */
 const WALKED_BYTES_MAX = 2 * 1024 * 1024;
-/** The engine reads entries by their number, whatever their size. */
+/** Entries per read. It is small because the engine limits reads only by count, not by size. */
 const READ_MAX = 128;
 
 export interface IndexPlace {
@@ -40,8 +46,8 @@ export interface IndexPlace {
 }
 
 /**
- * Walks the field that gives the order. If its first entries do not fill the page, matches are
- * rare, and one of the filters may have few enough entries to read them all.
+ * Walks the index of the sort field. If its first entries do not fill the page, matches are rare,
+ * so the search tries whether one of the filters has few enough entries to read and sort them all.
  */
 export async function searchIndex(
   place: IndexPlace,
@@ -86,14 +92,14 @@ export async function findUnreadable(
   return undefined;
 }
 
-/** All objects that match; undefined if the filter leaves too many. */
+/** Returns all matching objects, or undefined if the filter selects too many. */
 async function readFew(place: IndexPlace, query: SpaceQuery, filter: FieldFilter) {
   const most = { count: SORTED_MAX, bytesLeft: WALKED_BYTES_MAX };
   const { positions, isAll } = await readPositions(place, query, { ...filter, ...most });
   return isAll ? readObjects(place, query, positions) : undefined;
 }
 
-/** The first entries of a field, until there are `count` of them or no bytes are left. */
+/** Reads the first index entries of a field, up to `count` entries or `bytesLeft` bytes. */
 async function readPositions(
   { store, reader, service }: IndexPlace,
   { space, isDescending: reverse }: SpaceQuery,
@@ -122,7 +128,9 @@ async function readPositions(
   return { positions, bytesLeft, isAll: true };
 }
 
-/** Those of the objects at these positions, of any field, that the query asks for. */
+/**
+ * Reads the objects at these positions, which may be of any field, and returns those that match.
+ */
 async function readObjects(
   { store, reader, service }: IndexPlace,
   query: SpaceQuery,
@@ -137,7 +145,8 @@ async function readObjects(
   const orderAt = query.sources.indexOf(query.order.source);
   return instances.flatMap((instance, i) => {
     const row = new Map(rows[i]);
-    // While a field is being built, an object without it is left out, and not shown with `null`.
+    // While a field's index is being built, an object without it is left out, not shown with
+    // `null`.
     const values = numbers.map((number) => row.get(number ?? 0));
     if (!values.every((value) => value !== undefined) || !matches(query, values)) return [];
     const position = positionOf(values[orderAt] ?? null, instance);

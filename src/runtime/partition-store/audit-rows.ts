@@ -23,8 +23,8 @@ const AUDIT_SOURCES: RowLayout<number, AuditSource> = {
 };
 
 /**
- * The audit log of a partition. Its entries are only written; what the next one needs is in memory:
- * where each segment begins and ends, and what is known of the nodes that send entries.
+ * The audit log of a partition. Its entries are write-only here. The state needed to append stays
+ * in memory: the bounds of each segment, and the state of each node that sends entries.
  */
 export class AuditRows implements AuditTable {
   readonly #entries: WriteOnlyTable;

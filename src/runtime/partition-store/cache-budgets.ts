@@ -2,23 +2,23 @@ import { CacheBudget } from "./generational-cache.ts";
 
 const MEBIBYTE = 1024 * 1024;
 
-/** What the caches of partitions may hold, in each of two generations. */
+/** The budgets of the partitions' caches. Each applies to each of a cache's two generations. */
 export interface CacheBudgets {
-  /** Statuses of invocations, counted. */
+  /** Number of invocation statuses. */
   readonly invocations: CacheBudget;
-  /** Keyed instances, counted. */
+  /** Number of keyed instances. */
   readonly instances: CacheBudget;
-  /** Heads of streams, counted. */
+  /** Number of stream heads. */
   readonly streams: CacheBudget;
   /** Bytes of states, promises and inboxes. */
   readonly groups: CacheBudget;
-  /** Bytes of what it takes to append to journals. */
+  /** Bytes of the per-journal state that appending needs. */
   readonly journals: CacheBudget;
-  /** Bytes of journal entries that are written. */
+  /** Bytes of journal entries that are already written to the engine. */
   readonly entries: CacheBudget;
 }
 
-/** Room for all partitions of a node. */
+/** Creates the budgets that all partitions of a node share. */
 export function cacheRooms(): CacheBudgets {
   return {
     invocations: new CacheBudget(24 * 1024),

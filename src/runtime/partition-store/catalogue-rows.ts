@@ -34,7 +34,10 @@ export const CATALOGUED_SERVICES: RowLayout<string, CataloguedService> = {
   ...valuesOf(cataloguedServiceCodec),
 };
 
-/** The services with an expiry or an index, and the rows that their objects have for that. */
+/**
+ * Stores the services that have an expiry or an index, with their objects' index entries and expiry
+ * queues.
+ */
 export class CatalogueRows implements CatalogueTables {
   readonly #partitionId: number;
   readonly #reader: KeyValueReader;
@@ -66,7 +69,7 @@ export class CatalogueRows implements CatalogueTables {
     });
     this.#services = tables.add(new ResidentTable(CATALOGUED_SERVICES, context));
     this.#values = tables.add(new RowTable(format, reader, undo));
-    // After the values, since it also removes the range of an epoch.
+    // Registered after `#values`, since it also removes the range of an epoch's values.
     this.#entries = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "objectEntry")));
     const assert = rowAssertion(partitionId, "objectQueue");
     this.#queue = tables.add(new WriteOnlyTable(undo, assert, { mayRepeat: true }));
@@ -76,7 +79,7 @@ export class CatalogueRows implements CatalogueTables {
     return this.#values.dirtyCount + this.#entries.dirtyCount > 0;
   }
 
-  /** Whether the engine has the index as it is applied. */
+  /** Whether all applied changes to the index are written to the engine. */
   get isIndexWritten(): boolean {
     return !this.#isDirty && !this.#isWriting;
   }
@@ -154,7 +157,7 @@ export class CatalogueRows implements CatalogueTables {
     this.#queue.removeRange(range, (name) => name.startsWith(`${service}/`));
   }
 
-  /** The first entries of a queue behind another, as the engine has them. */
+  /** Reads the first entries of a service's expiry queue that follow `after`, from the engine. */
   async readQueue(service: string, after: QueuedObject, limit: number): Promise<QueuedObject[]> {
     const prefix = this.#queuePrefix(service);
     const range = { start: keyAfter(this.#queueKey(service, after)), end: prefixEnd(prefix) };

@@ -1,6 +1,7 @@
 /**
- * Notes of the invocations that were written, for a copy of them that outlives the process. They
- * lie beside the tables, are no part of the state, and mean nothing to builds without them.
+ * Notes of which invocations each flush changed. They let the SQL copy of the invocations catch up,
+ * even after a restart. Notes are stored beside the tables, are not part of the state, and are
+ * ignored by versions that do not know them.
  */
 import { bytes, decode, encode, field, message, string, uint } from "#base/wire-codec";
 import { type KeyValueEngine, type KeyValueReader, WriteBatch } from "#engine";
@@ -13,17 +14,17 @@ import {
   TABLE_PREFIX_BYTES,
 } from "./keys.ts";
 
-/** A moment in the life of a partition: the one of that process, at that place of the log. */
+/** Identifies a state of a partition, by its log index and the process that wrote it. */
 export interface NotedState {
   readonly index: number;
-  /** Name of the process that wrote it: the same place of another log has another one. */
+  /** Name of the process that wrote the state. The same index in another log has another name. */
   readonly session: string;
 }
 
-/** What one write has changed; in the same batch as its rows. */
+/** The invocations that one write changed. The note is in the same batch as their rows. */
 interface ChangeNote {
   readonly session: string;
-  /** Place in the log of the write before. */
+  /** Log index of the previous write. */
   readonly from: number;
   /** Ids of the invocations, 24 bytes each. */
   readonly ids: Uint8Array;
@@ -36,21 +37,21 @@ const noteCodec = message<ChangeNote>({
 });
 
 const ID_BYTES = 24;
-/** Ids in notes that no copy has taken; beyond, a copy is cheaper made anew. */
+/** Maximum of noted ids that the copy has not read. Beyond it, rebuilding the copy is cheaper. */
 const IDS_MAX = 2_000_000;
 
 export interface ChangeNotesOptions {
   readonly engine: KeyValueEngine;
-  /** Name of this process, which no other one has had. */
+  /** A name that is unique to this process. */
   readonly session: string;
-  /** False while nodes may still return to a build before an upgrade. */
+  /** False while nodes may still be rolled back to the version before an upgrade. */
   isAllowed(): boolean;
 }
 
-/** Writes notes for all partitions of a node, while there is a copy. */
+/** Writes the change notes for all partitions of a node, while an SQL copy exists. */
 export class ChangeNotes {
   readonly #options: ChangeNotesOptions;
-  /** Keys of rows that the next write of a partition brings, by partition. */
+  /** Keys of the rows in each partition's next write. */
   readonly #noted = new Map<number, Uint8Array[]>();
   /** Partitions that have no note yet. */
   readonly #starting = new Set<number>();
@@ -64,7 +65,7 @@ export class ChangeNotes {
     return this.#noted.size > 0;
   }
 
-  /** Goes on with the notes of a partition, if an earlier process has left some. */
+  /** Resumes the notes of a partition, if an earlier process has left some. */
   async open(partitionId: number): Promise<void> {
     const [last] = await this.#options.engine.scan(noteRange(partitionId), { limit: 1 });
     if (last !== undefined && this.#options.isAllowed()) this.#noted.set(partitionId, []);
@@ -72,8 +73,7 @@ export class ChangeNotes {
 
   /**
    * Begins to note the changes of a partition, unless that is done already.
-   *
-   * @returns true if its next write has to come, whether anything changes or not
+   * @returns true if the partition must be flushed, even if nothing has changed
    */
   begin(partitionId: number): boolean {
     if (this.#noted.has(partitionId) || !this.#options.isAllowed()) return false;
@@ -82,12 +82,12 @@ export class ChangeNotes {
     return true;
   }
 
-  /** Notes a row that is on its way to the engine. */
+  /** Notes a row that is about to be written to the engine. */
   add(key: Uint8Array): void {
     this.#noted.get(partitionOfKey(key))?.push(key);
   }
 
-  /** Adds the note of a write; undefined if the partition has none. */
+  /** Adds the note of a write to its batch. Returns undefined if the write needs no note. */
   collect(
     batch: WriteBatch,
     { partitionId, from, to }: { partitionId: number; from: number; to: number },
@@ -104,7 +104,10 @@ export class ChangeNotes {
     return { index: to, session };
   }
 
-  /** Forgets what a copy has taken and saved; the note of its state stays, and proves it. */
+  /**
+   * Deletes the notes that the copy has saved. The note of the copy's own state stays, to verify
+   * it.
+   */
   async forget(saved: ReadonlyMap<number, number>): Promise<void> {
     const batch = new WriteBatch();
     for (const [partitionId, index] of saved) {
@@ -114,7 +117,7 @@ export class ChangeNotes {
     await this.#options.engine.write(batch);
   }
 
-  /** True if more was noted than is worth reading. */
+  /** True if so many ids were noted that rebuilding the copy is cheaper than reading them. */
   get isFull(): boolean {
     return this.#idCount > IDS_MAX;
   }
@@ -135,10 +138,9 @@ export class ChangeNotes {
 
 /**
  * Reads which invocations were written since a state.
- *
- * @param appliedIndex place in the log of what the reader has
- * @returns their ids, some of them several times; undefined unless an unbroken row of notes leads
- *          from exactly that state to what the reader has
+ * @param appliedIndex the log index of the state in `reader`
+ * @returns their ids, possibly with duplicates; undefined unless an unbroken chain of notes leads
+ *   from exactly `since` to `appliedIndex`
  */
 export async function readChangedIds(
   reader: KeyValueReader,
@@ -164,7 +166,7 @@ export async function readChangedIds(
   return reached === appliedIndex ? changed : undefined;
 }
 
-/** The newest state that has a note, if that is what the reader has. */
+/** Returns the state at `appliedIndex`, or undefined if it has no note. */
 export async function readNotedState(
   reader: KeyValueReader,
   partitionId: number,

@@ -24,7 +24,7 @@ export class ChangeRows implements ChangeTable, StoredTable {
   head: ChangeLogHead | undefined;
   /** The engine has all changes up to this number. */
   writtenUpTo = 0;
-  /** Called after each write that brings changes. */
+  /** Called after each write that contains changes. */
   readonly listeners = new Set<() => void>();
   readonly #rows: WriteOnlyTable;
   readonly #undo: UndoLog;

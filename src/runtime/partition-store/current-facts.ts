@@ -2,7 +2,7 @@ import { type Facts, INITIAL_FACTS } from "./facts.ts";
 import { type RowAssertion, rowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** A partition's row of facts in memory. Several tables keep their counters in it. */
+/** A partition's metadata row in memory. Several tables keep their counters in it. */
 export class CurrentFacts {
   row: Facts = INITIAL_FACTS;
   /** True if the next flush has to write the row. */
@@ -15,7 +15,7 @@ export class CurrentFacts {
     this.#assert = rowAssertion(partitionId, "sequence");
   }
 
-  /** Changes facts as part of a record. A rollback of the record restores them. */
+  /** Changes the metadata while a record is applied. A rollback of the record restores it. */
   change(change: Partial<Facts>): void {
     const before = this.row;
     this.set(change);
@@ -24,7 +24,7 @@ export class CurrentFacts {
     });
   }
 
-  /** Changes facts between records. */
+  /** Changes the metadata between records, without undo. */
   set(change: Partial<Facts>): void {
     this.row = { ...this.row, ...change };
     this.isDirty = true;

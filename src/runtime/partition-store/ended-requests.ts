@@ -14,7 +14,7 @@ const ENDS: RowLayout<number, StoredEnds> = { table: "ends", ...BY_NUMBER, ...va
 
 /** This many requests share a row, which makes each of them cheap to write. */
 const ROW_LENGTH = 32;
-/** With more rows, a partition forgets the oldest early, and their requests may run twice. */
+/** Beyond this many rows, a partition drops the oldest early, and their requests may run twice. */
 const ROWS_MAX = 256;
 /** Each new row removes up to this many old ones, so the table shrinks in bounded steps. */
 const FORGOTTEN_PER_ROW_MAX = 2;
@@ -26,9 +26,10 @@ interface Row {
 }
 
 /**
- * Requests whose invocation has ended and left nothing else, in the order of their ends; in memory
- * whole. Rows are numbered without gaps, and the last one stays, so that all replicas go on with
- * the same number.
+ * Remembers requests whose invocations have ended and left nothing else, so that repeats are
+ * detected. The whole table is in memory, in the order in which the invocations ended. Rows are
+ * numbered without gaps, and the last row is never removed, so that all replicas continue with the
+ * same number.
  */
 export class EndedRequests implements EndedRequestTable, StoredTable {
   readonly #partitionId: number;

@@ -1,7 +1,6 @@
 /**
- * Rows of invocations that have ended. One that was short keeps its journal behind its status, in
- * the same row: written together they cost a fourth less. Others have theirs in the table of
- * journals.
+ * Rows of ended invocations. A short invocation stores its journal after its status in the same
+ * row, which makes writing both a quarter cheaper. Other journals are in the journal table.
  */
 import { ByteReader } from "#base/byte-reader";
 import { type Codec, decode, encodeShared } from "#base/wire-codec";
@@ -30,24 +29,26 @@ export function encodeEndedRow(
   return encodeShared(endedRowCodec as Codec<EndedRow>, { status, entries });
 }
 
-/** The status in the row of an invocation, as it is stored. */
+/** Returns the encoded status from an invocation's row. */
 export function statusIn(row: Uint8Array): Uint8Array {
   const end = statusEnd(row);
   return end === row.length ? row : row.subarray(0, end);
 }
 
-/** The journal in the row of an invocation; empty if it is elsewhere. */
+/**
+ * Returns the journal from an invocation's row, or nothing if the journal is in the journal table.
+ */
 export function entriesIn(row: Uint8Array): readonly JournalEntry[] {
   const end = statusEnd(row);
   return end === row.length ? [] : decode(journalChunkCodec, row.subarray(end)).entries;
 }
 
-/** Whether the row of an invocation has more than its status. */
+/** Whether an invocation's row contains a journal after its status. */
 export function hasEntries(row: Uint8Array): boolean {
   return statusEnd(row) < row.length;
 }
 
-/** Where the journal begins in the row of an invocation. */
+/** Returns the offset in an invocation's row at which the status ends and the journal begins. */
 export function statusEnd(row: Uint8Array): number {
   const reader = new ByteReader(row);
   const length = reader.readVarint();
@@ -58,11 +59,14 @@ export function statusEnd(row: Uint8Array): number {
 export interface JournalRun extends JournalChunk {
   /** The 24 bytes of the invocation's id. */
   readonly id: Uint8Array;
-  /** Index of the first. */
+  /** Index of the first entry. */
   readonly first: number;
 }
 
-/** Journals of a partition in the order of their ids, wherever they are stored: all, or one. */
+/**
+ * Reads a partition's journals in id order, from both tables that store them. `only` selects one
+ * id.
+ */
 export async function* readJournals(
   reader: KeyValueReader,
   partitionId: number,
@@ -85,12 +89,12 @@ export async function* readJournals(
     }
     for (; next.done !== true; next = await runs.next()) yield next.value;
   } finally {
-    // The caller may stop early, and leave an iterator of the engine open.
+    // Close the engine's iterator even if the caller stops early.
     await runs.return();
   }
 }
 
-/** Those in the table of journals. */
+/** Reads the runs in the journal table. */
 async function* readRuns(
   reader: KeyValueReader,
   start: Uint8Array,

@@ -7,10 +7,10 @@ import { rowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 import { WriteOnlyTable } from "./write-only-table.ts";
 
-/** Rows that are removed one by one; more of them are a range. */
+/** Up to this many rows are deleted one by one. More are deleted as a range. */
 const REMOVED_ONE_BY_ONE_MAX = 1_024;
 
-/** What has happened to invocations beside their journals, numbered by invocation. */
+/** The events of invocations that are not in their journals, numbered per invocation. */
 export class EventTable extends WriteOnlyTable {
   readonly #prefix: Uint8Array;
 
@@ -24,7 +24,7 @@ export class EventTable extends WriteOnlyTable {
     this.add(`${id}/${index}`, key, () => encodeShared(storedEventCodec, event));
   }
 
-  /** Removes all events of an invocation, which has so many. */
+  /** Removes all `count` events of an invocation. */
   removeAll(id: InvocationId, count: number): void {
     if (count > REMOVED_ONE_BY_ONE_MAX) {
       const start = invocationKey(this.#prefix, id);

@@ -1,6 +1,6 @@
 /**
- * The row of numbers that a partition has, which every flush writes, and beside it the concurrency
- * rules, which change rarely. Until the cluster has released format 4, the rules stand in the row.
+ * A partition's metadata row, which every flush writes, and the row of its concurrency rules, which
+ * rarely change. Until the cluster has enabled format 4, the rules are stored in the metadata row.
  */
 import { requireReadable, type StoredFormat } from "#base/format-version";
 import {
@@ -19,24 +19,28 @@ import type { PartitionRule } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 
 /**
- * Formats of the tables that this build writes. 1: the first; 2: runs have numbers, also in keys of
- * timers; 3: rules have a row of their own; 4: invocations that have ended may have their journals
- * in their rows. Raised with every change of rows; the minimum with those that an older build
- * misreads.
+ * The table formats that this version writes:
+ * - 1: the first format.
+ * - 2: runs have numbers, also in the keys of timers.
+ * - 3: rules have a separate row.
+ * - 4: ended invocations may have their journals in their rows.
+ *
+ * `formatVersion` is raised with every change of rows, and `minReaderVersion` with changes that an
+ * older version would misread.
  */
 const STORE_FORMAT: StoredFormat = { formatVersion: 2, minReaderVersion: 2 };
 const OWN_RULES: StoredFormat = { formatVersion: 4, minReaderVersion: 4 };
 const OWN_RULES_SINCE = 3;
 const FIRST_FORMAT_VERSION = 1;
 
-/** Where a cut through all partitions passes through this one; see `src/backup/backups`. */
+/** The point at which a cut through all partitions crosses this one; see `src/backup/backups`. */
 export interface Cut {
   readonly number: number;
-  /** The last log index before it. */
+  /** The last log index before the cut. */
   readonly index: number;
 }
 
-/** Numbers of a partition that every flush writes, in one row. */
+/** The counters and other metadata of a partition, which every flush writes as one row. */
 export interface Facts extends StoredFormat {
   readonly appliedIndex: number;
   readonly sequence: number;
@@ -44,7 +48,7 @@ export interface Facts extends StoredFormat {
   readonly rules: readonly PartitionRule[];
   /** Outbox messages up to this sequence have been applied by their receivers. */
   readonly outboxTruncatedTo: number;
-  /** Latest due time that a schedule has called for; undefined if none has. */
+  /** The latest due time for which a schedule has made a call; undefined if none has. */
   readonly schedulesCalledUpToMs: number | undefined;
   /** See `InvocationTable.purgedUpToMs`. */
   readonly purgedUpToMs?: number | undefined;
@@ -57,7 +61,7 @@ const format = {
   minReaderVersion: added(7, uint, FIRST_FORMAT_VERSION),
 };
 
-/** What every build of every format understands of the row. */
+/** Reads only the format fields of the row, which every version understands. */
 const formatCodec = message<StoredFormat>(format);
 
 export const factsCodec = message<Facts>({
@@ -73,9 +77,8 @@ export const factsCodec = message<Facts>({
 });
 
 /**
- * The facts of a stored partition, to go on with.
- *
- * @throws ClusterError `FORMAT_UNSUPPORTED` when only a newer build can read its tables
+ * Decodes a partition's metadata row, and raises its format to the one that this version writes.
+ * @throws ClusterError `FORMAT_UNSUPPORTED` if only a newer version can read the partition's tables
  */
 export function readFacts(row: Uint8Array, partitionId: number): Facts {
   const { formatVersion } = OWN_RULES;
@@ -94,10 +97,10 @@ export interface FactsKeys {
   readonly rules: Uint8Array;
 }
 
-/** Reads and writes both rows of a partition. */
+/** Reads and writes the metadata row and the rules row of a partition. */
 export class FactsRows {
   readonly #keys: FactsKeys;
-  /** Those in the row of the rules; undefined while there is none. */
+  /** The rules in the rules row; undefined while that row does not exist. */
   #written: Facts["rules"] | undefined;
 
   constructor(keys: FactsKeys) {
@@ -115,7 +118,7 @@ export class FactsRows {
     return { ...facts, rules: this.#written };
   }
 
-  /** @param mayOwn whether the rules may get a row of their own; they keep one that they have */
+  /** @param mayOwn whether the rules may get a separate row; once they have one, they keep it */
   write(batch: WriteBatch, facts: Facts, mayOwn: boolean): void {
     if (!mayOwn && this.#written === undefined) {
       batch.put(this.#keys.facts, encodeShared(factsCodec, facts));
@@ -128,7 +131,10 @@ export class FactsRows {
   }
 }
 
-/** The row of facts as one with own rules has it, and the row of the rules unless it has one. */
+/**
+ * Converts a metadata row to the format with separate rules. Also returns the rules row, if the
+ * rules were inline.
+ */
 export function withOwnRules(row: Uint8Array): readonly Uint8Array[] {
   const facts = decode(factsCodec, row);
   if (hasOwnRules(facts)) return [encode(factsCodec, { ...facts, ...OWN_RULES })];
@@ -136,18 +142,18 @@ export function withOwnRules(row: Uint8Array): readonly Uint8Array[] {
   return [encode(factsCodec, { ...facts, rules: [], ...OWN_RULES }), encode(rulesCodec, { rules })];
 }
 
-/** The row of facts as it is while the rules stand in it. */
+/** Converts a metadata row to the format with the rules inline. */
 export function withRules(row: Uint8Array, ownRow: Uint8Array | undefined): Uint8Array {
   const facts = decode(factsCodec, row);
   const { formatVersion, minReaderVersion } = facts;
   const isKnown = formatVersion === minReaderVersion && formatVersion <= OWN_RULES.formatVersion;
-  // What is damaged must not look like what is whole.
+  // Leave a damaged row unchanged, so that it does not look intact.
   if (ownRow === undefined || !hasOwnRules(facts) || !isKnown) return row;
   const { rules } = decode(rulesCodec, ownRow);
   return encode(factsCodec, { ...facts, rules, ...STORE_FORMAT });
 }
 
-/** Facts of a partition that has applied nothing. */
+/** The metadata of a partition that has applied nothing. */
 export const INITIAL_FACTS: Facts = {
   appliedIndex: 0,
   sequence: 0,

@@ -21,7 +21,7 @@ const WAITERS: RowLayout<string, LimitWaiter> = {
 export class FlowRows implements FlowTables {
   readonly #slots: ResidentTable<string, number>;
   readonly #waiters: ResidentTable<string, LimitWaiter>;
-  /** The names of counts of placeholders that have a cost, by the name without it. */
+  /** The counter names of placeholders that have a cost, indexed by the name without the cost. */
   readonly #costed = new Map<string, readonly string[]>();
   readonly #queue = new LimitQueue();
   readonly #undo: UndoLog;
@@ -58,7 +58,7 @@ export class FlowRows implements FlowTables {
   }
 
   pathsInUse(): readonly string[] {
-    // The counts of placeholders have a tag behind their path.
+    // Skip the counters of placeholders, whose names have a tag after the path.
     return [...this.#slots.rows.keys()].filter((path) => !path.includes("/:"));
   }
 
@@ -69,7 +69,7 @@ export class FlowRows implements FlowTables {
 
   #reopen(path: string): void {
     this.#queue.reopen(path);
-    // A level that this record finds full may have room again after a rollback.
+    // A level that this record finds full may have capacity again after a rollback.
     this.#undo.push(() => this.#queue.reopen(path));
   }
 

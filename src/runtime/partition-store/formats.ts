@@ -1,4 +1,4 @@
-/** How the statuses of invocations and the rows of keyed instances are cached and stored. */
+/** Defines how invocation statuses and the rows of keyed instances are cached and stored. */
 
 import { bool, decode, encodeShared, field, message, optional } from "#base/wire-codec";
 import type { InvocationId, InvocationStatus, JournalEntry } from "#core/model/index";
@@ -18,17 +18,20 @@ import { rowAssertion } from "./row-assertion.ts";
 import type { RowFollower, RowFormat } from "./row-table.ts";
 
 /**
- * What is stored for a keyed instance. An instance without this row has no lock, no state, no
- * promises and no calls in groups, so that one read tells a key that was never used.
+ * The row of a keyed instance. An instance without this row has no lock, no state, no promises and
+ * no calls in groups, so one read is enough to detect a key that was never used.
  */
 export interface InstanceFacts {
   /** Invocation that holds the lock. */
   readonly owner: InvocationId | undefined;
-  /** State or promises may be stored. */
+  /** True if the instance may have stored state or promises. */
   readonly hasRows: boolean;
   readonly times: ObjectTimes | undefined;
   readonly grouped: GroupedCalls | undefined;
-  /** Whether an invocation may wait; not stored, and undefined if only the engine knows. */
+  /**
+   * Whether the inbox may hold an invocation. Not stored; undefined if that takes a read of the
+   * engine.
+   */
   readonly hasInbox: boolean | undefined;
 }
 
@@ -67,7 +70,7 @@ export function invocationFormat(
         : encodeEndedRow(value, entries);
     },
     decode: (bytes) => decode(statusCodec, bytes),
-    // A new leader starts the attempts of these.
+    // Indexes the running invocations, whose attempts a new leader starts.
     index: {
       key: (name) => invocationKey(invokedPrefix, name as InvocationId),
       selects: (status) => status?.kind === "invoked",
@@ -88,7 +91,7 @@ export function instanceFormat(
     key: (name) => instancePrefix(prefix, name),
     encode: (value) => encodeShared(storedInstanceCodec, value),
     decode: (bytes) => ({ ...decodeInstance(bytes), hasInbox: undefined }),
-    // A lock that was taken and given back between two flushes leaves the row as it was.
+    // A lock that was acquired and released between two flushes leaves the row unchanged.
     isEqual: (left, right) =>
       left.owner === right.owner &&
       left.hasRows === right.hasRows &&

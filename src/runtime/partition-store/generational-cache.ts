@@ -6,12 +6,15 @@ export class CacheBudget {
   #weight = 0;
   #generation = 0;
 
-  /** @param weightMax of one generation; the caches hold two */
+  /** @param weightMax the maximum weight of one generation; the caches hold two */
   constructor(weightMax: number) {
     this.#weightMax = weightMax;
   }
 
-  /** Number of the present generation; a new one begins here when the last one is full. */
+  /**
+   * Returns the current generation's number, after starting a new generation if the last one is
+   * full.
+   */
   turn(): number {
     if (this.#weight >= this.#weightMax) {
       this.#weight = 0;
@@ -20,18 +23,19 @@ export class CacheBudget {
     return this.#generation;
   }
 
-  /** Counts what came into a generation, or left it again. */
+  /** Counts weight that entered a generation, or left it if negative. */
   add(weight: number, generation: number): void {
     if (generation === this.#generation) this.#weight += weight;
   }
 }
 
 /**
- * Bounded cache in two generations. What is used moves to the young one; when the room for that is
- * full it becomes the old one, and what was not used since is dropped.
+ * A bounded cache with two generations, which approximates LRU. Used entries move to the young
+ * generation. When its budget is full, it becomes the old generation, and the previous old one is
+ * dropped.
  *
- * Drops only in `trim`: a record that needs several large values at once must be able to bring
- * them in one by one.
+ * Entries are dropped only in `trim`, since a record that needs several large values together must
+ * be able to load them one by one.
  */
 export class GenerationalCache<V> {
   readonly #room: CacheBudget;
@@ -71,7 +75,9 @@ export class GenerationalCache<V> {
     this.#recentValue = value;
   }
 
-  /** Drops what was not used for a whole generation, if that is over; true if it did. */
+  /**
+   * If a generation has ended, drops the entries that were not used during it, and returns true.
+   */
   trim(): boolean {
     if (this.#room.turn() === this.#generation) return false;
     // Advance by one generation only, so that the caller can keep its unwritten rows.

@@ -16,7 +16,7 @@ export const GROUPS: RowLayout<InvocationId, Group> = {
 /** The cache is small, since the row of a batch may have a megabyte. */
 const CACHED_MAX = 64;
 
-/** The groups of calls that have their home in a partition. */
+/** Creates the table of the call groups that this partition coordinates. */
 export function groupRows({ partitionId, reader, undo, tables }: TableContext): GroupTable {
   const prefix = prefixOf(GROUPS, partitionId);
   const format: RowFormat<Group> = {

@@ -6,56 +6,63 @@ import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 import { type Held, NEWLY_HELD, WriteBehindCache } from "./write-behind-cache.ts";
 
-/** What distinguishes one table of groups from another. */
+/** The key layout, codec and cache budget of one `GroupTable`. */
 export interface GroupFormat<V> {
   readonly assert: RowAssertion;
   readonly room: CacheBudget;
   weigh(value: V): number;
-  /** Start of all keys of one group. */
+  /** Returns the prefix of all keys of one group. */
   prefix(parent: string): Uint8Array;
   encode(value: V): Uint8Array;
   decode(bytes: Uint8Array): V;
 }
 
 interface Group<V> extends Held {
-  /** Start of the keys of all rows, once it was needed. */
+  /** The prefix of the rows' keys, computed on first use. */
   prefix: Uint8Array | undefined;
-  /** Rows that are known. Undefined: there is none of this key, which a whole group leaves out. */
+  /**
+   * The cached rows. An undefined value means that the row does not exist; a whole group has no
+   * such entries.
+   */
   rows: Map<string, V | undefined>;
-  /** Those of them that are there. */
+  /** Number of cached rows that exist. */
   count: number;
-  /** There are no other rows. */
+  /** True if `rows` contains all rows of the group. */
   isWhole: boolean;
-  /** A row that waits to be written: there is rarely another one. */
+  /** The first changed row that is not written yet. There is rarely a second. */
   changedKey: string | undefined;
-  /** The other rows that wait. */
+  /** Further changed rows that are not written yet. */
   changedKeys: Set<string> | undefined;
-  /** All rows of the engine go before the changes are written. */
+  /** True if all stored rows must be deleted before the changes are written. */
   isCleared: boolean;
 }
 
 const GROUP_WEIGHT = 256;
 const ROW_WEIGHT = 100;
 const PAGE_ROWS = 1_000;
-/** Rows that are removed one by one; a range costs every reader something until it is compacted. */
+/**
+ * Up to this many rows are deleted one by one, since a range deletion slows all readers until
+ * compaction.
+ */
 const CLEARED_ONE_BY_ONE_MAX = 256;
-/** Weight of rows that were read one by one, from which on they are forgotten together. */
+/** When a group's individually read rows reach this weight, they are all evicted. */
 const SINGLE_ROWS_WEIGHT_MAX = 4 * 1024 * 1024;
 
 /**
- * Groups of named rows: the state of an object, the promises of a workflow. Each row is read when
- * it is needed, and all of them only for those who ask for all.
+ * A cached table of groups of named rows, such as the state of an object or the promises of a
+ * workflow. Each row is read on demand. A whole group is read only when a caller needs all its
+ * rows.
  */
 export class GroupTable<V> {
   readonly #format: GroupFormat<V>;
   readonly #reader: KeyValueReader;
   readonly #undo: UndoLog;
   readonly #cache: WriteBehindCache<Group<V>>;
-  /** Reads of whole groups that are under way. */
+  /** Reads of whole groups that are in flight. */
   readonly #loads = new Map<Group<V>, Promise<void>>();
   /** Groups of which many single rows were read. */
   readonly #large = new Set<Group<V>>();
-  /** Groups that leave memory after the next write, and after the one under way. */
+  /** Groups to evict after the next write. `#releasing` has those for the write in flight. */
   #released: string[] = [];
   #releasing: readonly string[] = [];
 
@@ -75,7 +82,7 @@ export class GroupTable<V> {
     return this.#cache.dirtyCount;
   }
 
-  // Asking for what is not in memory throws a `MissSignal`.
+  // Returns a row. Throws `MissSignal` if it is not in memory.
 
   get(parent: string, key: string): V | undefined {
     const group = this.#group(parent);
@@ -96,12 +103,12 @@ export class GroupTable<V> {
     return !this.#hasMoreThan(0, this.#group(parent));
   }
 
-  /** True if anything is known of the group. */
+  /** True if the cache has an entry for the group. */
   isLoaded(parent: string): boolean {
     return this.#cache.get(parent) !== undefined;
   }
 
-  /** States that the group has no rows anywhere. */
+  /** Declares that an uncached group has no stored rows, which saves reads. */
   markEmpty(parent: string): void {
     if (this.#cache.get(parent) === undefined) this.#add(parent).isWhole = true;
   }
@@ -125,25 +132,26 @@ export class GroupTable<V> {
     for (const key of [...group.rows.keys()]) this.delete(parent, key);
   }
 
-  /** Lets a group leave memory once it is written: it is not expected to be needed soon. */
+  /** Evicts a group once it is written, since it is not expected to be needed soon. */
   release(parent: string): void {
     this.#released.push(parent);
   }
 
-  /** Reads what `clear` will need. */
+  /** Throws `MissSignal` until the rows that `clear` will need are in memory. */
   expectClear(parent: string): void {
     this.#hasMoreThan(CLEARED_ONE_BY_ONE_MAX, this.#group(parent));
   }
 
-  /** Reads no more rows than it takes to tell. */
+  /** Whether a group has more than `count` rows. Loads only as many rows as that takes. */
   #hasMoreThan(count: number, group: Group<V>): boolean {
     if (group.count > count || group.isWhole) return group.count > count;
-    // Those that are known may be among the first, and those that are gone may still be stored.
+    // Allow extra rows: cached rows may be among the first stored ones, and deleted rows may still
+    // be stored.
     const limit = count + 1 + 2 * group.rows.size;
     throw new MissSignal({ load: () => this.#loadFirst(group.name, limit) });
   }
 
-  /** One step, however many rows there are, and one range in the engine. */
+  /** Clears a group in constant time, with one range deletion in the engine. */
   #clearAtOnce(group: Group<V>): void {
     const { rows, count, isWhole, changedKey, changedKeys, isCleared, weight } = group;
     const before = { rows, count, isWhole, changedKey, changedKeys, isCleared };
@@ -193,8 +201,8 @@ export class GroupTable<V> {
   }
 
   /**
-   * An object that is always in use would bring in one row after the other. Between records, since
-   * one may need more rows than stay.
+   * Evicts individually read rows, which would pile up for an object that is always in use. This
+   * runs between records, since a single record may need more rows than the bound allows.
    */
   #forgetSingleRows(): void {
     for (const group of this.#large) {
@@ -207,7 +215,7 @@ export class GroupTable<V> {
     }
   }
 
-  /** All that need a whole group wait for the same read. */
+  /** Loads a whole group. Concurrent callers share one read. */
   #loadAll(parent: string): Promise<void> {
     const group = this.#group(parent);
     const present = this.#loads.get(group);
@@ -225,7 +233,10 @@ export class GroupTable<V> {
     return this.#cache.read(group, () => this.#loadPages(group, limit, count));
   }
 
-  /** Reads each page once, whatever is written meanwhile: what is known of a row is newer. */
+  /**
+   * Reads each page once. Concurrent writes do no harm, since cached rows are newer and take
+   * precedence.
+   */
   async #loadPages(group: Group<V>, limit: number, countMax: number): Promise<void> {
     const prefix = this.#prefixOf(group);
     const end = prefixEnd(prefix);
@@ -244,7 +255,9 @@ export class GroupTable<V> {
     }
   }
 
-  /** Takes what the engine holds of a row, unless more is known. */
+  /**
+   * Caches a row that was read from the engine, unless the cache already has newer knowledge of it.
+   */
   #learn(group: Group<V>, key: string, bytes: Uint8Array | undefined): void {
     if (group.isWhole || group.rows.has(key)) return;
     const value = bytes === undefined ? undefined : this.#format.decode(bytes);
@@ -283,7 +296,7 @@ export class GroupTable<V> {
   #collectRow(batch: WriteBatch, group: Group<V>, key: string): void {
     const { rows, isWhole } = group;
     const value = rows.get(key);
-    // A change that was taken back of a row that was never read.
+    // Skip a rolled-back change of a row that was never read.
     if (value === undefined && !isWhole && !rows.has(key)) return;
     const rowKey = concat(this.#prefixOf(group), textKey(key));
     if (value === undefined) batch.delete(rowKey);
@@ -313,7 +326,7 @@ export class GroupTable<V> {
     const count = (value === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
     this.#cache.grow(group, weight);
     group.count += count;
-    // The row stays noted, and is written as it was.
+    // After a rollback the row stays marked as changed, and is rewritten with its old value.
     this.#undo.push(() => {
       if (wasKnown) rows.set(key, before);
       else rows.delete(key);

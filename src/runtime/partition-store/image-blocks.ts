@@ -7,7 +7,9 @@ export const BLOCKS = {
   head: 1,
   rows: 2,
   end: 3,
-  /** Comes before an image of an earlier index, which records follow; has that index. */
+  /**
+   * Precedes an image of an earlier index that is followed by log records. Its body is that index.
+   */
   base: 4,
   /** Records of the log. */
   records: 5,
@@ -18,11 +20,11 @@ const BLOCK_HEAD_BYTES = 9;
 export interface Block {
   readonly kind: number;
   readonly body: Uint8Array;
-  /** The block as it is in the image. */
+  /** The whole encoded block, including its header. */
   readonly bytes: Uint8Array;
 }
 
-/** Puts blocks together from chunks that may be cut anywhere. */
+/** Reassembles blocks from chunks, whose boundaries may be anywhere. */
 export async function* readBlocks(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Block> {
@@ -38,7 +40,7 @@ export async function* readBlocks(
       if (length >= end) yield readBlock(joined.subarray(0, end));
       const isWhole = length >= end;
       length = isWhole ? length - end : length;
-      // Without a rest, the next chunk is not copied.
+      // If nothing is left over, the next chunk need not be copied.
       parts = length === 0 ? [] : [isWhole ? joined.subarray(end) : joined];
       needed = isWhole ? BLOCK_HEAD_BYTES : end;
     }

@@ -1,14 +1,14 @@
 /**
- * Keys of the index of objects. Their parts are texts with one character for each byte, which
- * compare as the keys do, and travel in JSON.
+ * Keys of the index of objects. Their parts are strings with one character per byte, so they
+ * compare like the keys and can be sent as JSON.
  */
 import { splitInstance } from "#core/model/index";
 import { type IndexValue, UNREADABLE } from "#core/model/object-settings";
 import { concat, TABLES, tablePrefix, uint64Key } from "./keys.ts";
 
 /**
- * The entries of a field are grouped by *space*: a scope, this one for objects without a scope,
- * and `ALL_SCOPES`, which has every object with a scope a second time.
+ * The entries of a field are grouped by *space*. A space is a scope, or `NO_SCOPE` for objects
+ * without one, or `ALL_SCOPES`, which lists every scoped object a second time.
  */
 export const NO_SCOPE = "";
 export const ALL_SCOPES = "*";
@@ -16,12 +16,17 @@ export const ALL_SCOPES = "*";
 /** The first byte of a value. Types sort in this order. */
 const TAGS = { null: "\x01", boolean: "\x02", number: "\x03", string: "\x04" } as const;
 const END_OF_TEXT = "\0\0";
-/** It is among the entries of `null`, where no scope begins with its second byte. */
+/**
+ * Sorts among the entries of `null`. It is unambiguous, since no scope begins with its second byte.
+ */
 const UNREADABLE_VALUE = `${TAGS.null}\x01`;
 
 const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
 
-/** No value is the beginning of another, except that `null` includes what is unreadable. */
+/**
+ * Encodes a value so that byte order is sort order. No encoding is a prefix of another, except that
+ * of `null`, which is a prefix of the unreadable value.
+ */
 export function encodeValue(value: IndexValue): string {
   if (value === null) return TAGS.null;
   if (value === UNREADABLE) return UNREADABLE_VALUE;
@@ -34,18 +39,23 @@ export function encodeValue(value: IndexValue): string {
   return TAGS.number + bytes.toString("latin1");
 }
 
-/** What the values of all texts with this start begin with. */
+/** Returns the common prefix of the encodings of all texts that start with `text`. */
 export function encodeStart(text: string): string {
   return TAGS.string + asBytes(text).replaceAll("\0", "\0\x01");
 }
 
-/** The first text behind all that begin with this one, which begins with a tag. */
+/**
+ * Returns the first string after all strings with the prefix `start`, which must begin with a tag.
+ */
 export function behind(start: string): string {
   const kept = start.replace(/\xff+$/, "");
   return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
 }
 
-/** Where an object is in the order of a field. It is the same in every space and partition. */
+/**
+ * Returns an object's position in the order of a field. It is the same in every space and
+ * partition.
+ */
 export function positionOf(value: IndexValue, instance: string): string {
   const { scope = "", key } = splitInstance(instance);
   return `${encodeValue(value)}${scope}\0${asBytes(key)}`;

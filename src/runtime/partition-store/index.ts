@@ -1,8 +1,8 @@
 /**
  * The tables of a partition: a write-behind cache over the engine, and the stored form of rows.
  *
- * It does not decide anything; the state machine does. The caller applies records one at a time and
- * flushes.
+ * The store makes no decisions; the state machine does. The caller applies records one at a time,
+ * and flushes.
  */
 
 export { type CacheBudgets, cacheRooms } from "./cache-budgets.ts";

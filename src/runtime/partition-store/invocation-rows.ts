@@ -10,7 +10,9 @@ import type { PartitionStoreOptions } from "./store-options.ts";
 import type { TableContext } from "./table-registry.ts";
 import type { RecordObservers } from "./table-watcher.ts";
 
-/** A call that waits this long for its start leaves the caches, and is read once more. */
+/**
+ * A call that waits at least this long to start is evicted from the caches, and read again later.
+ */
 const LONG_WAIT_MS = 10_000;
 
 /** The statuses of invocations, and an index of the running ones for a new leader. */

@@ -7,7 +7,7 @@ import { rowAssertion } from "./row-assertion.ts";
 import type { TableContext } from "./table-registry.ts";
 import type { RecordObservers } from "./table-watcher.ts";
 
-/** The journals of invocations, and the events that are kept beside them. */
+/** The journals of invocations, and the events that are stored with them. */
 export class JournalRows extends JournalTable implements JournalTables {
   readonly #events: EventTable;
   readonly #observers: RecordObservers;

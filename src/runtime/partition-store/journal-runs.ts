@@ -1,4 +1,4 @@
-/** Journals as they are stored, for readers that take many and decode them in another thread. */
+/** Reads journals in their encoded form, for bulk readers that decode them in another thread. */
 import { ByteReader } from "#base/byte-reader";
 import { decode, encodeShared } from "#base/wire-codec";
 import { INVOCATION_ID_BYTES, type InvocationId, type JournalEntry } from "#core/model/index";
@@ -26,14 +26,17 @@ export interface StoredRun {
   readonly count: number;
   /** The entries, encoded. */
   readonly chunk: Uint8Array;
-  /** Of the invocation, if the reader has asked for it. */
+  /** The invocation's scope, if the reader has requested scopes. */
   readonly scope?: string | undefined;
 }
 
-/** Which journals are read; without an id and a scope, all. */
+/** Selects the journals to read. Without an id and a scope, it selects all. */
 export interface JournalChoice {
   readonly id?: InvocationId | undefined;
-  /** Those with its partition key; the runs say whether they are in it. */
+  /**
+   * Selects the journals with this scope's partition key. Check each run's `scope` for an exact
+   * match.
+   */
   readonly scope?: string | undefined;
   readonly withScopes?: boolean | undefined;
   readonly sizes: RunPageSizes;
@@ -41,7 +44,10 @@ export interface JournalChoice {
 
 const PAGE_ROWS_MAX = 1_000;
 
-/** What a scan has learned about the sizes of rows. Partitions are alike, so one serves all. */
+/**
+ * The page sizes that a scan has adapted to its rows. Partitions are alike, so they share one
+ * instance.
+ */
 export class RunPageSizes {
   readonly journals = new PageSize(PAGE_ROWS_MAX);
   readonly statuses = new PageSize(PAGE_ROWS_MAX);
@@ -55,7 +61,7 @@ export function runOf(id: Uint8Array, first: number, entries: readonly JournalEn
   return { id, first, count: entries.length, chunk: encodeShared(journalChunkCodec, { entries }) };
 }
 
-/** One journal or all, in pages. The runs of a journal follow each other, in their order. */
+/** Reads the selected journals in pages. The runs of a journal are consecutive and in order. */
 export async function* readStoredRuns(
   reader: KeyValueReader,
   partitionId: number,
@@ -83,7 +89,9 @@ export async function* readStoredRuns(
   }
 }
 
-/** A leader on another node gets a question for each row. */
+/**
+ * Statuses per read. It is small because each row costs a request if the leader is on another node.
+ */
 const STATUSES_AT_ONCE = 64;
 
 async function addScopes(

@@ -23,36 +23,44 @@ import { type Held, WriteBehindCache } from "./write-behind-cache.ts";
 const JOURNAL_WEIGHT = 400;
 const NOTIFICATION_WEIGHT = 100;
 const ENTRY_WEIGHT = 160;
-/** Earlier entries keep their journal alive, and the first of them has memory of its own. */
+/**
+ * Base weight of cached earlier entries, which keep their journal alive and copy their first entry.
+ */
 const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
 const PAGE_ROWS = 256;
-/** Entries of one stored row: bounds its size for small entries. */
+/** Maximum of entries in one stored row. It bounds the row's size if entries are small. */
 const CHUNK_ENTRIES_MAX = 256;
 /** Body bytes of one stored row after which another begins. */
 const CHUNK_BYTES_MAX = 64 * 1024;
-/** Body bytes of a journal that the row of its ended invocation takes along. */
+/** Maximum of body bytes of a journal that is stored in the row of its ended invocation. */
 const SHORT_BYTES_MAX = 2 * 1024;
-/** Rows that are removed one by one; a range costs every reader something until it is compacted. */
+/**
+ * Up to this many rows are deleted one by one, since a range deletion slows all readers until
+ * compaction.
+ */
 const REMOVED_ONE_BY_ONE_MAX = 16;
-/** As above, for a journal of which only the length is known: most of its rows are not there. */
+/**
+ * An uncached journal of up to this many entries is deleted row by row, although most of those rows
+ * do not exist.
+ */
 const POSSIBLE_ROWS_MAX = 8;
 
 /** Shared by journals without notifications, which are most; never changed. */
 const NO_NOTIFICATIONS = new Map<NotificationKey, NotificationOutcome>();
 
-/** What it takes to append to a journal. */
+/** The cached state of a journal that appending needs. */
 interface Journal extends Held {
   readonly name: InvocationId;
   notifications: Map<NotificationKey, NotificationOutcome>;
   /** Index of the first entry of each row that the engine holds, or that is being written. */
   readonly rows: number[];
-  /** The last entries: those that are not written, and perhaps others. */
+  /** The last entries: all unwritten ones, and perhaps some that are written. */
   recent: JournalEntry[];
-  /** Index of the first of them. */
+  /** Index of the first entry in `recent`. */
   recentFrom: number;
-  /** Entries below are in the engine, or in the batch that is being written. */
+  /** Entries below this index are in the engine, or in the batch that is being written. */
   writtenLength: number;
-  /** It is in the row of its invocation, and has none of its own. */
+  /** True if the journal is stored in its invocation's row, not in the journal table. */
   isInside: boolean;
   /** The journal may leave memory as soon as it is written. */
   isReleased: boolean;
@@ -65,9 +73,12 @@ interface EarlierEntries {
 }
 
 /**
- * Journals. Those that grow are in memory without the entries that are written: an attempt reads
- * them once, when it starts. Entries that were appended since the last flush are written together,
- * as one row per run: a short journal costs one row.
+ * The cached table of journals.
+ *
+ * Appending needs only a journal's notifications and unwritten entries. Written entries are cached
+ * separately and may be evicted first, since an attempt reads them only once, when it starts. The
+ * entries appended between two flushes are written as one row (a run), so a short journal costs one
+ * row.
  */
 export class JournalTable {
   readonly #prefix: Uint8Array;
@@ -79,11 +90,11 @@ export class JournalTable {
   readonly #cache: WriteBehindCache<Journal>;
   readonly #earlier: GenerationalCache<EarlierEntries>;
   /**
-   * Removed since the last flush, though the engine may hold rows of them, which are named by the
-   * index of their first entry.
+   * Journals removed since the last flush, each with the first entry indexes of the rows that the
+   * engine may hold.
    */
   #deleted = new Map<InvocationId, readonly number[]>();
-  /** Removed by the write under way. */
+  /** Journals that the write in flight removes. */
   #deleting: ReadonlyMap<InvocationId, unknown> = new Map();
   /** Journals that are being read. */
   readonly #loads = new SharedLoads();
@@ -112,7 +123,7 @@ export class JournalTable {
     return this.#cache.dirtyCount + this.#deleted.size;
   }
 
-  // Asking for what is not in memory throws a `MissSignal`.
+  // Returns a journal's index. Throws `MissSignal` if the journal is not in memory.
 
   index(id: InvocationId): JournalIndex {
     const journal = this.#loaded(id);
@@ -170,9 +181,8 @@ export class JournalTable {
   }
 
   /**
-   * Removes a journal; rows that are not loaded are removed without being read.
-   *
-   * @param length entries that it has
+   * Removes a journal. Rows that are not loaded are removed without being read.
+   * @param length the number of entries in the journal
    */
   delete(id: InvocationId, length: number): void {
     const journal = this.#cache.get(id);
@@ -192,7 +202,7 @@ export class JournalTable {
     });
   }
 
-  /** Lets a journal leave memory as soon as it is written: its invocation has ended. */
+  /** Evicts a journal as soon as it is written, for example because its invocation has ended. */
   release(id: InvocationId): void {
     const journal = this.#cache.get(id);
     if (journal !== undefined) journal.isReleased = true;
@@ -217,7 +227,10 @@ export class JournalTable {
     throw new MissSignal({ load: () => this.#loads.share(id, (load) => this.#load(id, load)) });
   }
 
-  /** A journal that is not in memory can be removed and made anew, and nothing else. */
+  /**
+   * Loads a journal. Meanwhile an uncached journal can only be removed or recreated, which
+   * overtakes the load.
+   */
   async #load(id: InvocationId, load: Load): Promise<void> {
     if (this.isLoaded(id)) return;
     const present = this.#cache.get(id);
@@ -237,12 +250,13 @@ export class JournalTable {
     if (load.isOvertaken) return;
     this.#assert(stored.isWhole, "a journal is stored without gaps", id);
     const journal = present ?? this.#cache.add(storedJournal(id, stored));
-    // Those that were written meanwhile are among the recent ones as well.
+    // Entries that were written during the read are still in `recent`, so leave them out here.
     this.#keepEarlier(this.#startEarlier(journal), stored.entries.slice(0, journal.recentFrom));
   }
 
   async #readStored(id: InvocationId): Promise<StoredJournal> {
-    // A backlog consists of such journals, and a lookup costs a fraction of a scan.
+    // A backlog consists of journals with only their input, and a point lookup is much cheaper than
+    // a scan.
     if (this.#hasInputAlone(id)) {
       const row = await this.#reader.get(numberedKey(this.#prefix, id, 0));
       const entries = row === undefined ? [] : decode(journalChunkCodec, row).entries;
@@ -288,7 +302,10 @@ export class JournalTable {
 
   // --- writing --------------------------------------------------------------------------------
 
-  /** A short journal that the next write has to contain as a whole: the caller writes it. */
+  /**
+   * Hands over a short journal that is entirely unwritten, for the caller to write in the
+   * invocation's row.
+   */
   takeShort(id: InvocationId): readonly JournalEntry[] | undefined {
     const journal = this.#cache.get(id);
     if (journal === undefined || !journal.isDirty || journal.writtenLength > 0) return undefined;
@@ -341,7 +358,7 @@ export class JournalTable {
     }
   }
 
-  /** Written entries may leave memory before their journal does. */
+  /** Moves written entries to `#earlier`, from which they can be evicted before their journal. */
   #moveWritten(journal: Journal): void {
     const { recent, recentFrom, writtenLength } = journal;
     const written = recent.slice(0, writtenLength - recentFrom);
@@ -356,11 +373,14 @@ export class JournalTable {
 interface StoredJournal {
   readonly entries: readonly JournalEntry[];
   readonly rows: readonly number[];
-  /** No row is missing between others. */
+  /** False if there is a gap between rows. */
   readonly isWhole: boolean;
 }
 
-/** A small input shares its memory with others, which the cache must not keep alive. */
+/**
+ * Copies a small input, since it shares a buffer with other data that the cache must not keep
+ * alive.
+ */
 function withOwnMemory(entry: JournalEntry): JournalEntry {
   const { body } = entry;
   const isShared = body.length <= BRIEF_BYTES_MAX;
@@ -414,12 +434,16 @@ function indexEntry(journal: Journal, { type, body }: JournalEntry): Notificatio
   return key;
 }
 
-/** Notes a row, unless there are so many that they are removed together. */
+/**
+ * Records a row's first index, unless there are so many rows that they will be deleted as a range.
+ */
 function noteRow(rows: number[], first: number): void {
   if (rows.length <= REMOVED_ONE_BY_ONE_MAX) rows.push(first);
 }
 
-/** Rows of a journal that is not in memory: any entry may be the first of one. */
+/**
+ * Returns the rows that an uncached journal may have, since any entry may be the first of a row.
+ */
 function possibleRows(length: number): readonly number[] {
   const count = length <= POSSIBLE_ROWS_MAX ? length : REMOVED_ONE_BY_ONE_MAX + 1;
   return Array.from({ length: count }, (_, index) => index);
@@ -431,8 +455,8 @@ export interface JournalTableOptions {
   readonly assert: RowAssertion;
   /** True if the status of an invocation is in memory, and says that its journal has one entry. */
   readonly hasInputAlone: (id: InvocationId) => boolean;
-  /** For what it takes to append to journals. */
+  /** The budget for the journal state that appending needs. */
   readonly room: CacheBudget;
-  /** For entries that are written. */
+  /** The budget for entries that are already written. */
   readonly entriesRoom: CacheBudget;
 }

@@ -1,8 +1,8 @@
 /**
- * Keys of all tables.
+ * The keys of all tables.
  *
- * Every key starts with the partition (2 bytes) and the table (1 byte). Rows of invocations and of
- * keyed instances go on with the 8-byte partition key, so that a key range of a partition is a
+ * Every key starts with the partition (2 bytes) and the table (1 byte). Keys of invocations and of
+ * keyed instances continue with the 8-byte partition key, so that a range of partition keys is a
  * range of rows in each table.
  */
 
@@ -63,8 +63,8 @@ export const TABLES = {
 } as const;
 
 /**
- * Table of the one row that says whether the others can be used; below all others, and no part of
- * the state.
+ * The table of the marker row, which says whether the other tables can be used. It sorts first, and
+ * is not part of the state.
  */
 const MARKER_TABLE = 0;
 
@@ -72,12 +72,12 @@ const MARKER_TABLE = 0;
 export const TABLE_PREFIX_BYTES = 3;
 const ID_BYTES = 24;
 
-/** Start of all keys of one table. */
+/** Returns the prefix of all keys of one table. */
 export function tablePrefix(partitionId: number, table: number): Uint8Array {
   return Uint8Array.of(partitionId >>> 8, partitionId & 0xff, table);
 }
 
-/** Starts of the keys of all tables of a partition. */
+/** Returns the key prefix of each table of a partition. */
 export function tablePrefixes(
   partitionId: number,
 ): Readonly<Record<keyof typeof TABLES, Uint8Array>> {
@@ -86,7 +86,7 @@ export function tablePrefixes(
   return Object.fromEntries(prefixes) as Record<keyof typeof TABLES, Uint8Array>;
 }
 
-/** Partition in any key. */
+/** Reads the partition id from a key of any table. */
 export function partitionOfKey(key: Uint8Array): number {
   return (key[0] as number) * 256 + (key[1] as number);
 }
@@ -95,12 +95,12 @@ export function markerKey(partitionId: number): Uint8Array {
   return tablePrefix(partitionId, MARKER_TABLE);
 }
 
-/** Key of the note of a write, behind the marker of the partition: by its place in the log. */
+/** Returns the key of a change note: the partition's marker key, followed by the log index. */
 export function noteKey(partitionId: number, index: number): Uint8Array {
   return sequenceKey(markerKey(partitionId), index);
 }
 
-/** Place in the log in a key made by `noteKey`. */
+/** Reads the log index from a key made by `noteKey`. */
 export const sequenceOfNote = timeOfKey;
 
 /** Keys of all notes of a partition, without its marker. */
@@ -111,7 +111,10 @@ export function noteRange(partitionId: number): {
   return { start: noteKey(partitionId, 0), end: scopesKey(partitionId) };
 }
 
-/** Key of the row with all scopes of a partition; places in a log never begin like this. */
+/**
+ * Returns the key of the row that lists a partition's scopes. No log index in a note's key begins
+ * with this byte.
+ */
 export function scopesKey(partitionId: number): Uint8Array {
   return concat(markerKey(partitionId), Uint8Array.of(1));
 }
@@ -137,14 +140,14 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return new Uint8Array(0);
 }
 
-/** The key that follows a key directly. */
+/** Returns the smallest key that is greater than `key`. */
 export function keyAfter(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
 }
 
-/** Concatenates; the result is fresh. */
+/** Concatenates byte arrays into a new one. */
 export function concat(...parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -207,8 +210,8 @@ export function instancePartitionKey(instance: string): bigint {
 }
 
 /**
- * Start of all keys of a scope, in a table of instances or of invocations. An object without a
- * scope whose key is the scope's name has the same.
+ * Returns the prefix of all keys of a scope, in a table of instances or invocations. An unscoped
+ * object whose key equals the scope's name has the same prefix.
  */
 export function scopePrefix(prefix: Uint8Array, scope: string): Uint8Array {
   const key = new Uint8Array(TABLE_PREFIX_BYTES + 8);
@@ -219,7 +222,7 @@ export function scopePrefix(prefix: Uint8Array, scope: string): Uint8Array {
 
 const partitionKeyBytes = new Uint8Array(8);
 
-/** Start of all keys of one instance in a table: partition key, length, name. */
+/** Returns the prefix of all keys of one instance in a table: partition key, length, name. */
 export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array {
   const length = utf8Length(instance);
   const key = allocateShared(TABLE_PREFIX_BYTES + 8 + 4 + length);
@@ -232,7 +235,7 @@ export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array
   return key;
 }
 
-/** A mark of the byte order at the start of a name belongs to the name. */
+/** A byte order mark at the start of a name is part of the name. */
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Instance in a key that starts with `instancePrefix`, and what follows it. */

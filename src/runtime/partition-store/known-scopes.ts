@@ -6,7 +6,7 @@ import { scopesKey } from "./keys.ts";
 import type { RowFollower, WrittenRow } from "./row-table.ts";
 import type { StoredTable } from "./table-registry.ts";
 
-/** More scopes are not remembered. */
+/** Maximum of remembered scopes. */
 const SCOPES_MAX = 1_000;
 
 /** This row is stored beside the tables, and is no part of the replicated state. */
@@ -15,8 +15,9 @@ const scopesCodec = message<{ readonly scopes: readonly string[] }>({
 });
 
 /**
- * The scopes of a partition's keyed instances. A search for a key in any scope has to look in each
- * of them. The list costs nothing until the first search, which reads all keys once and stores it.
+ * The scopes of a partition's keyed instances, which a search for a key in any scope has to check
+ * one by one. The list costs nothing until the first search, which reads all keys once and stores
+ * it.
  */
 export class KnownScopes implements RowFollower<InstanceFacts>, StoredTable {
   readonly #key: Uint8Array;
@@ -59,9 +60,8 @@ export class KnownScopes implements RowFollower<InstanceFacts>, StoredTable {
   }
 
   /**
-   * Undefined if there are too many to remember.
-   *
-   * @param instances all that are stored, after writing what is applied
+   * Returns all scopes, or undefined if there are too many to remember.
+   * @param instances flushes the store, and lists all stored instances
    */
   async read(instances: () => AsyncIterable<string>): Promise<ReadonlySet<string> | undefined> {
     this.#scopes ??= new Set();

@@ -1,15 +1,18 @@
-/** Reads rows some of which may have megabytes: a page has few of those. */
+/** Reads rows in pages whose length adapts to the rows' size, since some rows have megabytes. */
 import type { KeyRange, KeyValueReader, KeyValueRow } from "#engine";
 import { keyAfter } from "./keys.ts";
 
-/** Bytes that are read at a time, if rows are as large as those before. */
+/** Target size of a page, assuming that rows are as large as those of the previous page. */
 const PAGE_BYTES = 2 * 1024 * 1024;
 const GROWTH = 8;
-/** Rows that are read first, before it is known how large they are. */
+/** Length of the first page, before the size of rows is known. */
 const FIRST_KEYS = 2;
 const FIRST_ROWS = 8;
 
-/** How many rows to read next. Ranges with similar rows share one, and so begin with full pages. */
+/**
+ * The adaptive number of rows to read next. Ranges with similar rows share one, and so begin with
+ * full pages.
+ */
 export class PageSize {
   rows = FIRST_ROWS;
   readonly #rowsMax: number;
@@ -18,7 +21,7 @@ export class PageSize {
     this.#rowsMax = rowsMax;
   }
 
-  /** Takes note of a page. A short last page of a range is no reason to read less. */
+  /** Adapts to a page that was read. A short last page of a range does not reduce the size. */
   note(count: number, bytes: number): void {
     const wanted = Math.min(Math.max(this.rows, count * GROWTH), this.#rowsMax);
     this.rows = fitting(wanted, count, bytes);
@@ -27,7 +30,10 @@ export class PageSize {
 
 export interface RangePaging {
   readonly size: PageSize;
-  /** Many large rows may follow small ones, so the engine has to end a page by its bytes. */
+  /**
+   * True if many large rows may follow small ones, so that the engine must also bound a page by
+   * bytes.
+   */
   readonly isUneven?: boolean;
 }
 
@@ -74,7 +80,9 @@ function bytesOf(rows: readonly { readonly value: Uint8Array }[]): number {
   return rows.reduce((sum, { value }) => sum + value.length, 0);
 }
 
-/** How many of the wanted rows a page holds, after one with so many rows and bytes. */
+/**
+ * Returns how many of the wanted rows fit into a page, given the previous page's rows and bytes.
+ */
 function fitting(wanted: number, count: number, bytes: number): number {
   return Math.max(1, Math.min(wanted, Math.floor((PAGE_BYTES * count) / bytes)));
 }

@@ -59,12 +59,14 @@ export const BLOCKS: RowLayout<string, Block> = {
   ...valuesOf(blockCodec),
 };
 
-/** Grants whose rows are read when one of them is missing. */
+/** Number of upcoming grants whose rows are prefetched after a cache miss. */
 const GRANTS_AHEAD = 512;
 
 type Load = () => Promise<void>;
 
-/** Rows that are read one by one, within the room for the statuses of invocations. */
+/**
+ * A table whose rows are read individually, and cached within the budget for invocation statuses.
+ */
 class CachedRows<V extends object> implements CachedLimitRows<V> {
   readonly table: RowTable<V>;
   readonly #readAhead: ((name: string) => Load) | undefined;
@@ -106,7 +108,8 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
 }
 
 /**
- * The tickets of limits, at their homes and with their invocations. Memory grows with keys only.
+ * The tables of limits: the tickets at their coordinator partition, and the claims of this
+ * partition's invocations. Memory grows only with the number of keys.
  */
 export class LimitRows implements LimitTables {
   readonly order = new TurnIndex();
@@ -140,7 +143,10 @@ export class LimitRows implements LimitTables {
     this.#isLocal = isLocal;
   }
 
-  /** Plans while the record is applied, since the rollback brings back the blocks that it ended. */
+  /**
+   * Chooses the rows to prefetch while the record is still applied, since its rollback restores the
+   * blocks that it ended.
+   */
   #readAhead(root: string): Load {
     const { places, paths } = comingRows(this, root, GRANTS_AHEAD);
     return async () => {

@@ -1,23 +1,29 @@
-/** The row that says whether the tables of a partition can be used. */
+/** The marker row, which says whether the tables of a partition can be used. */
 import { assert } from "#base/assert";
 import { bool, decode, encode, field, message, optional, repeated, uint } from "#base/wire-codec";
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import { markerKey, noteRange, partitionRange, scopesKey } from "./keys.ts";
 
-/** A place in the log behind which other replicas knew more than this one, and were lost. */
+/**
+ * A log index after which other replicas, which were then lost, may have had more records than this
+ * one.
+ */
 export interface SetBack {
   readonly index: number;
-  /** Number that the messages behind it begin after. */
+  /** Outbox messages after this index are numbered above this value. */
   readonly sequence: number;
 }
 
-/** Whose tables these are, and whether they are whole. */
+/** Says which replica a partition's tables belong to, and whether they are complete. */
 export interface Marker {
-  /** Rows of an image are being written: what is there is a part of a state. */
+  /** True while an image is being restored, so that the tables are incomplete. */
   readonly isRestoring: boolean;
-  /** Replica whose log the tables follow; undefined in tables of builds that did not note it. */
+  /**
+   * The replica whose log the tables follow. Undefined in tables written by versions that did not
+   * record it.
+   */
   readonly replicaId: number | undefined;
-  /** Places in the log of that replica, ascending. */
+  /** The rollbacks in that replica's log, by ascending index. */
   readonly setBacks: readonly SetBack[];
 }
 
@@ -38,8 +44,8 @@ export async function readMarker(
 }
 
 /**
- * Reads the marker of a partition that is opened; rejects when a restore has left a part of a state
- * behind, which `preparePartition` removes.
+ * Reads the marker of a partition that is being opened. Rejects if an unfinished restore has left
+ * incomplete tables, which `preparePartition` removes.
  */
 export async function readWholeMarker(
   engine: KeyValueEngine,
@@ -56,11 +62,10 @@ export function putMarker(batch: WriteBatch, partitionId: number, marker: Marker
 }
 
 /**
- * Makes the tables of a partition fit to be opened by a replica: removes what a restore left
- * unfinished, and what belongs to an earlier replica.
- *
- * @param replicaId undefined takes the tables as they are
- * @returns true if rows were removed, so that the partition starts from nothing
+ * Prepares a partition's tables to be opened by a replica. Removes the rows of an unfinished
+ * restore, or of an earlier replica.
+ * @param replicaId undefined accepts the tables of any replica
+ * @returns true if rows were removed, so that the partition starts empty
  */
 export async function preparePartition(
   engine: KeyValueEngine,
@@ -96,7 +101,7 @@ export async function wipePartition(engine: KeyValueEngine, partitionId: number)
   await engine.flush();
 }
 
-/** Adds a place where a replica was set back, durably; returns all that still count. */
+/** Durably records a rollback of the replica, and returns all rollbacks that still apply. */
 export async function addSetBack(
   engine: KeyValueEngine,
   partitionId: number,
@@ -108,7 +113,7 @@ export async function addSetBack(
     replicaId,
     setBacks = [],
   } = (await readMarker(engine, partitionId)) ?? {};
-  // What was written from behind a place has the numbers that begin there.
+  // Drop rollbacks below `writtenIndex`, since the written state already has their new numbers.
   const counting = setBacks.filter(({ index }) => index >= writtenIndex && index < added.index);
   const all = [...counting, added];
   const batch = new WriteBatch();

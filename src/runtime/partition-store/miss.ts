@@ -1,4 +1,4 @@
-/** Something that is not in memory and has to be read before a record can be applied. */
+/** Data that is not in memory, and has to be loaded before a record can be applied. */
 export interface Missing {
   load(): Promise<void>;
 }

@@ -97,7 +97,7 @@ export class ObjectRows implements ObjectTables {
     return this.#instances.isLoaded(instance);
   }
 
-  /** Notes that rows are stored for an instance from now on. */
+  /** Records in the instance's row that it has state or promises. */
   #noteRows(instance: string): void {
     const facts = this.#instances.get(instance);
     if (facts?.hasRows !== true) {
@@ -106,7 +106,10 @@ export class ObjectRows implements ObjectTables {
     }
   }
 
-  /** Notes that an instance has lost its last row, so that unused keys do not stay in the store. */
+  /**
+   * Clears `hasRows` if the instance has lost its last row, so that unused keys do not stay in the
+   * store.
+   */
   #forgetRows(instance: string): void {
     const facts = this.#instances.get(instance);
     if (facts?.hasRows !== true) return;
@@ -201,7 +204,7 @@ export class ObjectRows implements ObjectTables {
     this.#promises.release(instance);
   }
 
-  /** Reads what `clearState` will need. Throws `MissSignal` until all of that is in memory. */
+  /** Throws `MissSignal` until everything that `clearState` will need is in memory. */
   expectClear(instance: string): void {
     if (!this.hasRows(instance)) return;
     this.#states.expectClear(instance);

@@ -12,7 +12,7 @@ import {
   tablePrefix,
 } from "./keys.ts";
 
-/** Rows after which the caller may take a break. */
+/** Rows between two calls of `pause`. */
 const ROWS_PER_STEP = 256;
 const DIGEST_BYTES = 16;
 const GATHERED_BYTES = 32 * 1024;
@@ -36,13 +36,15 @@ export async function partitionDigest(
   const rulesKey = tablePrefix(partitionId, TABLES.rules);
 
   for await (const { key, value } of reader.iterate({ start, end: journals })) {
-    // When the rules got a row of their own differs by replica, and builds before have none.
+    // Hash the rules as if inline: replicas move them to a separate row at different times, and
+    // older versions never do.
     const isFacts = key[TABLE_PREFIX_BYTES - 1] === TABLES.facts;
     const shown = isFacts ? withRules(value, await reader.get(rulesKey)) : statusIn(value);
     hash.add(key, shown);
     if (++count % ROWS_PER_STEP === 0) await pause();
   }
-  // Which entries share a row, and which row, depends on when they were flushed.
+  // Hash entry by entry, since the way entries are grouped into rows depends on the timing of
+  // flushes.
   for await (const { id, first, entries } of readJournals(reader, partitionId)) {
     const key = concat(journals, id);
     for (const [offset, { type, body, appendedAtMs }] of entries.entries()) {
@@ -58,7 +60,10 @@ export async function partitionDigest(
   return hash.digest().slice(0, 2 * DIGEST_BYTES);
 }
 
-/** Gathers rows for SHA-256, since a call of it costs more than hashing a usual row. */
+/**
+ * Buffers rows for SHA-256, since the overhead of an update exceeds the cost of hashing a typical
+ * row.
+ */
 class RowHash {
   readonly #hash = createHash("sha256");
   readonly #gathered = new ByteWriter(2 * GATHERED_BYTES);

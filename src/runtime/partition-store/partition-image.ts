@@ -1,10 +1,10 @@
 /**
- * The tables of a partition as a stream of bytes: what one replica sends to another, and what an
- * export keeps.
+ * An image is the tables of a partition as a stream of bytes. Replicas send images to each other,
+ * and exports store them.
  *
- * A sequence of blocks. The first names the format and the applied index; those that follow hold
- * rows in order of their keys, as length and key (without the partition), length and value; the
- * last one the number of rows.
+ * It is a sequence of blocks. The first has the format and the applied index. The following blocks
+ * hold rows in key order, each as length and key (without the partition), then length and value.
+ * The last block has the number of rows.
  */
 import { assert } from "#base/assert";
 import { ByteReader, WireFormatError } from "#base/byte-reader";
@@ -20,7 +20,7 @@ const { head: HEAD, rows: ROWS, end: END } = BLOCKS;
 const FORMAT = "stet-partition-1";
 /** Bytes of rows after which a block ends; one row may be larger. */
 const BLOCK_BYTES = 128 * 1024;
-/** What the facts may grow by when their numbers do. */
+/** Extra space for the metadata row, which may grow when its numbers do. */
 const MORE_BYTES = 64;
 /** Bytes of the partition in every key, which an image leaves out. */
 const PARTITION_BYTES = 2;
@@ -38,12 +38,12 @@ interface ReadBlock {
 
 /** A consistent view of a partition that can be sent. Close it in any case. */
 export class PartitionImage {
-  /** Applied index that the image is of. */
+  /** The applied index whose state the image holds. */
   readonly index: number;
   readonly #snapshot: KeyValueSnapshot;
   readonly #partitionId: number;
 
-  /** Takes the tables as the engine holds them now: flush the store first. */
+  /** Takes a snapshot of the tables as the engine holds them. Flush the store first. */
   static async take(engine: KeyValueEngine, partitionId: number): Promise<PartitionImage> {
     const snapshot = engine.snapshot();
     try {
@@ -68,9 +68,8 @@ export class PartitionImage {
   }
 
   /**
-   * The same, divided into parts. The last block is a part of its own.
-   *
-   * @param startsPart is asked about each row in turn, with its table first in the key
+   * Yields the image's blocks, grouped into parts. The last block is a separate part.
+   * @param startsPart called for each row in order, with a key that starts with the table
    */
   async *blocks(
     startsPart: (key: Uint8Array, rowBytes: number) => boolean,
@@ -100,9 +99,8 @@ export class PartitionImage {
 }
 
 /**
- * Passes an image on while it arrives; holds one block and one chunk.
- *
- * @throws WireFormatError as `readRows`, before the damaged block is passed on
+ * Verifies an image and passes it on as it arrives, holding only one block and one chunk.
+ * @throws WireFormatError like `readRows`, before the damaged block is passed on
  */
 export async function* verifyImage(
   chunks: AsyncIterable<Uint8Array>,
@@ -111,7 +109,10 @@ export async function* verifyImage(
   for await (const { bytes } of readRows(readBlocks(chunks), index)) yield bytes;
 }
 
-/** Reads a whole image, and counts its rows. @throws WireFormatError as `readRows` */
+/**
+ * Reads a whole image, and counts its rows.
+ * @throws WireFormatError like `readRows`
+ */
 export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number): Promise<number> {
   let count = 0;
   for await (const { rows } of readRows(readBlocks(chunks), index)) count += rows.length;
@@ -152,11 +153,12 @@ export async function* readRows(
 }
 
 /**
- * An image of a partition that starts again from it, and does not know what it has sent since. See
+ * Rewrites an image for a partition that restarts from it after data loss. The outbox sequence
+ * jumps ahead, since it is unknown which messages were sent after the image; see
  * `sequenceAfterLoss`.
- *
- * @param timeMs now, or when any partition was last at work that goes on with this one
- * @throws WireFormatError when the image is damaged
+ * @param timeMs the current time, or the last time that any partition that continues with this one
+ *   was active
+ * @throws WireFormatError if the image is damaged
  */
 export async function* imageAfterLoss(
   chunks: AsyncIterable<Uint8Array>,
@@ -169,7 +171,7 @@ export async function* imageAfterLoss(
   }
 }
 
-/** An image of a partition of which nothing is left. */
+/** Yields an empty image for a partition that has lost all its data. */
 export async function* emptyImageAfterLoss(
   index: number,
   timeMs: number,
@@ -183,7 +185,7 @@ export async function* emptyImageAfterLoss(
   yield blockOf(END, writer.finish());
 }
 
-/** The facts come first, since their table does. */
+/** Rewrites the metadata row, which comes first since its table has the lowest number. */
 function rowsAfterLoss(rows: Uint8Array, timeMs: number): Uint8Array {
   const reader = new ByteReader(rows);
   const [table] = reader.readBytes();

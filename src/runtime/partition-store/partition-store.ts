@@ -32,15 +32,21 @@ import type { RecordObservers, TableWatcher } from "./table-watcher.ts";
 import { TimerRows } from "./timer-rows.ts";
 import { UndoLog } from "./undo-log.ts";
 
-/** Visiting all caches is too slow for each record. Large records cause a flush, which trims. */
+/**
+ * Records between two trims, since visiting all caches after each record is too slow. Large records
+ * cause a flush, which also trims.
+ */
 const TRIM_RECORDS = 64;
 
 /**
  * All tables of one partition.
  *
  * Changes stay in memory until a flush writes all of them, with the index of the last applied
- * record, in one atomic batch. So the engine always holds the state after some record. Losing the
- * rest is harmless, since the log still has it.
+ * record, in one atomic batch. So the engine always holds the state after some record. Losing later
+ * changes is harmless, since the log still has their records.
+ *
+ * The processor applies a record to the tables, and then calls `commitRecord`. If a table throws
+ * `MissSignal`, it calls `rollBackRecord`, loads the missing rows, and applies the record again.
  */
 export class PartitionStore implements PartitionState, RecordObservers {
   readonly partitionId: number;
@@ -68,7 +74,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly appendedTypes: number[] = [];
   /** While it is set, the store adds the id of each invocation that a record changes. */
   changedIds: Set<InvocationId> | undefined;
-  /** Is told what records write, while this replica makes spans. */
+  /** Notified of the changes that records make, while this replica produces trace spans. */
   watcher: TableWatcher | undefined;
   readonly #options: PartitionStoreOptions;
   readonly #assert: RowAssertion;
@@ -79,7 +85,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly #setBacks: SetBacks;
   /** The applied index in the batch that is being written; undefined between writes. */
   #collectedIndex: number | undefined;
-  /** Each record changes it, so it enters the row of facts only when that is written. */
+  /** Kept outside the metadata row until a flush, since every record changes it. */
   #appliedIndex = 0;
   #writtenIndex = 0;
   /** True from the rollback of a record until it is applied again with the rows that it missed. */
@@ -180,14 +186,17 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.begin(appliedIndex + 1);
   }
 
-  /** Announces the next record. Outbox numbers jump ahead there if the log was set back. */
+  /**
+   * Prepares for the record at `index`. Outbox numbers jump ahead if the replica was rolled back
+   * before it.
+   */
   begin(index: number): void {
     const { outboxSequence: last } = this.#facts.row;
     const outboxSequence = this.#setBacks.lastBefore(index, last);
     if (outboxSequence > last) this.#facts.set({ outboxSequence });
   }
 
-  /** Notes durably that other replicas had records after an index, and that those are lost. */
+  /** Durably records a rollback: other replicas had records after `index`, which are lost. */
   async noteSetBack(index: number, timeMs: number): Promise<void> {
     const { writtenIndex } = this;
     await this.#setBacks.add(index, { timeMs, last: this.#facts.row.outboxSequence, writtenIndex });
@@ -202,7 +211,10 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#isRecordWaiting = true;
   }
 
-  /** What to load before the record is applied again; undefined if the error is not a miss. */
+  /**
+   * Returns the data to load before the record is applied again, or undefined if the error is not a
+   * miss.
+   */
   missingOf(error: unknown): Missing | undefined {
     return error instanceof MissSignal ? error.missing : undefined;
   }
@@ -214,13 +226,13 @@ export class PartitionStore implements PartitionState, RecordObservers {
 
   // --- reading --------------------------------------------------------------------------------
 
-  /** Answers a question about the state, after loading what it needs. Contents are decrypted. */
+  /** Runs a query on the state, after loading the rows that it needs. Contents are decrypted. */
   read<T>(question: (state: PartitionState) => T): T | Promise<T> {
     const { readable } = this.#options;
     return this.readStored(readable ? (state) => question(readable(state)) : question);
   }
 
-  /** Like `read`, but the question sees contents as they are stored. */
+  /** Like `read`, but without decrypting contents. */
   readStored<T>(question: (state: PartitionState) => T): T | Promise<T> {
     return this.#answer(question, false);
   }
@@ -283,7 +295,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#tables.flushed();
   }
 
-  // --- what belongs to the whole partition ----------------------------------------------------
+  // --- partition-wide state -------------------------------------------------------------------
 
   isLocal(id: InvocationId): boolean {
     return this.#options.isLocal(id);

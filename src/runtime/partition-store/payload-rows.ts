@@ -14,10 +14,12 @@ export interface StoredPayloads {
   readonly input: JournalEntry | undefined;
 }
 
-/** What follows the id in the key of the first row of a journal. */
+/** The key suffix, after the id, of a journal's first row. */
 const FIRST_ROW = new Uint8Array(4);
 
-/** For each id, in their order, the first entry that the table of journals has. */
+/**
+ * Yields the first entry in the journal table for each id that has one, in the order of the ids.
+ */
 export async function* readFirstEntries(
   reader: KeyValueReader,
   partitionId: number,
@@ -32,7 +34,7 @@ export async function* readFirstEntries(
   }
 }
 
-/** Those of some invocations that there are, in no particular order. */
+/** Yields the payloads of those of the given invocations that exist, in no particular order. */
 export async function* readPayloads(
   reader: KeyValueReader,
   partitionId: number,

@@ -6,17 +6,17 @@ import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 import { type Held, NEWLY_HELD, WriteBehindCache } from "./write-behind-cache.ts";
 
-/** What distinguishes one table of queues from another. */
+/** The key layout, codec and cache budget of one `QueueTable`. */
 export interface QueueFormat<V> {
   readonly assert: RowAssertion;
   readonly room: CacheBudget;
-  /** Start of all keys of one queue. */
+  /** Returns the prefix of all keys of one queue. */
   prefix(name: string): Uint8Array;
   encode(item: V): Uint8Array;
   decode(bytes: Uint8Array): V;
 }
 
-/** An item with its place. */
+/** An item with its sequence number. */
 export interface Queued<V> {
   readonly sequence: number;
   readonly item: V;
@@ -27,27 +27,27 @@ interface Place<V> extends Queued<V> {
 }
 
 interface Queue<V> extends Held {
-  /** The first items in their order, and some that were there. */
+  /** The first items in order, including some that are marked as removed. */
   front: Place<V>[];
-  /** Place of the first one that was not removed. */
+  /** Index in `front` of the first item that is not removed. */
   first: number;
   /** All items up to this sequence are in `front`. */
   knownUpTo: number;
   /** Changes that wait to be written; undefined where an item was removed. */
   changed: Map<number, V | undefined>;
-  /** Changes that are being written, or were while items are read. */
+  /** Changes that are being written, or that were written during a read in flight. */
   written: Map<number, V | undefined>;
 }
 
 const QUEUE_WEIGHT = 256;
 const ITEM_WEIGHT = 200;
 const PAGE_ITEMS = 256;
-/** Items in memory, unless all are asked for; the others are read when it is their turn. */
+/** Maximum of added items that stay in memory. Later items are read when the front reaches them. */
 const FRONT_MAX = 1_024;
 
 /**
- * Queues of items under growing sequences: who waits for an object. Their front is in memory, so
- * that a step costs the same however many wait.
+ * A cached table of queues ordered by sequence number, used for the inboxes of objects. The front
+ * of each queue is in memory, so that an operation costs the same however long the queue is.
  */
 export class QueueTable<V> {
   readonly #format: QueueFormat<V>;
@@ -70,7 +70,7 @@ export class QueueTable<V> {
     return this.#cache.dirtyCount;
   }
 
-  /** States that the queue has no items anywhere. */
+  /** Declares that an uncached queue has no stored items, which saves reads. */
   markEmpty(name: string): void {
     if (this.#cache.get(name) === undefined) this.#add(name).knownUpTo = Number.POSITIVE_INFINITY;
   }
@@ -120,7 +120,7 @@ export class QueueTable<V> {
     const queue = this.#queue(name);
     const { front, changed, first } = queue;
     this.#cache.markDirty(queue);
-    // What comes and goes between two writes is never written.
+    // An item that is added and removed between two writes is never written.
     const added = changed.get(sequence);
     if (added === undefined) changed.set(sequence, undefined);
     else changed.delete(sequence);
@@ -143,7 +143,7 @@ export class QueueTable<V> {
         if (item === undefined) batch.delete(key);
         else batch.put(key, this.#format.encode(item));
       }
-      // Reading items now may miss what this write changes.
+      // A read in flight may miss the changes of any write meanwhile, so keep all of them.
       const isRead = queue.readCount > 0;
       queue.written = isRead ? new Map([...queue.written, ...queue.changed]) : queue.changed;
       queue.changed = new Map();
@@ -185,7 +185,7 @@ export class QueueTable<V> {
     throw new MissSignal({ load: () => this.#load(name) });
   }
 
-  /** Reads the next items; more of them if all are asked for. */
+  /** Reads the next page of items. Pages grow with the number of items in memory. */
   #load(name: string): Promise<void> {
     const queue = this.#queue(name);
     return this.#cache.read(queue, () => this.#loadNext(queue));
@@ -198,7 +198,7 @@ export class QueueTable<V> {
     const range = { start: concat(prefix, uint64Key(from + 1)), end: prefixEnd(prefix) };
     const limit = Math.min(Math.max(PAGE_ITEMS, queue.front.length), SCAN_LIMIT_MAX);
     const page = await this.#reader.scan(range, { limit });
-    // Another read has found them, too.
+    // A concurrent read has already loaded these items.
     if (queue.knownUpTo !== from) return;
     const { changed, written } = queue;
     let last = from;
@@ -209,7 +209,8 @@ export class QueueTable<V> {
     }
     queue.knownUpTo = last;
     if (page.length === limit) return;
-    // What the engine did not hold yet comes last, in its order: an undone record has changed it.
+    // Append the items that the engine did not have yet. Sort them, since a rollback may have
+    // reordered the map.
     const unread = [...new Map([...written, ...changed])].filter(([sequence]) => sequence > last);
     for (const [sequence, item] of unread.sort(([left], [right]) => left - right)) {
       if (item !== undefined) this.#keep(queue, sequence, item);
@@ -222,7 +223,7 @@ function isWhole({ knownUpTo }: Queue<unknown>): boolean {
   return knownUpTo === Number.POSITIVE_INFINITY;
 }
 
-/** Place of an item; undefined if it is not in memory. */
+/** Finds an item by binary search. Returns undefined if it is not in memory. */
 function findPlace<V>({ front, first }: Queue<V>, sequence: number): Place<V> | undefined {
   let [low, high] = [first, front.length];
   while (low < high) {

@@ -2,11 +2,12 @@ import { ServerError } from "#core/errors/index";
 import type { KeyRange, KeyValueReader, KeyValueRow, ScanOptions } from "#engine";
 
 /**
- * Reads the engine for one replica, for as long as the rows of its partition are that replica's.
+ * Reads the engine on behalf of one replica, for as long as the partition's rows belong to that
+ * replica.
  *
- * When a replica leaves its node or takes an image, its rows are deleted while reads may be under
- * way. Those would take the gap for "no such row". So a read that ends after `close` rejects with
- * `PARTITION_NOT_LEADER`, and the router asks another node.
+ * When a replica leaves its node or restores an image, its rows are deleted while reads may be in
+ * flight. Those reads would mistake deleted rows for rows that never existed. So a read that ends
+ * after `close` rejects with `PARTITION_NOT_LEADER`, and the router tries another node.
  */
 export class ReplicaReader implements KeyValueReader {
   readonly #engine: KeyValueReader;
@@ -23,7 +24,9 @@ export class ReplicaReader implements KeyValueReader {
     this.#isClosed = true;
   }
 
-  /** A snapshot of the engine that is taken in the same turn has the rows of this replica. */
+  /**
+   * Throws if closed. Otherwise, an engine snapshot taken in the same tick has this replica's rows.
+   */
   requireOpen(): void {
     if (this.#isClosed) throw replicaGone(this.#partitionId);
   }
@@ -40,7 +43,9 @@ export class ReplicaReader implements KeyValueReader {
     return this.#engine.scan(range, options).then(this.#checked);
   }
 
-  /** An iterator keeps the state of its first read, so a walk that has begun can finish. */
+  /**
+   * Only the first read is checked, since an iterator keeps reading the state that it began with.
+   */
   iterate(range: KeyRange, options?: ScanOptions): AsyncIterableIterator<KeyValueRow> {
     const rows = this.#engine.iterate(range, options)[Symbol.asyncIterator]();
     const end = async () => (await rows.return?.()) ?? { done: true as const, value: undefined };

@@ -18,14 +18,16 @@ const REPLIES: RowLayout<number, RememberedReply> = {
   ...valuesOf(rememberedReplyCodec),
 };
 
-/** With more answers, a partition forgets the oldest early, and their requests may run twice. */
+/**
+ * Beyond this many replies, a partition drops the oldest early, and their requests may run twice.
+ */
 const COUNT_MAX = 4_096;
-/** Each new answer removes up to this many old ones, so the table shrinks in bounded steps. */
+/** Each new reply removes up to this many old ones, so the table shrinks in bounded steps. */
 const FORGOTTEN_PER_RECORD_MAX = 2;
 /** The list of indexes is shortened once this many of them are forgotten. */
 const TRIM_COUNT = 1_024;
 
-/** Answers to requests that must not take effect twice. All are in memory. */
+/** Remembered replies to requests that must not take effect twice. All are in memory. */
 export class ReplyRows implements ReplyTable {
   readonly #rows: ResidentTable<number, RememberedReply>;
   readonly #undo: UndoLog;

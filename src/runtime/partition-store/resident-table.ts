@@ -3,11 +3,11 @@ import { encodedRows, prefixOf, type RowLayout } from "./row-layout.ts";
 import type { StoredTable, TableContext } from "./table-registry.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** Two ways to keep an index in memory. */
+/** Callbacks with which the owner of a table maintains an index in memory. */
 interface Listeners<K, V> {
-  /** Hears of each stored row, in key order. */
+  /** Called for each stored row at load time, in key order. */
   readonly onLoaded?: (key: K, value: V) => void;
-  /** Hears of loaded rows, changes and rollbacks. */
+  /** Called for each loaded row, change and rollback. */
   readonly onSet?: (key: K, value: V | undefined, before: V | undefined) => void;
 }
 

@@ -11,12 +11,11 @@ import { readRows } from "./partition-image.ts";
 const BATCH_BYTES = 1024 * 1024;
 
 /**
- * Replaces the tables of a partition by an image; resolves when that is durable.
+ * Replaces the tables of a partition with an image, and resolves when that is durable.
  *
- * A crash at any moment, and an image that breaks off, leaves a marker behind, by which the next
- * start removes what was written. Nothing else may write to the partition meanwhile.
- *
- * @throws WireFormatError when the image is damaged, ends early, or is of another index
+ * A crash at any moment, or a truncated image, leaves a marker, so that the next start removes the
+ * partial rows. Nothing else may write to the partition meanwhile.
+ * @throws WireFormatError if the image is damaged, ends early, or is of another index
  */
 export async function restorePartition(
   engine: KeyValueEngine,
@@ -31,8 +30,9 @@ export async function restorePartition(
   batch.delete(scopesKey(partitionId));
   await engine.write(batch);
   batch = new WriteBatch();
-  // The engine moves files that overlap no other one, instead of merging them. Rows in the order of
-  // their keys make such files, unless a removed range or the marker gets in between.
+  // Delete only if there are rows. Compaction moves files that overlap no others instead of merging
+  // them, and rows in key order produce such files, unless a range deletion or the marker is mixed
+  // in.
   const before = await engine.scan({ start, end }, { limit: 1, keysOnly: true });
   if (before.length > 0) batch.deleteRange(start, end);
   let facts: Uint8Array | undefined;
@@ -46,7 +46,8 @@ export async function restorePartition(
         writing.catch(() => undefined);
       }
       for (const { key, value } of rows) {
-        // The applied index comes last, with the marker: without it the rows count for nothing.
+        // Write the applied index last, together with the marker. Until then the rows are not
+        // valid.
         if (key[0] === TABLES.facts) facts = value;
         else batch.put(concat(partition, key), value);
       }

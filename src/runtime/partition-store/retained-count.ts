@@ -10,8 +10,8 @@ type Kind = InvocationStatus["kind"] | undefined;
 const PAGE_ROWS = 1_024;
 
 /**
- * How many invocations of a partition have one status. Follows what records change; what was
- * there before is counted once, whenever that is done.
+ * Counts the invocations of a partition that have one status. It tracks the changes that records
+ * make, and adds the initial count, which is computed once and may arrive later.
  */
 export class StatusCount {
   readonly #kind: Kind;
@@ -23,17 +23,17 @@ export class StatusCount {
     this.#kind = kind;
   }
 
-  /** Undefined until the invocations are counted that were there when the tables were opened. */
+  /** The count, or undefined until `begin` has supplied the initial count. */
   get value(): number | undefined {
     return this.#before === undefined ? undefined : Math.max(0, this.#before + this.#since);
   }
 
-  /** Takes how many there were when the tables were opened. */
+  /** Sets the count at the time when the tables were opened. */
   begin(count: number): void {
     this.#before = count;
   }
 
-  /** The record that is being applied changes an invocation. */
+  /** Records a change of status by the record that is being applied. */
   note(before: Kind, after: Kind): void {
     if (before === this.#kind) this.#ofRecord--;
     if (after === this.#kind) this.#ofRecord++;
@@ -50,9 +50,8 @@ export class StatusCount {
 }
 
 /**
- * Counts the invocations that a partition keeps: each has one row that says when its result
- * expires, which is much smaller than its own.
- *
+ * Counts a partition's retained invocations by their expiry rows, which are much smaller than their
+ * status rows.
  * @param pause called after each thousand rows, so that live work is not held up
  */
 export async function countRetained(
@@ -73,8 +72,8 @@ export async function countRetained(
 }
 
 /**
- * Counts the paused invocations of a partition by the events of their journals, which are far fewer
- * than the invocations. One that an import has brought in as paused has no such event.
+ * Counts a partition's paused invocations by their events, which are far fewer than invocations.
+ * This misses invocations that were imported as paused, since they have no such event.
  */
 export async function countPaused(
   reader: KeyValueReader,

@@ -1,8 +1,8 @@
 import { assert } from "#base/assert";
 
 /**
- * States what is promised of a row. A promise that is broken stops the partition, and the message
- * names partition, table and row; one that is kept costs a comparison.
+ * Asserts an invariant of a row. A violation stops the partition, with a message that names
+ * partition, table and row. Otherwise the check costs one comparison.
  */
 export type RowAssertion = (isKept: boolean, promise: string, row: string | number) => void;
 

@@ -28,7 +28,7 @@ interface ValueForm<V> {
   decode(bytes: Uint8Array): V;
 }
 
-/** How the rows of a table are stored. */
+/** The number, key format and value codec of a table. */
 export interface RowLayout<K, V> extends KeyForm<K>, ValueForm<V> {
   readonly table: keyof typeof TABLES;
 }
@@ -58,7 +58,9 @@ export function prefixOf<K, V>({ table }: RowLayout<K, V>, partitionId: number):
   return tablePrefix(partitionId, TABLES[table]);
 }
 
-/** Reads the rows of a table, or those after one, from the engine: encoded, in key order. */
+/**
+ * Reads the encoded rows of a table from the engine in key order, optionally starting after a key.
+ */
 export function encodedRows<K, V>(
   reader: KeyValueReader,
   layout: RowLayout<K, V>,

@@ -6,55 +6,58 @@ import type { UndoLog } from "./undo-log.ts";
 
 const EMPTY = new Uint8Array(0);
 
-/** A row on its way to the engine. */
+/** A row that a flush is writing to the engine. */
 export interface WrittenRow<V> {
   readonly name: string;
   readonly key: Uint8Array;
-  /** Undefined: the row is removed. */
+  /** Undefined if the row is deleted. */
   readonly value: V | undefined;
-  /** The encoded value, with what the row has behind it; empty for a row that is removed. */
+  /** The encoded row, including any data after the value. Empty if the row is deleted. */
   readonly bytes: Uint8Array;
-  /** What the engine held; undefined if that is not known, or nothing. */
+  /** The previously stored value. Undefined if there was none, or it is unknown. */
   readonly before: V | undefined;
-  /** The engine held nothing. */
+  /** True if the engine had no such row. */
   readonly isNew: boolean;
 }
 
-/** One who is told of all rows that are written, in their order. */
+/** A listener for all rows that a table writes, in order. */
 export interface RowFollower<V> {
-  /** False spares the calls. */
+  /** If false, the table skips the calls of `onWritten`. */
   readonly isFollowing: boolean;
   onWritten(row: WrittenRow<V>): void;
 }
 
-/** The table must have read each row before it changes it. */
+/** A secondary index. It is only correct if the table reads each row before changing it. */
 interface RowIndex<V> {
   key(name: string): Uint8Array;
   selects(value: V | undefined): boolean;
 }
 
-/** What distinguishes one table of single rows from another. */
+/** The key layout, codec and cache budget of one `RowTable`. */
 export interface RowFormat<V> {
   readonly follower?: RowFollower<V> | undefined;
   readonly assert: RowAssertion;
-  /** Counts rows. */
+  /** The cache budget, counted in rows. */
   readonly room: CacheBudget;
   key(name: string): Uint8Array;
   encode(value: V, name: string): Uint8Array;
-  /** Spares writing a row that came back to what it was; left out where that does not happen. */
+  /**
+   * Lets the table skip writing a row that has returned to its stored value. Omit it if that never
+   * happens.
+   */
   isEqual?(left: V, right: V): boolean;
   decode(bytes: Uint8Array): V;
-  /** An index, which has a row without a value for each row that it selects. */
+  /** A secondary index, which has a key-only row for each row that it selects. */
   readonly index?: RowIndex<V> | undefined;
 }
 
 interface Row<V> {
   readonly name: string;
-  /** Undefined: there is no such row. */
+  /** Undefined if the row does not exist. */
   value: V | undefined;
-  /** Whether the engine holds a row, or will after the write under way; undefined if not known. */
+  /** Whether the engine holds the row, or will after the write in flight. Undefined if unknown. */
   isStored: boolean | undefined;
-  /** What the engine holds, while a change waits. */
+  /** The stored value, while the row is dirty. */
   original: V | undefined;
   /** The value waits for the next flush. */
   isDirty: boolean;
@@ -63,15 +66,16 @@ interface Row<V> {
 }
 
 /**
- * Rows read and written one by one: a bounded cache over the engine, with writes held back until
- * the next flush. A row that comes and goes between two flushes never reaches the engine.
+ * A table of rows that are read and written individually: a bounded cache over the engine, with
+ * writes deferred to the next flush. A row that is created and deleted between two flushes never
+ * reaches the engine.
  */
 export class RowTable<V extends object> {
   readonly #format: RowFormat<V>;
   readonly #reader: KeyValueReader;
   readonly #undo: UndoLog;
   readonly #cache: GenerationalCache<Row<V>>;
-  /** Changed since the last flush; a row that was rolled back is here and not dirty. */
+  /** Rows changed since the last flush. A rollback removes its rows again. */
   #dirty: Row<V>[] = [];
   #flushing: Row<V>[] = [];
   #flushCount = 0;
@@ -83,10 +87,10 @@ export class RowTable<V extends object> {
     this.#cache = new GenerationalCache(format.room, () => 1);
   }
 
-  /** Lets go of what was not used lately; between records. */
+  /** Evicts rows that were not used lately. Call it only between records. */
   trim(): void {
     if (!this.#cache.trim()) return;
-    // What the engine does not hold yet stays, for two generations at least.
+    // Touch the unwritten rows, which keeps them cached for at least two more generations.
     for (const row of this.#flushing) this.#keep(row);
     for (const row of this.#dirty) this.#keep(row);
   }
@@ -107,18 +111,20 @@ export class RowTable<V extends object> {
     return row.value;
   }
 
-  /** True if `get` would answer. */
+  /** True if the row is in memory, so that `get` would not throw. */
   isLoaded(name: string): boolean {
     return this.#cache.get(name) !== undefined;
   }
 
-  /** The row as it is, if the engine holds it in some form, and it is in memory. */
+  /**
+   * Returns the row's current value, if it is in memory and the engine holds some version of it.
+   */
   storedValue(name: string): V | undefined {
     const row = this.#cache.get(name);
     return row?.isStored === true ? row.value : undefined;
   }
 
-  /** States that no row of this name exists anywhere. */
+  /** Declares that an uncached row does not exist, which saves a read. */
   markAbsent(name: string): void {
     if (this.#cache.get(name) === undefined) this.#insert(name, undefined, false);
   }
@@ -131,7 +137,7 @@ export class RowTable<V extends object> {
     this.#change(name, undefined);
   }
 
-  /** Lets a row leave memory as soon as it is written: it is not expected to be needed soon. */
+  /** Evicts a row as soon as it is written, since it is not expected to be needed soon. */
   release(name: string): void {
     const row = this.#cache.get(name);
     if (row !== undefined) row.isReleased = true;
@@ -147,7 +153,7 @@ export class RowTable<V extends object> {
     throw new MissSignal({ load: () => this.loadMissing(names) });
   }
 
-  /** The same as `loadMany`, for those that are not in memory. */
+  /** Loads those of the rows that are not in memory, with one read. */
   async loadMissing(names: readonly string[]): Promise<void> {
     const missing = names.filter((name) => !this.isLoaded(name));
     if (missing.length > 0) await this.loadMany([...new Set(missing)]);
@@ -157,7 +163,7 @@ export class RowTable<V extends object> {
   async loadMany(names: readonly string[]): Promise<void> {
     const flushCount = this.#flushCount;
     const rows = await this.#reader.getMany(names.map((name) => this.#format.key(name)));
-    // What was read may have been overtaken by a write that has already left memory.
+    // Read again if a flush has ended meanwhile, since it may have written and evicted newer rows.
     if (flushCount !== this.#flushCount) return this.loadMany(names);
     for (const [i, name] of names.entries()) {
       // Nothing is applied while rows are loaded, but another load may have been faster.

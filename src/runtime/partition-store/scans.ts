@@ -68,11 +68,13 @@ import { SINK_PAGES } from "./sink-page-rows.ts";
 import { STREAM_HEADS } from "./stream-rows.ts";
 import { readTimerKey, timerKey } from "./timer-keys.ts";
 
-/** The status of an invocation as bytes. */
+/** The encoded status of an invocation. */
 export interface StoredInvocation {
   readonly id: Uint8Array;
   readonly status: Uint8Array;
-  /** The status, and behind it the journal of a short invocation that has ended. */
+  /**
+   * The whole row: the status, followed by the journal if the invocation was short and has ended.
+   */
   readonly row: Uint8Array;
 }
 
@@ -82,26 +84,26 @@ const OUTBOX_ROWS_MAX = 64;
 const OPENED_ENTRIES = 2_000;
 /** Rows of a journal that are read at a time from its end. */
 const LATEST_CHUNKS = 4;
-/** For tables with contents of users, whose rows may have megabytes. */
+/** Scan options for tables with user data, whose rows may have megabytes. */
 const UNEVEN = { bytesMax: 4 * 1024 * 1024 };
 
-/** A row of a table that is named by a keyed instance. */
+/** A row of a table whose key starts with a keyed instance. */
 export interface InstanceRow<V> {
   readonly instance: string;
   readonly value: V;
 }
 
 /**
- * The rows with the partition key of a scope. They include those of an object without a scope whose
- * key is the scope's name.
+ * Selects the rows with a scope's partition key. They include those of an unscoped object whose key
+ * equals the scope's name.
  */
 export interface InScope {
   readonly scope: string;
 }
 
-/** Turns stored contents of users into those that can be read. */
+/** Decrypts the user data in stored rows. */
 export interface ContentReader {
-  /** Without a successful result, which no list shows. */
+  /** Decrypts a status for lists, except for a successful result, which lists do not show. */
   listed(status: InvocationStatus): InvocationStatus;
   status(status: InvocationStatus): InvocationStatus;
   entry(entry: JournalEntry): JournalEntry;
@@ -137,7 +139,7 @@ export class PartitionTables {
     for await (const row of this.#rows(TABLES.invoked)) yield invocationIdOfKey(row.key);
   }
 
-  /** The next of them in the order of their ids. No iterator stays open between two pages. */
+  /** Returns a page of running invocations, in id order. No iterator stays open between pages. */
   async invokedAfter(after: InvocationId | undefined, limit: number): Promise<InvocationId[]> {
     const prefix = tablePrefix(this.#partitionId, TABLES.invoked);
     const start = after === undefined ? prefix : keyAfter(invocationKey(prefix, after));
@@ -167,12 +169,17 @@ export class PartitionTables {
     return facts === undefined ? 0 : readFacts(facts, this.#partitionId).appliedIndex;
   }
 
-  /** The state of a SQL index that is up to date; undefined if the partition takes no notes. */
+  /**
+   * Returns the state that an up-to-date SQL copy would have, or undefined if the partition has no
+   * change notes.
+   */
   async notedState(): Promise<NotedState | undefined> {
     return readNotedState(this.#reader, this.#partitionId, await this.appliedIndex());
   }
 
-  /** Ids of the invocations that were written since; undefined if not all of them were noted. */
+  /**
+   * Returns the ids of the invocations written after `since`, or undefined if the notes have a gap.
+   */
   async changedSince(since: NotedState): Promise<readonly Uint8Array[] | undefined> {
     const appliedIndex = await this.appliedIndex();
     return readChangedIds(this.#reader, this.#partitionId, { since, appliedIndex });
@@ -188,12 +195,12 @@ export class PartitionTables {
     });
   }
 
-  /** The first entries, as they are stored, of journals that have rows of their own. */
+  /** Yields the first entries, without decrypting them, of journals in the journal table. */
   firstEntries(ids: readonly Uint8Array[]): ReturnType<typeof readFirstEntries> {
     return readFirstEntries(this.#reader, this.#partitionId, ids);
   }
 
-  /** Some invocations with their inputs and results, which can be read. */
+  /** Yields the given invocations with their decrypted inputs and results. */
   async *payloads(ids: readonly Uint8Array[]): AsyncIterable<StoredPayloads> {
     const contents = this.#contents;
     for await (const row of readPayloads(this.#reader, this.#partitionId, ids)) {
@@ -204,10 +211,7 @@ export class PartitionTables {
     }
   }
 
-  /**
-   * Statuses of all invocations, or those behind another, as they are stored, with the 24 bytes of
-   * their ids.
-   */
+  /** Yields the encoded statuses and 24-byte ids of all invocations, or of those after `after`. */
   async *storedInvocations(after?: Uint8Array): AsyncIterable<StoredInvocation> {
     const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
     const start = after === undefined ? prefix : keyAfter(concat(prefix, after));
@@ -249,10 +253,7 @@ export class PartitionTables {
     }
   }
 
-  /**
-   * Journal of an invocation that has not ended, with these 24 bytes as its id; the newest entry
-   * first.
-   */
+  /** Yields the journal of an unfinished invocation, newest entry first. `id` is its 24-byte id. */
   async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
     const start = concat(tablePrefix(this.#partitionId, TABLES.journal), id);
     for (let end = prefixEnd(start); ; ) {
@@ -286,9 +287,9 @@ export class PartitionTables {
   }
 
   /**
-   * Names of keyed instances that have rows, or a holder: all of them, or those behind another.
-   *
-   * @param scopes only those with the partition key of one of these
+   * Yields the names of the keyed instances that have rows or a lock holder, optionally starting
+   * after a name.
+   * @param scopes selects only instances with the partition key of one of these scopes
    */
   async *instances(after?: string, scopes?: readonly string[]): AsyncIterable<string> {
     const prefix = tablePrefix(this.#partitionId, TABLES.instance);
@@ -303,7 +304,7 @@ export class PartitionTables {
     }
   }
 
-  /** The same, for at most `limit` of them. */
+  /** Returns at most `limit` names of keyed instances, starting after `after`. */
   async instancePage(after: string | undefined, limit: number): Promise<readonly string[]> {
     const prefix = tablePrefix(this.#partitionId, TABLES.instance);
     const start = after === undefined ? prefix : keyAfter(instancePrefix(prefix, after));
@@ -314,7 +315,7 @@ export class PartitionTables {
     return rows.map(({ key }) => readInstanceKey(key).instance);
   }
 
-  /** The same page with the rows. */
+  /** Returns at most `limit` keyed instances with their rows, starting after `after`. */
   async instanceRows(after: string | undefined, limit: number) {
     const prefix = tablePrefix(this.#partitionId, TABLES.instance);
     const start = after === undefined ? prefix : keyAfter(instancePrefix(prefix, after));
@@ -325,7 +326,9 @@ export class PartitionTables {
     }));
   }
 
-  /** This scan and the following ones read the rows of one instance, of a scope, or of all. */
+  /**
+   * Yields the lock holders. Here and in the following scans, `only` selects one instance or scope.
+   */
   async *locks(only?: string | InScope): AsyncIterable<InstanceRow<InvocationId>> {
     for await (const row of this.#instanceRows(TABLES.instance, only)) {
       const { owner } = decodeInstance(row.value);
@@ -352,14 +355,15 @@ export class PartitionTables {
     }
   }
 
-  /** Keyed instances with state that is not encrypted: all of them, or those behind another. */
+  /** Yields the keyed instances that have unencrypted state, optionally starting after a name. */
   async *plainInstances(after?: string): AsyncIterable<string> {
     const prefix = tablePrefix(this.#partitionId, TABLES.state);
     const end = prefixEnd(prefix);
     const start = after === undefined ? prefix : prefixEnd(instancePrefix(prefix, after));
     let last: string | undefined;
     for await (const { key, value } of this.#largeRows(start, end)) {
-      // A value from before the keys may have the mark, too; the reader returns it as it is.
+      // A value from before encryption may look encrypted by chance. The reader then returns it
+      // unchanged.
       const isEncrypted =
         encryptedKindOf(value) !== undefined && this.#contents?.value(value) !== value;
       if (value.length === 0 || isEncrypted) continue;
@@ -380,7 +384,7 @@ export class PartitionTables {
     }
   }
 
-  /** Messages to other partitions, from a number on. */
+  /** Yields the messages to other partitions, starting at sequence number `from`. */
   async *outbox(from = 0): AsyncIterable<DeliveredMessage> {
     const prefix = prefixOf(OUTBOX, this.#partitionId);
     const start = OUTBOX.key(prefix, from);
@@ -419,8 +423,8 @@ export class PartitionTables {
   }
 
   /**
-   * Heads of streams by their ids, also expired ones. With a scope, only those of its partition
-   * key, which a stream without a scope may have as well.
+   * Yields stream heads in id order, including expired ones. A scope selects those with its
+   * partition key, which an unscoped stream may have too.
    */
   async *streams(range: {
     readonly scope: string | undefined;
@@ -453,7 +457,7 @@ export class PartitionTables {
     }
   }
 
-  /** Lines of the audit log behind an entry. */
+  /** Yields the lines of the audit log after entry number `after`. */
   async *audit(after = 0): AsyncIterable<string> {
     const prefix = tablePrefix(this.#partitionId, TABLES.auditEntry);
     const range = { start: sequenceKey(prefix, after + 1), end: prefixEnd(prefix) };
@@ -467,7 +471,7 @@ export class PartitionTables {
     return segments;
   }
 
-  /** The first timers after another, at most `limit`, in order of time. */
+  /** Returns at most `limit` timers after `after`, in order of time. */
   async timers(after: Timer | undefined, limit: number): Promise<readonly Timer[]> {
     const prefix = tablePrefix(this.#partitionId, TABLES.timer);
     const start = after === undefined ? prefix : keyAfter(timerKey(prefix, after));
@@ -475,7 +479,7 @@ export class PartitionTables {
     return rows.map(({ key }) => readTimerKey(key));
   }
 
-  /** Expiries up to a time and behind another one, at most `limit`, in order of time. */
+  /** Returns at most `limit` expiries after `after` and up to `upToMs`, in order of time. */
   async expiries(
     { after, upToMs }: { readonly after?: Expiry | undefined; readonly upToMs: number },
     limit: number,

@@ -2,11 +2,11 @@ import { type InvocationId, type ScheduleStatus, scheduleIdOf } from "#core/mode
 import type { RowFollower, WrittenRow } from "./row-table.ts";
 
 /**
- * Which schedules belong to which set. Costs nothing until the first question, which reads all
- * schedules once; then it follows what is written.
+ * An index of schedules by set. It costs nothing until the first query, which reads all schedules
+ * once. After that it follows the writes.
  */
 export class ScheduleSets implements RowFollower<ScheduleStatus> {
-  /** Sets by the ids of their schedules; undefined until the first question. */
+  /** The set of each schedule, by id. Undefined until the first query. */
   #setOf: Map<InvocationId, string> | undefined;
   readonly #members = new Map<string, Set<InvocationId>>();
   #reading: Promise<void> | undefined;
@@ -20,9 +20,8 @@ export class ScheduleSets implements RowFollower<ScheduleStatus> {
   }
 
   /**
-   * Schedules of a set, and perhaps some that have left it while all were read.
-   *
-   * @param schedules all that are stored, after writing what is applied
+   * Returns the schedules of a set, perhaps including some that left it during the initial read.
+   * @param schedules flushes the store, and lists all stored schedules
    */
   async read(
     set: string,
@@ -40,7 +39,7 @@ export class ScheduleSets implements RowFollower<ScheduleStatus> {
   async #readAll(schedules: AsyncIterable<ScheduleStatus>): Promise<void> {
     for await (const { definition } of schedules) {
       const id = scheduleIdOf(definition.name);
-      // What was written meanwhile is newer.
+      // An entry from a concurrent write is newer, so keep it.
       if (this.#setOf?.has(id) === false) this.#note(id, definition.set);
     }
   }

@@ -1,4 +1,6 @@
-/** How far a partition has applied what other partitions and subscriptions have sent it. */
+/**
+ * Tracks up to where a partition has applied the messages of other partitions and of subscriptions.
+ */
 import { producerRowCodec } from "#core/records/producer-codec";
 import type { DeliveryTable, ProducerRow, ProducerTable } from "#core/state-machine/index";
 import { ResidentTable } from "./resident-table.ts";

@@ -1,39 +1,38 @@
 /**
- * Numbers of outbox messages in a partition that has lost a part of its history: one that starts
- * from a snapshot, or from a replica that knew less than those that are gone.
+ * Numbers the outbox messages of a partition that has lost part of its history, because it restarts
+ * from a snapshot, or from a replica that was behind the lost ones.
  *
- * Receivers drop what is not above the highest number they have seen, and may have seen some that
- * the lost history had given. So the partition goes on far above all of them. What it still holds
- * from before keeps its number, by which receivers know it.
+ * Receivers drop messages whose number is not above the highest that they have seen, which may come
+ * from the lost history. So the partition continues far above all earlier numbers. Messages that it
+ * still holds keep their numbers, so that receivers can deduplicate them.
  */
 import type { KeyValueEngine } from "#engine";
 import { addSetBack, readWholeMarker, type SetBack } from "./marker.ts";
 
-/** More than a partition sends in a millisecond; lasts until the year 2248. */
+/** More messages than a partition sends per millisecond. The numbers last until the year 2248. */
 const NUMBERS_PER_MS = 1_024;
-/** More than any lost part of a log can have sent; counts where the clock is wrong. */
+/** More messages than any lost part of a log can have sent. This applies if the clock is wrong. */
 const LOST_MAX = 2 ** 30;
 
 /**
- * A number above all that a partition has ever given, in any history.
+ * Returns a sequence number above all that a partition has used in any history.
  *
- * It is made of the time, so that no replica has to know how often the partition was set back
- * before, and where. What is counted up from there never catches up with the clock.
- *
- * @param last the highest number that is known here
+ * It derives from the time, so no replica has to know about earlier rollbacks. Counting up from it
+ * never overtakes the clock.
+ * @param last the highest number that this replica knows
  */
 export function sequenceAfterLoss(last: number, timeMs: number): number {
   return Math.max(Math.floor(timeMs) * NUMBERS_PER_MS, last + LOST_MAX);
 }
 
 /**
- * Places in the log of a replica behind which others knew more, and were lost. Numbers begin anew
- * behind each of them, also when the log is applied again after a crash.
+ * The rollbacks of a replica: log indexes after which other replicas had records that are lost.
+ * Outbox numbers jump ahead after each of them, also when the log is replayed after a crash.
  */
 export class SetBacks {
   readonly #engine: KeyValueEngine;
   readonly #partitionId: number;
-  /** Those ahead, ascending. */
+  /** The rollbacks that the applied index has not passed yet, ascending. */
   #places: readonly SetBack[] = [];
 
   constructor(engine: KeyValueEngine, partitionId: number) {
@@ -41,13 +40,16 @@ export class SetBacks {
     this.#partitionId = partitionId;
   }
 
-  /** Rejects when the tables are not whole. */
+  /** Reads the rollbacks from the marker. Rejects if a restore has left the tables incomplete. */
   async load(): Promise<void> {
     const marker = await readWholeMarker(this.#engine, this.#partitionId);
     this.#places = marker?.setBacks ?? [];
   }
 
-  /** What to count on from when the record at `index` is next, and `last` is the last number. */
+  /**
+   * Returns the outbox number to count up from for the record at `index`: `last`, or higher after a
+   * rollback.
+   */
   lastBefore(index: number, last: number): number {
     let highest = last;
     for (let next = this.#places[0]; next !== undefined && next.index < index; ) {
@@ -58,7 +60,10 @@ export class SetBacks {
     return highest;
   }
 
-  /** Adds a place, durably; `last` is the last number, and `writtenIndex` what the tables hold. */
+  /**
+   * Durably adds a rollback. `last` is the last outbox number, and `writtenIndex` the engine's
+   * applied index.
+   */
   async add(
     index: number,
     now: { readonly timeMs: number; readonly last: number; readonly writtenIndex: number },

@@ -1,14 +1,16 @@
-/** A read of many rows that is under way. */
+/** A read of many rows that is in flight. */
 export interface Load {
-  /** Its rows were changed without being read: what it finds does not hold. */
+  /** True if the rows were changed during the read, so that its result is stale. */
   readonly isOvertaken: boolean;
 }
 
-/** Reads that are under way, one for each name: all who need the same rows wait for one read. */
+/**
+ * Deduplicates reads in flight by name, so that all callers that need the same rows share one read.
+ */
 export class SharedLoads {
   readonly #loads = new Map<string, { isOvertaken: boolean; done: Promise<void> }>();
 
-  /** @param read keeps what it finds, unless it was overtaken; those that need it then ask again */
+  /** @param read must cache its result, unless the load was overtaken; callers then miss again */
   share(name: string, read: (load: Load) => Promise<void>): Promise<void> {
     const present = this.#loads.get(name);
     if (present !== undefined && !present.isOvertaken) return present.done;
@@ -20,7 +22,7 @@ export class SharedLoads {
     return load.done;
   }
 
-  /** Rows of this name change although they were not read. */
+  /** Marks the read in flight for this name as stale, since its rows are being changed. */
   overtake(name: string): void {
     if (this.#loads.size === 0) return;
     const load = this.#loads.get(name);

@@ -1,15 +1,15 @@
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import type { PartitionStore } from "./partition-store.ts";
 
-/** A part of the partitions of a node: those whose id leaves `index` when divided by `count`. */
+/** A subset of a node's partitions: those for which `id % count === index`. */
 export interface FlushGroup {
   readonly index: number;
   readonly count: number;
 }
 
 /**
- * Writes what the partitions of a node have changed, several in one batch. One write is under way
- * at a time; what changes meanwhile waits for the next.
+ * Writes the changes of a node's partitions, several partitions per batch. Only one write is in
+ * flight at a time, and later changes wait for the next.
  */
 export class StoreFlusher {
   readonly #engine: KeyValueEngine;
@@ -24,18 +24,18 @@ export class StoreFlusher {
     this.#stores.add(store);
   }
 
-  /** Forgets a store with what it has not written; resolves when no write of it is under way. */
+  /** Removes a store and discards its unwritten changes. Resolves when no write is in flight. */
   async remove(store: PartitionStore): Promise<void> {
     this.#stores.delete(store);
     while (this.#writing !== undefined) await this.#writing;
   }
 
-  /** True while the engine waits for space. */
+  /** True while the engine waits for disk space. */
   get isBlocked(): boolean {
     return this.#engine.isFull === true;
   }
 
-  /** Rows that wait, over all partitions. */
+  /** Unwritten rows of all partitions. */
   get dirtyCount(): number {
     let count = 0;
     for (const store of this.#stores) count += store.dirtyCount;
@@ -58,7 +58,7 @@ export class StoreFlusher {
     while (this.#writing !== undefined) await this.#writing;
     const dirty: PartitionStore[] = [];
     for (const store of this.#stores) {
-      // Partitions share the room for what they have read, and some have nothing to do.
+      // Trim all stores, since partitions share the cache budgets and idle ones would never trim.
       store.trim();
       const isAsked = group === undefined || store.partitionId % group.count === group.index;
       if (isAsked && store.dirtyCount > 0) dirty.push(store);

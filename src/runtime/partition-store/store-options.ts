@@ -4,16 +4,16 @@ import type { KeyValueEngine, WriteBatch } from "#engine";
 import type { CacheBudgets } from "./cache-budgets.ts";
 import type { RowFollower } from "./row-table.ts";
 
-/** A write of a partition: everything between two places of its log. */
+/** A write of a partition, which has the changes between two log indexes. */
 export interface CollectedWrite {
   readonly partitionId: number;
   readonly from: number;
   readonly to: number;
 }
 
-/** One who is told of all invocations that are written. */
+/** A listener for all invocation rows that a store writes. */
 export interface InvocationFollower extends RowFollower<InvocationStatus> {
-  /** Called when all rows of a write were told; may add its own. */
+  /** Called after `onWritten` for all rows of a write. It may add rows to the batch. */
   onCollected(batch: WriteBatch, write: CollectedWrite): void;
 }
 
@@ -22,12 +22,12 @@ export interface PartitionStoreOptions {
   readonly partitionId: number;
   /** True if the invocation's partition key falls into this partition. */
   isLocal(id: InvocationId): boolean;
-  /** Perhaps shared with other partitions. */
+  /** The cache budgets, which may be shared with other partitions. */
   readonly rooms: CacheBudgets;
-  /** Format that the cluster has released. */
+  /** Returns the storage format version that the cluster has enabled. */
   format(): number;
-  /** The tables for those who read contents of users, if those are encrypted. */
+  /** Wraps the tables in a view that decrypts user data, if that is encrypted. */
   readonly readable?: ((state: PartitionState) => PartitionState) | undefined;
-  /** Told of invocations when they are written. */
+  /** Notified of invocations when they are written. */
   readonly follower?: InvocationFollower | undefined;
 }

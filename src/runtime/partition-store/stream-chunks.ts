@@ -9,7 +9,7 @@ import { type RowAssertion, rowAssertion } from "./row-assertion.ts";
 import type { StoredTable, TableContext } from "./table-registry.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** Appends that follow each other. */
+/** Consecutive appends of one stream. */
 interface Run {
   readonly from: number;
   readonly chunks: StreamChunk[];
@@ -18,9 +18,12 @@ interface Run {
 /** Appends of one stream that were read from the engine, by position. */
 export type LoadedChunks = Map<number, StreamChunk>;
 
-/** Fewer rows are removed one by one, since every range costs readers until it is compacted. */
+/**
+ * Fewer rows than this are deleted one by one, since a range deletion slows all readers until
+ * compaction.
+ */
 const RANGE_ROWS_MIN = 64;
-/** Bytes that one read of the engine asks for. */
+/** Maximum of bytes per read of the engine. */
 const SCAN_BYTES_MAX = 1024 * 1024;
 
 /** The appends of all streams of a partition. The newest are in memory until they are written. */
@@ -33,8 +36,8 @@ export class StreamChunks implements StoredTable {
   #writing = new Map<InvocationId, Run>();
   #removed: { readonly id: InvocationId; readonly from: number; readonly to: number }[] = [];
   /**
-   * What records have read since the last write began. A stream that is created again has all its
-   * appends in memory until the next write begins, so those of its predecessor never show.
+   * Appends that records have loaded since the last write began. A recreated stream has all its
+   * appends in memory until the next write begins, so it never sees those of its predecessor.
    */
   readonly #loaded = new Map<InvocationId, LoadedChunks>();
   dirtyCount = 0;
@@ -77,7 +80,7 @@ export class StreamChunks implements StoredTable {
     });
   }
 
-  /** For records. Throws `MissSignal` if some of the appends are not in memory. */
+  /** Returns appends while a record is applied. Throws `MissSignal` if some are not in memory. */
   get(id: InvocationId, range: ChunkRange): readonly StreamChunk[] {
     const loaded = this.#loaded.get(id) ?? new Map();
     const found = this.find(id, range, loaded);

@@ -27,16 +27,19 @@ const STREAM_SENDERS: RowLayout<string, StreamSender> = {
   ...valuesOf(streamSenderCodec),
 };
 
-/** The cache counts heads, so one with longer lists leaves it as soon as it is written. */
+/**
+ * A head with more list items than this is evicted once written, since the cache counts heads, not
+ * bytes.
+ */
 const CACHED_ITEMS_MAX = 100;
 
-/** Answers a reader from a head, and from the appends that it asks for. */
+/** Computes a reader's result from a stream's head, and from the appends that it fetches. */
 export type StreamQuestion<T> = (
   head: StreamHead | undefined,
   fetch: (range: ChunkRange) => readonly StreamChunk[],
 ) => T;
 
-/** The streams of a partition, for records and for readers. */
+/** The streams of a partition, used both by the state machine and by readers. */
 export class StreamRows implements StreamTables {
   readonly #heads: RowTable<StreamHead>;
   readonly #chunks: StreamChunks;
@@ -101,8 +104,7 @@ export class StreamRows implements StreamTables {
 
   /**
    * Calls `watcher` once, when a record changes the stream. The record is then still being applied
-   * and may be taken back, so the watcher must only resolve a promise.
-   *
+   * and may be rolled back, so the watcher must only resolve a promise.
    * @returns a function that ends the watch
    */
   watch(id: InvocationId, watcher: () => void): () => void {
@@ -121,8 +123,8 @@ export class StreamRows implements StreamTables {
   }
 
   /**
-   * A question for `PartitionStore.readStored` that also reads appends. Records go on meanwhile, so
-   * it keeps what it has loaded to itself, and only while the stream is the same.
+   * Builds a query for `PartitionStore.readStored` that also reads appends. Records are applied
+   * meanwhile, so it keeps the loaded appends private, and drops them if the stream is recreated.
    */
   reader<T>(id: InvocationId, question: StreamQuestion<T>): () => T {
     let loaded: LoadedChunks = new Map();

@@ -3,16 +3,17 @@ import type { CacheBudgets } from "./cache-budgets.ts";
 import type { CurrentFacts } from "./current-facts.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** What the store does with a table. A table leaves out the steps that it does not need. */
+/**
+ * The lifecycle hooks that the store calls on a table. A table omits those that it does not need.
+ */
 export interface StoredTable {
-  /** Reads what must be in memory before the first record is applied. */
+  /** Loads the rows that must be in memory before the first record is applied. */
   load?(reader: KeyValueReader): Promise<void>;
   /** Rows that wait for the next flush and take memory only until then. */
   readonly dirtyCount?: number;
   /**
    * Moves all unwritten changes into the batch.
-   *
-   * @param mayNote whether the table may add rows that released builds ignore
+   * @param mayNote whether the table may add rows that earlier versions ignore
    */
   collect(batch: WriteBatch, mayNote: boolean): void;
   /** Called when the engine has written the batch that was collected last. */
@@ -21,7 +22,7 @@ export interface StoredTable {
   trim?(): void;
 }
 
-/** What every table of a partition is built with. */
+/** The dependencies of every table of a partition. */
 export interface TableContext {
   readonly partitionId: number;
   readonly reader: KeyValueReader;

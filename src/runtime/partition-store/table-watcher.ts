@@ -5,7 +5,7 @@ import type {
   JournalEntry,
 } from "#core/model/index";
 
-/** Is told what a record writes while it is applied. The record may still be rolled back. */
+/** A listener for a record's changes while it is applied. The record may still be rolled back. */
 export interface TableWatcher {
   onPut(id: InvocationId, before: InvocationStatus | undefined, after: InvocationStatus): void;
   /** @param result the result of an invocation that ends without leaving a row */
@@ -13,7 +13,7 @@ export interface TableWatcher {
   onEntry(id: InvocationId, index: number, entry: JournalEntry): void;
 }
 
-/** What the tables tell about the record that is being applied. */
+/** The observers to which the tables report the changes of the record that is being applied. */
 export interface RecordObservers {
   readonly watcher: TableWatcher | undefined;
   readonly changedIds: Set<InvocationId> | undefined;

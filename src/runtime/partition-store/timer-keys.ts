@@ -1,4 +1,4 @@
-/** Keys of all that is due at a time: how each kind of timer is stored. */
+/** The keys of timers and expiries, which define how each kind of timer is stored. */
 import { assert } from "#base/assert";
 import { allocateShared } from "#base/shared-bytes";
 import { compareBytes, type InvocationId, writeInvocationId } from "#core/model/index";
@@ -14,22 +14,24 @@ import {
   writeUint64,
 } from "./keys.ts";
 
-/** Timers fire at their time; what expires is removed by the next pass of the cleaner. */
+/** Timers fire at their due time. Expiries are handled by the cleaner's next pass. */
 type TimerTable = "timer" | "expiry";
 
-/** What tells a timer from others of its kind and time. */
+/** The key parts that distinguish timers of the same kind and time. */
 interface Parts {
-  /** Id of what it belongs to, in 24 bytes. */
+  /**
+   * The id of the invocation, schedule, group or stream that owns the timer. Stored in 24 bytes.
+   */
   owner: InvocationId;
-  /** In 4 bytes, behind the number of the kind. */
+  /** Stored in 4 bytes, after the number of the kind. */
   number: number;
-  /** In 8 bytes, or none for 0. */
+  /** Stored in 8 bytes, or omitted if 0. */
   run: number;
 }
 
 interface TimerKind<T> {
   readonly table: TimerTable;
-  /** Never reused in its table. */
+  /** The stored number of the kind. It is never reused within its table. */
   readonly number: number;
   readonly fields: { readonly [Field in Exclude<keyof T, "kind" | "timeMs">]: keyof Parts };
 }
@@ -51,7 +53,7 @@ const KINDS: {
   journal: { table: "expiry", number: 2, fields: { invocationId: "owner" } },
 };
 
-/** By the numbers of their table and their own. */
+/** Timer kinds, keyed by table number and kind number. */
 const kinds = new Map<number, string>(
   Object.entries(KINDS).map(([kind, { table, number }]) => [TABLES[table] * 256 + number, kind]),
 );
@@ -73,7 +75,7 @@ export function tableOfTimer(timer: AnyTimer): TimerTable {
   return KINDS[timer.kind].table;
 }
 
-/** Tells a timer from all others in memory. */
+/** Returns a string that identifies a timer in memory. */
 export function timerName(timer: AnyTimer): string {
   const { owner, number, run } = partsOf(timer);
   return `${timer.timeMs}/${timer.kind}/${owner}/${number}/${run}`;
@@ -92,14 +94,14 @@ export function timerKey(prefix: Uint8Array, timer: AnyTimer): Uint8Array {
   return key;
 }
 
-/** The kind of timer that a key is of. */
+/** Reads the kind of timer from a key. */
 export function kindOfTimerKey(key: Uint8Array): AnyTimer["kind"] {
   const kind = kinds.get((key[TABLE_PREFIX_BYTES - 1] as number) * 256 + (key[KIND_AT] as number));
   assert(kind !== undefined, "the kind of a stored timer is known");
   return kind as AnyTimer["kind"];
 }
 
-/** Reads a key of the table that has timers like `T`. */
+/** Decodes a timer's key. `T` must match the key's table. */
 export function readTimerKey<T extends AnyTimer>(key: Uint8Array): T {
   const kind = kindOfTimerKey(key);
   const parts: Parts = {
@@ -111,7 +113,7 @@ export function readTimerKey<T extends AnyTimer>(key: Uint8Array): T {
   return { kind, timeMs: timeOfKey(key), ...Object.fromEntries(fields) } as T;
 }
 
-/** Order of the stored rows. */
+/** Compares timers in the order of their stored keys. */
 export function compareTimers(left: AnyTimer, right: AnyTimer): number {
   if (left.timeMs !== right.timeMs) return left.timeMs - right.timeMs;
   return compareBytes(timerKey(NO_PREFIX, left), timerKey(NO_PREFIX, right));

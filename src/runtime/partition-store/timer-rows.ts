@@ -14,7 +14,8 @@ export class TimerRows implements TimerTable {
   readonly #expiries: ExpiryRows;
 
   constructor({ partitionId, undo, tables }: TableContext) {
-    // A handler may ask for the same sleep twice, and only some replicas have written the first.
+    // A handler may request the same sleep twice, and only some replicas may have flushed the
+    // first.
     const timers = new WriteOnlyTable(undo, rowAssertion(partitionId, "timer"), {
       mayRepeat: true,
     });
@@ -35,8 +36,8 @@ export class TimerRows implements TimerTable {
 }
 
 /**
- * Each call that ends adds an expiry, and hardly any is removed before it is written. So a list of
- * the changes is enough, which costs less than finding them by name.
+ * Unwritten changes of expiries. Each call that ends adds an expiry, and hardly any is removed
+ * before it is written, so a plain list is enough, and cheaper than a map by name.
  */
 class ExpiryRows implements StoredTable {
   readonly #prefix: Uint8Array;

@@ -3,7 +3,7 @@ interface Step {
   readonly earlier: Step | undefined;
 }
 
-/** How to take back what the current record has changed. */
+/** The steps that roll back the current record's changes. */
 export class UndoLog {
   #newest: Step | undefined;
 
@@ -16,12 +16,12 @@ export class UndoLog {
     this.#newest = { undo, earlier: this.#newest };
   }
 
-  /** The record is applied: its changes stay. */
+  /** Keeps the changes, once the record is applied. */
   clear(): void {
     this.#newest = undefined;
   }
 
-  /** Takes back all changes since the last `clear`, newest first. */
+  /** Undoes all changes since the last `clear`, newest first. */
   rollBack(): void {
     for (let step = this.#newest; step !== undefined; step = step.earlier) step.undo();
     this.clear();

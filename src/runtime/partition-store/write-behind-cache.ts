@@ -6,13 +6,13 @@ export interface Held {
   readonly name: string;
   /** Changed only by `grow`. */
   weight: number;
-  /** Changes wait for the next write. */
+  /** True if the unit has changes for the next write. */
   isDirty: boolean;
-  /** Changes are being written. */
+  /** True while the unit's changes are being written. */
   isWriting: boolean;
-  /** Removed with all its rows; it is not looked for in memory. */
+  /** True if the unit was removed with all its rows, so it need not be in the cache. */
   isRemoved: boolean;
-  /** Reads under way that add rows to it. */
+  /** Number of reads in flight that add rows to the unit. */
   readCount: number;
 }
 
@@ -20,13 +20,13 @@ export interface Held {
 export const NEWLY_HELD = { isDirty: false, isWriting: false, isRemoved: false, readCount: 0 };
 
 /**
- * A cache over the engine whose changes are written later. What is changed stays until it is
- * written, and what is read in part stays until the read has ended: nothing changes unseen.
+ * A cache over the engine whose changes are written later. A changed unit stays cached until it is
+ * written, and a unit that is being read stays until the read ends, so that no change is missed.
  */
 export class WriteBehindCache<T extends Held> {
   readonly #assert: RowAssertion;
   readonly #cache: GenerationalCache<T>;
-  /** Changed since the last write began; some were removed since. */
+  /** Units changed since the last write began. Some may have been removed since. */
   #dirty: T[] = [];
   #writing: readonly T[] = [];
   readonly #reading = new Set<T>();
@@ -64,10 +64,10 @@ export class WriteBehindCache<T extends Held> {
     this.#dirty.push(held);
   }
 
-  /** Lets go of what was not used lately; between records. */
+  /** Evicts units that were not used lately. Call it only between records. */
   trim(): void {
     if (!this.#cache.trim()) return;
-    // They are young again, and stay for two generations at least.
+    // Touch the units that must stay, which keeps them cached for at least two more generations.
     for (const held of this.#writing) this.#keep(held);
     for (const held of this.#dirty) this.#keep(held);
     for (const held of this.#reading) this.#keep(held);
@@ -98,9 +98,8 @@ export class WriteBehindCache<T extends Held> {
   }
 
   /**
-   * Reads something that adds to what is held.
-   *
-   * @param read takes in what it has found, too: no write may end in between
+   * Runs a read that adds rows to a unit, and keeps the unit cached meanwhile.
+   * @param read must also add its result to the unit, so that no write can end in between
    */
   async read(held: T, read: () => Promise<void>): Promise<void> {
     held.readCount++;

@@ -9,7 +9,7 @@ export const emptyValue = (): Uint8Array => EMPTY;
 
 interface PendingRow {
   readonly key: () => Uint8Array;
-  /** Undefined: the row is deleted. */
+  /** Undefined if the row is deleted. */
   readonly value: (() => Uint8Array) | undefined;
   /** The engine holds no row under this key. */
   readonly isNew: boolean;
@@ -22,9 +22,9 @@ export interface RowRange {
 }
 
 /**
- * Rows that the state machine writes and never reads: timers, expiries, outbox, indexes. A caller
- * that adds a row knows that it is not there, except in tables that say otherwise; one that removes
- * a row may not know whether it is.
+ * Rows that the state machine writes but never reads: timers, expiries, outbox, indexes. A caller
+ * may add only a row that does not exist, unless `mayRepeat` is set. It may remove a row without
+ * knowing whether it exists.
  */
 export class WriteOnlyTable {
   readonly #undo: UndoLog;
@@ -46,8 +46,8 @@ export class WriteOnlyTable {
   }
 
   /**
-   * @param name  names the row among the unwritten ones
-   * @param key   is called when the row is written, at most once, and so is `value`
+   * @param name identifies the row among the unwritten ones
+   * @param key called at most once, when the row is written, as is `value`
    */
   add(name: string, key: () => Uint8Array, value: () => Uint8Array): void {
     const before = this.#pending.get(name);
@@ -66,8 +66,7 @@ export class WriteOnlyTable {
 
   /**
    * Removes all rows of a range, however many there are.
-   *
-   * @param isInside tells by its name whether an unwritten row is one of them
+   * @param isInside returns whether the unwritten row with this name is in the range
    */
   removeRange(range: RowRange, isInside: (name: string) => boolean): void {
     const inside = [...this.#pending].filter(([name]) => isInside(name));

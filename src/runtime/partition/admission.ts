@@ -3,37 +3,53 @@ import type { Clock, Scheduler } from "#base/clock";
 export interface AdmissionOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Runs a function in the next turn of the event loop, after pending input was handled. */
+  /** Runs a function in the next event loop iteration, after pending input has been handled. */
   defer(run: () => void): void;
   /** Records that the leaders of this node have proposed and not applied yet. */
   unappliedCount(): number;
-  /** Called in each turn in which those records hold up new invocations. */
+  /** Called in each event loop iteration in which unapplied records delay new invocations. */
   onLogBehind?(): void;
   onRefused(): void;
 }
 
-/** Turns are kept shorter: a message between nodes takes several, and 1.2 s count as silence. */
+/**
+ * Target for the longest event loop iteration. A message between nodes takes several iterations,
+ * and after 1.2 s without one a node counts as silent.
+ */
 const TURN_MS = 120;
-/** Invocations that start in one turn. The least is for nodes whose turns are long anyway. */
+/**
+ * Invocations that may start per event loop iteration. The minimum keeps a node working when its
+ * iterations are long for other reasons.
+ */
 const QUOTA = { first: 256, min: 32, max: 1_024, shrinkMax: 0.5, grow: 1.2 };
 /**
- * While so many quotas of records wait for disks or followers, invocations start only in a trickle:
- * all of them may be committed at once, and then make one turn on each replica.
+ * While this many quotas of records wait for disks or followers, invocations start only at the
+ * `TRICKLE` rate. All those records may commit together, and each replica would then apply them in
+ * one long event loop iteration.
  */
 const WINDOW_QUOTAS = 16;
-/** It shows which partitions still work, and bounds the time of each wait. */
+/**
+ * Start rate while the log is behind. The few starts reveal which partitions still work, and bound
+ * how long each call waits.
+ */
 const TRICKLE = { count: 4, everyMs: 10 };
-/** Time between two looks at the line of calls. A longer turn is a stall, and counts as this. */
+/**
+ * Time between two checks of the call queue. A longer event loop iteration is a stall, and counts
+ * as only this long.
+ */
 const LOOK_MS = 500;
-/** A long line that has not shrunk at so many looks is an overload, and no burst. */
+/** A long queue that has not shrunk in this many checks is an overload rather than a burst. */
 const OVERLOAD_LOOKS = 4;
-/** A line is long if its calls take this time to start, and it has at least so many. */
+/** A queue is long if its calls need `LONG_MS` to start, and number at least `LONG_COUNT_MIN`. */
 const LONG_MS = 1_000;
 const LONG_COUNT_MIN = 2_048;
-/** Bounds of a burst. */
+/** Limits on the number and payload bytes of the calls that may wait during a burst. */
 const WAITING_MAX = 32_768;
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
-/** Another node has already worked for the calls that it forwards, so they are refused last. */
+/**
+ * Forwarded calls get higher limits and are refused last, because another node has already spent
+ * work on them.
+ */
 const FORWARDED_FACTOR = 2;
 
 interface Waiter {
@@ -42,14 +58,19 @@ interface Waiter {
   readonly start: () => void;
 }
 
-/** Those that wait for their turn, in the order in which they came. */
+/** FIFO queue of invocations that wait to start. */
 class Line {
-  /** Invocations that may still start in this turn; a large batch leaves a debt. */
+  /**
+   * Invocations that may still start in this event loop iteration. Negative after a large batch.
+   */
   credit = QUOTA.first;
   readonly waiters: Waiter[] = [];
   bytes = 0;
 
-  /** Adds the credit of a turn, and starts those that it pays for; returns their invocations. */
+  /**
+   * Adds the credit for one event loop iteration and starts the waiters that it covers. Returns the
+   * number of invocations started.
+   */
   advance(credit: number): number {
     this.credit = Math.min(this.credit, 0) + credit;
     let started = 0;
@@ -67,16 +88,16 @@ class Line {
   }
 }
 
-/** Tells an overload from a burst, such as the calls that have gathered during a stall. */
+/** Distinguishes an overload from a burst, such as the calls that pile up during a stall. */
 class OverloadDetector {
   #longCount = LONG_COUNT_MIN;
   #badLooks = 0;
-  /** The length of the line at the last look, and what has happened since. */
+  /** Queue length at the last check. The next two fields count time and starts since then. */
   #length = 0;
   #passedMs = 0;
   #started = 0;
 
-  /** Calls that may wait now. */
+  /** Maximum number of calls that may currently wait. */
   get waitingMax(): number {
     return this.#badLooks >= OVERLOAD_LOOKS ? this.#longCount : WAITING_MAX;
   }
@@ -87,7 +108,7 @@ class OverloadDetector {
     if (length > 0 && this.#passedMs < LOOK_MS) return;
     const count = length > 0 ? (this.#started * LONG_MS) / this.#passedMs : 0;
     this.#longCount = Math.min(Math.max(count, LONG_COUNT_MIN), WAITING_MAX);
-    // Refusals keep the line just below long, which does not end the overload.
+    // Refusals keep the queue just below "long", so the overload ends only below half of that.
     if (2 * length < this.#longCount) this.#badLooks = 0;
     else if (length >= this.#length) this.#badLooks++;
     this.#length = length;
@@ -97,36 +118,42 @@ class OverloadDetector {
 }
 
 /**
- * Starts new invocations at the pace at which the node gets through its work.
+ * Admission control: starts new invocations only as fast as the node completes its work.
  *
- * A turn of the event loop handles all that has arrived during the turn before, so under overload
- * each is longer than the last, until pings and heartbeats are late. Here only a quota of
- * invocations starts in each turn, which shrinks while turns are long. The others wait in line,
- * behind all work that has begun. Calls are refused only when the line is long and does not shrink.
+ * Each event loop iteration handles everything that arrived during the previous one. Under
+ * overload, iterations therefore grow longer and longer, until pings and heartbeats are late. This
+ * class starts only a quota of invocations per iteration, and shrinks the quota while iterations
+ * are long. The remaining invocations queue behind all work that has already begun. Calls are
+ * refused only when the queue is long and does not shrink.
  */
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #calls = new Line();
-  /** A line of their own, so that a backlog in Kafka neither delays calls nor has them refused. */
+  /**
+   * Stream records queue separately, so a Kafka backlog neither delays calls nor causes refusals.
+   */
   readonly #records = new Line();
   readonly #overload = new OverloadDetector();
   #quota = QUOTA.first;
-  /** Invocations that have left a line since the quota last changed, except in a trickle. */
+  /** Invocations started from a queue since the quota last changed. Trickle starts do not count. */
   #startedCount = 0;
   #isTurnAwaited = false;
-  /** The log is behind, and not the event loop, which may sleep until more can start. */
+  /**
+   * True while the log, not the event loop, is the bottleneck. The loop may then sleep until more
+   * invocations can start.
+   */
   #isTrickling = false;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
   }
 
-  /** Calls that wait for their turn. */
+  /** Number of calls that wait to start. */
   get waitingCount(): number {
     return this.#calls.waiters.length;
   }
 
-  /** True if a new call has to be refused, which is then counted. */
+  /** Returns true if a new call must be refused, and counts the refusal. */
   refuses(from: "client" | "node"): boolean {
     const { waiters, bytes } = this.#calls;
     if (waiters.length === 0) return false;
@@ -137,21 +164,27 @@ export class Admission {
     return true;
   }
 
-  /** Resolves when a call with a payload of that size may start; undefined if it may at once. */
+  /**
+   * Resolves when a call with this payload size may start. Returns undefined if the call may start
+   * immediately.
+   */
   enterCall(bytes: number): Promise<void> | undefined {
     return this.#enter(this.#calls, 1, bytes);
   }
 
-  /** The same for records of a stream. They are never refused: their source bounds them. */
+  /**
+   * Like `enterCall`, for a batch of stream records. Records are never refused, because their
+   * source limits how many are in flight.
+   */
   enterRecords(count: number): Promise<void> | undefined {
     return this.#enter(this.#records, count, 0);
   }
 
   #enter(line: Line, count: number, bytes: number): Promise<void> | undefined {
-    // A line with credit is empty.
+    // A queue that has credit is empty, so this caller overtakes no waiter.
     if (line.credit > 0) {
       line.credit -= count;
-      // Under light load, many turns pass before one has to be watched.
+      // Time an iteration only when half the credit is used, which is rare under light load.
       if (2 * line.credit < this.#quota) this.#awaitTurn();
       return undefined;
     }
@@ -188,7 +221,10 @@ export class Admission {
     if (this.#isAnyWaiting) this.#awaitTurn();
   }
 
-  /** Most work of an invocation comes turns after its start, so the quota grows only after that. */
+  /**
+   * Shrinks the quota after a long event loop iteration. Grows it only after many starts, because
+   * most of an invocation's work happens several iterations after its start.
+   */
   #adaptQuota(durationMs: number): void {
     const isLong = durationMs > TURN_MS;
     if (!isLong && 2 * this.#startedCount < this.#quota * WINDOW_QUOTAS) return;

@@ -2,7 +2,7 @@ import { bool, type Codec, field, message, optional, string, uint, word } from "
 import { attemptFailureCodec, deploymentIdCodec, futureCodec } from "#core/records/model-codec";
 import type { InvokerStatus } from "#runtime/invoker/index";
 
-/** What an invoker knows, on its way to another node or thread. */
+/** Encodes the invoker's status of an invocation for another node or thread. */
 export const attemptStatusCodec: Codec<InvokerStatus> = message<
   Omit<InvokerStatus, "earlierRaces">
 >({

@@ -1,21 +1,21 @@
 import type { AuditBatch, AuditSegment } from "#core/state-machine/index";
 import type { PartitionHost } from "./partition-host.ts";
 
-/** The partition with this key has the audit log of the cluster. */
+/** The partition that owns this key stores the cluster's audit log. */
 const AUDIT_KEY = 0n;
 
-/** The audit log of the cluster, wherever its partition is led. */
+/** Access to the cluster's audit log, whichever node leads its partition. */
 export interface AuditStore {
-  /** Adds entries; rejects if the partition takes none now. */
+  /** Appends entries. Rejects if the partition cannot accept them now. */
   append(batch: AuditBatch): Promise<void>;
   /**
-   * True if this node leads the partition, and something is to be done there without new entries:
-   * some are from before a time, or a change has not ended.
+   * Returns true if this node leads the partition and the log needs maintenance even without new
+   * entries: the oldest segment ended before `keepFromMs`, or an audited change has not finished.
    */
   needsCare(keepFromMs: number): boolean;
-  /** The parts of the log, oldest first. */
+  /** Returns the segments of the log, oldest first. */
   segments(): Promise<readonly AuditSegment[]>;
-  /** Entries as they are stored, oldest first, from behind the one with this number. */
+  /** Yields the stored entries after entry number `after`, oldest first. */
   lines(after: number): AsyncIterable<string>;
 }
 

@@ -1,15 +1,15 @@
 import type { Scheduler } from "#base/clock";
 
-/** A caller that waits for an answer, and may leave before it is there. */
+/** A caller that waits for a response, and may disconnect before it arrives. */
 export interface Caller {
   /**
-   * Runs the callback once when the caller has left, at once if that was before. Replaces an
-   * earlier callback.
+   * Runs the callback once when the caller leaves, or immediately if it has already left. Replaces
+   * any earlier callback.
    */
   onAbandoned(callback: () => void): void;
 }
 
-/** The caller behind a signal that aborts when it leaves. */
+/** Adapts an abort signal to a `Caller`, which leaves when the signal aborts. */
 export function callerOf(signal: AbortSignal): Caller {
   let current: (() => void) | undefined;
   return {
@@ -27,8 +27,8 @@ export function callerOf(signal: AbortSignal): Caller {
 }
 
 /**
- * Tells later that a caller has left: the leader has accepted its request by then, and no other
- * leader has to be given it again.
+ * Wraps a caller so that its departure is reported `acceptMs` late. By then the leader has accepted
+ * the request, so the request need not be resent to another leader.
  */
 export function acceptedFirst(caller: Caller, scheduler: Scheduler, acceptMs: number): Caller {
   return {

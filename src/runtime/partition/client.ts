@@ -32,20 +32,20 @@ import type { LimitWaitRow } from "./limit-usage/limit-questions.ts";
 
 export type { OperationRefusal, PartitionReply, ScheduleRefusal };
 
-/** A request to the leader of a partition. All are carried by the log, but `scan`. */
+/** A request to the leader of a partition. Requests that change state go through the log. */
 export type PartitionRequest =
   | {
       readonly kind: "append-invocation";
       readonly request: InvocationRequest;
-      /** `call` answers when the invocation ends, `send` when it is durably accepted. */
+      /** `call` replies when the invocation ends, `send` when it is durably accepted. */
       readonly mode: "call" | "send";
-      /** The id was minted just now from fresh randomness: nothing can exist under it. */
+      /** True if the id was just generated at random, so nothing can be stored under it. */
       readonly fresh: boolean;
     }
-  /** Answered with `ingested`, or with `fenced`. */
+  /** The reply is `ingested` or `fenced`. */
   | (IngestBatch & { readonly kind: "ingest" })
   | (ProducerList & { readonly kind: "list-producers" })
-  /** Answered with `streams-written`. */
+  /** The reply is `streams-written`. */
   | (StreamBatch & { readonly kind: "write-streams" })
   | (ImportBatch & { readonly kind: "import-rows" })
   | { readonly kind: "attach-invocation"; readonly invocationId: InvocationId }
@@ -55,7 +55,10 @@ export type PartitionRequest =
       readonly invocationId: InvocationId;
       readonly signal: SignalId;
       readonly result: NotificationResult;
-      /** Answers `already-completed` or `not-found` unless a handler can still get the result. */
+      /**
+       * If true, the reply is `already-completed` or `not-found` unless a handler can still receive
+       * the result.
+       */
       readonly ifOpen?: boolean | undefined;
     }
   | { readonly kind: "cancel-invocation"; readonly invocationId: InvocationId }
@@ -77,18 +80,21 @@ export type PartitionRequest =
       readonly inputType?: string | undefined;
       readonly checksState?: boolean | undefined;
       readonly given?: GivenResult | undefined;
-      /** Set by `limitClient` for a token that may use only some keys. They decide the group. */
+      /**
+       * Set by `limitClient` if the token may use only some keys. These key patterns help determine
+       * the group of the new run.
+       */
       readonly tokenLimits?: { readonly keys: readonly string[] } | undefined;
     }
   | { readonly kind: "purge-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "purge-journal"; readonly invocationId: InvocationId }
-  /** Answered with `result`, or with `not-completed`. */
+  /** The reply is `result` or `not-completed`. */
   | (PromiseRequest & { readonly kind: "peek-promise" })
-  /** Answered with `done`, or with `already-completed`. */
+  /** The reply is `done` or `already-completed`. */
   | (PromiseRequest & {
       readonly kind: "complete-promise";
       readonly result: InvocationResult;
-      /** Answers `not-found` if the run has ended, or there is none. */
+      /** If true, the reply is `not-found` when the workflow run has ended or does not exist. */
       readonly ifOpen?: boolean | undefined;
     })
   | {
@@ -96,24 +102,27 @@ export type PartitionRequest =
       readonly service: string;
       readonly key: string;
       readonly scope: string | undefined;
-      /** Hash of the state that is expected, in decimal; undefined replaces whatever is there. */
+      /** Expected hash of the current state, in decimal. If undefined, any state is replaced. */
       readonly expectedVersion: string | undefined;
       /** The complete new state, sorted or not; keys that are not listed are deleted. */
       readonly state: readonly (readonly [key: string, value: Uint8Array])[];
       /**
-       * Answered with `done` or `state-changed` when its turn has come; with `accepted` after this
-       * time, after a change of leaders, and until the upgrade of the cluster is finished.
+       * Timeout for the outcome, `done` or `state-changed`, which is known once the patch has
+       * passed the object's inbox. The reply is `accepted` instead after this timeout, after a
+       * leader change, and while a cluster upgrade is unfinished.
        */
       readonly waitMs?: number | undefined;
-      /** The same without an end, from nodes of the build before. */
+      /** Like `waitMs`, but without a timeout. Nodes of the previous version send this. */
       readonly awaitsOutcome?: boolean | undefined;
-      /** Id of the workflow's run: unless it exists, the promises are removed as well. */
+      /** Id of the workflow's run. If that run does not exist, its promises are removed too. */
       readonly promisesOf?: InvocationId | undefined;
     }
   | {
       readonly kind: "put-schedule";
       readonly definition: ScheduleDefinition;
-      /** Revision that is replaced; 0: none, undefined: any. */
+      /**
+       * Revision to replace. With 0 the schedule must not exist; undefined replaces any revision.
+       */
       readonly expected: number | undefined;
     }
   | {
@@ -126,21 +135,21 @@ export type PartitionRequest =
 
 export type ScheduleRequest =
   | { readonly kind: "delete" }
-  /** `isJoint`: together with others, but for those that are paused already. */
+  /** `isJoint` marks a bulk pause of many schedules, which skips those already paused. */
   | { readonly kind: "pause"; readonly isJoint?: boolean | undefined }
   | { readonly kind: "resume" }
   | { readonly kind: "trigger" }
-  /** Acts on all due times of a range that has passed, one after the other. */
+  /** Triggers the schedule for each due time in a past range, in order. */
   | {
       readonly kind: "backfill";
       readonly startMs: number;
       readonly endMs: number;
-      /** Time between two of them. */
+      /** Delay between two backfilled due times. */
       readonly everyMs: number;
     };
 
 export interface PromiseRequest {
-  /** Id of the run of the workflow; there may be none. */
+  /** Id of the workflow's run, which need not exist. */
   readonly invocationId: InvocationId;
   readonly instance: WorkflowInstance;
   readonly promise: string;
@@ -153,11 +162,12 @@ export type DeploymentChoice =
   | { readonly kind: "id"; readonly id: DeploymentId };
 
 /**
- * Reaches the leader of a key from any node; retries inside while a leader is being elected.
+ * Sends requests to the leader of a key's partition from any node, and retries during elections.
  *
- * Rejects with `ServerError` code `PARTITION_UNAVAILABLE` when no leader could be reached in time,
- * or `PARTITION_OVERLOADED` when the partition's bounded queue is full; with `REQUEST_ABORTED` some
- * time after the caller has left. That gives up the answer, and not the request.
+ * Requests reject with `ServerError` code `PARTITION_UNAVAILABLE` if no leader was reached in time,
+ * or `PARTITION_OVERLOADED` if the partition's bounded queue is full. They reject with
+ * `REQUEST_ABORTED` some time after the caller has left; that abandons the reply but does not
+ * cancel the request.
  */
 export interface PartitionClient extends Home {
   request(
@@ -172,8 +182,8 @@ export interface PartitionClient extends Home {
     caller?: Caller,
   ): Promise<PartitionReply>;
   /**
-   * How far an invocation has come; undefined if there is none. Waits for news of one of which the
-   * caller says what it knows.
+   * Returns the progress of an invocation, or undefined if it does not exist. If the request states
+   * the progress that the caller already knows, waits for a change.
    *
    * Rejects with `REQUEST_ABORTED` when the signal aborts.
    */
@@ -184,7 +194,7 @@ export interface PartitionClient extends Home {
 export interface InvocationRow {
   readonly id: InvocationId;
   readonly partitionId: number;
-  /** Log index of the record that accepted it; 0 if that was not noted. */
+  /** Log index of the record that accepted the invocation, or 0 if it was not recorded. */
   readonly incarnation: number;
   readonly status: import("#core/journal/index").OriginalStatus;
   readonly state: import("#core/filter-words/index").State;
@@ -193,12 +203,12 @@ export interface InvocationRow {
   readonly idempotencyKey: string | undefined;
   readonly invokedBy: import("#core/model/index").InvokedBy;
   readonly restartedFrom: InvocationId | undefined;
-  /** The run of its group whose result it has taken. */
+  /** The run in the same group whose result this invocation took. */
   readonly answeredBy?: InvocationId | undefined;
   readonly traceParent: string | undefined;
   readonly completionResult: "success" | "failure" | undefined;
   readonly completionFailure: import("#core/model/index").Failure | undefined;
-  /** As it is stored with an invocation that has ended. */
+  /** True if the handler failed because it was cancelled. Set only after completion. */
   readonly wasCancelled?: boolean | undefined;
   readonly createdAtMs: number;
   readonly modifiedAtMs: number;
@@ -214,25 +224,28 @@ export interface InvocationRow {
   readonly journalSize: number;
   readonly journalCommandsSize: number;
   readonly awaiting: import("#core/model/index").Future | undefined;
-  /** What keeps it from starting: its key, a limit of its scope, or that too many others run. */
+  /**
+   * The reason why the invocation cannot start: its key is locked, a limit or its group holds it
+   * back, or the invoker has no free slot.
+   */
   readonly waitsFor: "lock" | "limit" | "group" | "slot" | undefined;
-  /** It waits for the answer of a limit, which needs no scope. */
+  /** True if the invocation waits for a limit to grant its ticket. It need not have a scope. */
   readonly hasTicket?: boolean;
-  /** What the invoker knows; undefined when no attempt is under way or waiting for its retry. */
+  /** The invoker's status. Undefined unless an attempt is running or a retry is pending. */
   readonly attempt: InvokerStatus | undefined;
 }
 
 /** One journal event (TransientError, Paused, Suspended). */
 export interface JournalEventRow {
   readonly invocationId: InvocationId;
-  /** Of the invocation, if the filter has `scope` or `withScopes`. */
+  /** Scope of the invocation. Set if the filter has `scope` or `withScopes`. */
   readonly scope?: string | undefined;
   readonly afterJournalEntryIndex: number;
   readonly appendedAtMs: number;
   readonly eventType: "TransientError" | "Paused" | "Suspended";
-  /** JSON as the original prints it. */
+  /** The event as JSON, in Restate's format. */
   readonly eventJson: string;
-  /** Of a failed attempt: the number of the command at which it failed. */
+  /** For a failed attempt, the number of the command at which it failed. */
   readonly failedCommand?: number | undefined;
 }
 
@@ -275,14 +288,14 @@ export interface LockRow {
 }
 
 export type StreamRow = import("#core/state-machine/streams/stream-rows").StreamHead & {
-  /** The client may not learn which invocations use the stream. */
+  /** Set if the client may not see which invocations use the stream. */
   readonly hidesIds?: true;
 };
 
 export interface StreamMessageRow {
   readonly scope: string | undefined;
   readonly name: string;
-  /** The offset after its append, and its place in that append. */
+  /** The offset after the append that wrote this message. `part` is its position in that append. */
   readonly next: import("#core/model/index").StreamOffset;
   readonly part: number;
   readonly state: "committed" | "pending" | "discarded" | "reset";
@@ -294,30 +307,30 @@ export interface ScanFilter {
   readonly invocationId?: InvocationId;
   readonly service?: string;
   readonly serviceKey?: string;
-  /** The scan reads one range of keys in one partition. */
+  /** With a scope, the scan reads only one key range in one partition. */
   readonly scope?: string;
-  /** Of journals and events: with the scopes of their invocations, which have to be looked up. */
+  /** Adds the invocation's scope to journal and event rows, at the cost of a lookup. */
   readonly withScopes?: true;
-  /** Of streams: one of them, as `name` or `@scope/name`. */
+  /** Selects one stream, as `name` or `@scope/name`. */
   readonly stream?: string;
-  /** Of events: each failed attempt, also if it failed like the one before. */
+  /** Returns an event for every failed attempt, even if it failed like the previous attempt. */
   readonly withRepeats?: true;
-  /** Of journals and events: from the replica of this node, if it has one, and not the leader. */
+  /** Reads journals and events from this node's replica, if it has one, instead of the leader. */
   readonly isLocal?: true;
 }
 
 export interface ScheduleFilter {
   readonly name?: string;
-  /** Those that were declared together. */
+  /** Selects the schedules that were declared together under this name. */
   readonly set?: string;
-  /** Those behind the schedule with this id, in the order of scans. */
+  /** Selects the schedules that follow this id in scan order. */
   readonly after?: InvocationId;
 }
 
 /** Reads partition tables for introspection, page by page, over all partitions. */
 export interface PartitionScanner {
   invocations(filter: ScanFilter): AsyncIterable<readonly InvocationRow[]>;
-  /** The runs of one journal follow each other, in their order. */
+  /** Yields runs of journal entries. The runs of one journal are consecutive and in order. */
   journal(filter: ScanFilter): AsyncIterable<readonly StoredRun[]>;
   journalEvents(filter: ScanFilter): AsyncIterable<readonly JournalEventRow[]>;
   state(filter: ScanFilter): AsyncIterable<readonly StateRow[]>;
@@ -327,7 +340,7 @@ export interface PartitionScanner {
   schedules(filter: ScheduleFilter): AsyncIterable<readonly ScheduleStatus[]>;
   streams(filter: ScanFilter): AsyncIterable<readonly StreamRow[]>;
   streamMessages(filter: ScanFilter): AsyncIterable<readonly StreamMessageRow[]>;
-  /** The levels of limits that are in use. There is no page unless rules have turns. */
+  /** Yields the limit levels that are in use. Yields no page unless the rules use fair turns. */
   limitLevels(): AsyncIterable<readonly LevelUse[]>;
   limitWaits(): AsyncIterable<readonly LimitWaitRow[]>;
   limitHolders(): AsyncIterable<readonly LimitHolderRow[]>;

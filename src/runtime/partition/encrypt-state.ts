@@ -1,27 +1,30 @@
-/** Encrypts what objects have stored before there were keys. */
+/** Encrypts object state that was stored before encryption was enabled. */
 
 import type { EncryptReply } from "#core/api-types/operators";
 import { splitInstance, stateVersion } from "#core/model/index";
 import { instancePartitionKey } from "#runtime/partition-store/index";
 import type { PartitionHost } from "./index.ts";
 
-/** Says where to continue. The first request is empty. */
+/** Cursor from which encryption continues. The first request is empty. */
 export interface EncryptRequest {
   readonly partition?: number;
-  /** The last object that was looked at. */
+  /** The last object that was examined. */
   readonly after?: string;
 }
 
-/** One request answers after about so long, and says where the next one goes on. */
+/** A request returns after about this long, with the cursor for the next request. */
 const SLICE_MS = 2_000;
-/** How long to wait for the end of a call on an object. */
+/** Longest wait for a running call on an object to end. */
 const CALL_MS = 500;
-/** A larger state would hold up the partition: its handlers encrypt it, value by value. */
+/**
+ * Rewriting a larger state would stall the partition. The object's handlers encrypt such state as
+ * they write each value.
+ */
 const STATE_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Writes the state of objects again, as it is: the leader encrypts what it stores. A call that
- * changes the state meanwhile wins, and encrypts what it writes.
+ * Rewrites the state of objects unchanged, which makes the leader encrypt it. If a call changes the
+ * state concurrently, the call wins, and the values that it writes are encrypted.
  */
 export async function encryptState(
   host: PartitionHost,

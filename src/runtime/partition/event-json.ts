@@ -1,7 +1,7 @@
 import { type AttemptFailure, futureJson } from "#core/model/index";
 import type { JournalEvent } from "#core/state-machine/index";
 
-/** JSON of a journal event, as the original prints it. */
+/** Returns a journal event as JSON, in Restate's format. */
 export function eventJson(event: JournalEvent): string {
   switch (event.kind) {
     case "transient-error":

@@ -2,39 +2,44 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Summary } from "#base/metric";
 import type { FlushGroup, StoreFlusher } from "#runtime/partition-store/index";
 
-/** What decides when the stores are written. */
 export interface FlushScheduleOptions {
   readonly flusher: StoreFlusher;
   readonly scheduler: Scheduler;
   readonly clock: Clock;
-  /** Seconds of each write. */
+  /** Duration of each write, in seconds. */
   readonly writeDuration: Summary;
-  /** The engine refused a write: the process must stop. */
+  /** Called when the engine fails a write. The process must stop. */
   onFatal(error: Error): void;
 }
 
-/** Longest time that applied records stay in memory only; the log has them. */
+/** Longest time that applied records stay unflushed. The log keeps them durable meanwhile. */
 const FLUSH_DELAY_MS = 160;
 /**
- * Parts in which the partitions take turns within that time: the event loop never stands still for
- * the rows of all of them at once.
+ * Partitions are split into this many groups, which flush in rotation within `FLUSH_DELAY_MS`, so
+ * the event loop does not block on the rows of all partitions at once.
  */
 const FLUSH_GROUPS = 8;
-/** Records after which all are written at once. */
+/** Number of unwritten records that triggers an immediate flush of all partitions. */
 const FLUSH_RECORDS = 8_000;
-/** Unwritten records beyond which applying waits for the engine: bounds memory and replay. */
+/**
+ * With this many unwritten records, applying waits for the engine. This bounds memory use and
+ * replay after a crash.
+ */
 const BACKLOG_RECORDS_MAX = 20_000;
-/** As both above, for the bytes of the records. */
+/** Byte equivalents of `FLUSH_RECORDS` and `BACKLOG_RECORDS_MAX`. */
 const FLUSH_BYTES = 16 * 1024 * 1024;
 const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
-/** Batches up to this size do not wait because of the large ones. */
+/** Batches up to this size are exempt from `BACKLOG_BYTES_MAX`, so large ones do not delay them. */
 const SMALL_BYTES_MAX = 64 * 1024;
 
-/** Decides when the stores of a node are written: soon, in few large batches, within a bound. */
+/**
+ * Decides when a node flushes its partition stores to the engine. It flushes soon and in few large
+ * batches, and makes replicas wait when too much is unwritten.
+ */
 export class FlushSchedule {
   readonly #options: FlushScheduleOptions;
   #unwritten = 0;
-  /** Bytes of the records that are not written, by group. */
+  /** Bytes of unwritten records, by flush group. */
   readonly #unwrittenBytes = new Array<number>(FLUSH_GROUPS).fill(0);
   #group = 0;
   #timer: ScheduledCall | undefined;
@@ -47,9 +52,9 @@ export class FlushSchedule {
   }
 
   /**
-   * Counts applied records; returns a promise when the caller has to wait for the engine.
+   * Counts applied records. Returns a promise if the caller must wait for the engine.
    *
-   * @param bytes what the records take in the log
+   * @param bytes size of the records in the log
    */
   noteApplied(partitionId: number, count: number, bytes: number): void | Promise<void> {
     if (this.#isClosed) return;
@@ -71,7 +76,7 @@ export class FlushSchedule {
       this.#running = this.#flushOnce();
       return this.#running;
     }
-    // The write under way may have begun before the latest changes: all callers share the next.
+    // The running flush may have missed the latest changes, so all callers share the next one.
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
       return this.flush();
@@ -80,8 +85,8 @@ export class FlushSchedule {
   }
 
   /**
-   * Writes what is unwritten and stops; what is applied later is replayed from the log, and all of
-   * it if the disk is full.
+   * Flushes and stops. Records applied later are replayed from the log at the next start. If the
+   * disk is full, nothing is flushed and all unwritten records are replayed.
    */
   async close(): Promise<void> {
     this.#timer?.cancel();

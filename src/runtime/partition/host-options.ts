@@ -24,28 +24,31 @@ export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "b
   readonly table: PartitionTable;
   readonly peers: PartitionPeers;
   readonly metrics: PartitionMetrics;
-  /** How long a leader may still take to accept a request after its caller has left. */
+  /** Time that a leader still gets to accept a request after its caller has left. */
   readonly acceptMs?: number;
-  /** How often leaders compare replicas; 0 does it on request only. Default ten minutes. */
+  /** Interval at which leaders compare replicas; 0 means only on request. Default ten minutes. */
   readonly digestIntervalMs?: number;
-  /** Log payload, over all partitions, after which logs are cut; default 256 MiB. */
+  /** Bytes of log payload, over all partitions, that trigger compaction. Default 256 MiB. */
   readonly compactionBytes?: number;
-  /**
-   * Replaces the replica of this node, which differs from the others, by a new one.
-   * Called again after a rejection.
-   */
+  /** Replaces this node's replica, which has diverged, with a new one. Retried if it rejects. */
   rebuildReplica?(partitionId: number): Promise<void>;
-  /** Index up to which an object store covers the log of a partition, if logs wait for that. */
+  /**
+   * Returns the index up to which the object store covers a partition's log, or undefined if
+   * compaction does not wait for the object store.
+   */
   archivedIndex?(partitionId: number): number | undefined;
-  /** Stored format in which records may be written; the newest one if missing. */
+  /** Returns the storage format in which records may be written. Defaults to the newest. */
   format?(): number;
-  /** How contents of users are encrypted and opened; undefined if they are stored as they are. */
+  /** Returns the encryption for user contents, or undefined if they are stored unencrypted. */
   encryption?(): Encryption | undefined;
-  /** While the cluster is paused, the only services that run; see `followPause`. */
+  /**
+   * While the cluster is paused, returns the resumed services, which alone may run. See
+   * `followPause`.
+   */
   released?(): ReadonlySet<string> | undefined;
-  /** Replicas of a partition that this node leads were compared. */
+  /** Called after the replicas of a partition that this node leads were compared. */
   onDigestReport?(report: DigestReport): void;
-  /** The node cannot continue: stop the process. */
+  /** Called when the node cannot continue. The process must stop. */
   onFatal(error: Error): void;
 }
 

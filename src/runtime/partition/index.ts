@@ -1,7 +1,7 @@
 /**
- * The partition processor: applies committed commands, and does what only a leader does.
+ * The partition processor: applies committed commands, and performs the leader's duties.
  *
- * It does not speak HTTP, and it does not know how a deployment is reached; it is given an invoker.
+ * It has no HTTP code and does not contact deployments itself; it is given an invoker for that.
  */
 
 export { type PartitionState, type Wait, waitOf } from "#core/state-machine/index";

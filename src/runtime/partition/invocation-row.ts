@@ -4,7 +4,10 @@ import { queueOf } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InvocationRow } from "./client.ts";
 
-/** What is known of an invocation, from its stored row and from the invoker of the leader. */
+/**
+ * Builds the introspection row of an invocation from its stored status and the status in the
+ * leader's invoker.
+ */
 export function invocationRow(
   id: InvocationId,
   status: InvocationStatus,
@@ -15,7 +18,7 @@ export function invocationRow(
   }: {
     readonly partitionId: number;
     readonly attempt: InvokerStatus | undefined;
-    /** The attempt has nothing to do before something comes from outside. */
+    /** True if the attempt is only waiting for an external event. */
     readonly isIdle?: boolean;
   },
 ): InvocationRow {
@@ -92,13 +95,19 @@ function startedFacts(status: InvocationStatus) {
   }
 }
 
-/** What waits for a free slot before its first attempt is in the hands of the invoker already. */
+/**
+ * An invocation that waits for a slot for its first attempt is already stored as `invoked`. This
+ * function reports it as not started.
+ */
 function pendingFacts(status: InvocationStatus) {
   const facts = startedFacts(status);
   return status.kind === "invoked" ? { ...facts, ...NOT_STARTED } : facts;
 }
 
-/** Every invocation joins a queue, if only for a moment: at once, or at its start time. */
+/**
+ * Returns when the invocation was queued. Every invocation counts as queued, if only briefly: at
+ * creation, or at its scheduled start time.
+ */
 function inboxedAtMs(
   { createdAtMs, executionTimeMs = createdAtMs }: InvocationMetadata,
   waitedSinceMs: number | undefined,

@@ -10,10 +10,10 @@ import type { PartitionClient, PartitionReply, PartitionRequest } from "./client
 import { kindOf } from "./rpc/request-kinds.ts";
 
 /**
- * Reaches only what is within the limits of a token. Other requests reject with `ServerError` code
- * `ROLE_INSUFFICIENT`, before anything is done or shown.
+ * Wraps a client so that it reaches only what a token's restrictions allow. Other requests reject
+ * with `ServerError` code `ROLE_INSUFFICIENT` before anything is changed or revealed.
  *
- * @param onOutside is told of these
+ * @param onOutside called for each refused request
  */
 export function limitClient(
   client: PartitionClient,
@@ -36,7 +36,7 @@ export function limitClient(
     async request(id, request, caller): Promise<PartitionReply> {
       const named = belongingsOf(request, limits);
       const owner = named ?? (await progress({ invocationId: id, known: undefined }))?.target;
-      // Asking all the same could reach one that begins at this moment.
+      // Do not forward the request: it could reach an invocation that is just being created.
       if (owner === undefined) return GONE;
       check(owner);
       if (request.kind !== "restart-invocation") return client.request(id, request, caller);
@@ -54,12 +54,15 @@ export function limitClient(
 
 const GONE: PartitionReply = { kind: "not-found" };
 
-/** Refuses what a token with limits may not reach. */
+/** Returns the error for a request that is outside a token's restrictions. */
 export function outsideLimits(limits: TokenRestrictions): ServerError {
   return new ServerError("ROLE_INSUFFICIENT", describeRefusal(limits));
 }
 
-/** What a request says itself that it is about; undefined if it names only an invocation. */
+/**
+ * Returns the service, scope and key that a request names, or undefined if it names only an
+ * invocation. Throws for a request that concerns the whole cluster.
+ */
 function belongingsOf(
   request: PartitionRequest,
   limits: TokenRestrictions,

@@ -1,16 +1,19 @@
 import type { Clock } from "#base/clock";
 
-/** What the backlog needs to know of a replica. */
+/** The part of a replica that `LogBacklog` uses. */
 export interface BackloggedReplica {
   readonly appliedIndex: number;
-  /** Records that it has proposed as the leader, and not applied yet. */
+  /** Records that the replica has proposed as leader and not yet applied. */
   readonly unappliedCount: number;
-  /** It refuses new calls. The replica ends this when it applies a record, or stops leading. */
+  /**
+   * A stuck replica refuses new calls. It clears the flag when it applies a record or stops
+   * leading.
+   */
   isStuck: boolean;
 }
 
 const LOOK_MS = 500;
-/** A leader is stuck if, at so many looks, it has applied nothing while other replicas have. */
+/** A leader is stuck if it applied nothing in this many checks while other replicas advanced. */
 const STUCK_LOOKS = 6;
 
 interface Seen {
@@ -19,11 +22,13 @@ interface Seen {
 }
 
 /**
- * Counts the records that wait for the logs of a node, which `Admission` keeps few.
+ * Counts the records that a node's leaders have proposed and not yet applied. `Admission` keeps
+ * this count within a window.
  *
- * A partition whose followers do not write would fill that window for good, and so slow down all
- * calls of the node. Such a partition is left out of the count, and refuses new calls instead.
- * When all replicas stand still, as behind a stalling disk, none is stuck: the calls wait.
+ * A partition whose followers do not write would fill the window permanently and slow down every
+ * call on the node. Such a partition is marked as stuck: it is left out of the count and refuses
+ * new calls instead. If no replica advances, for example because the disk stalls, none is marked,
+ * and calls wait.
  */
 export class LogBacklog {
   readonly #clock: Clock;
@@ -44,7 +49,7 @@ export class LogBacklog {
     return count;
   }
 
-  /** Call it again and again while the backlog holds calls up. */
+  /** Marks stuck replicas. Call it repeatedly while the backlog delays calls. */
   findStuck(): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#lookedAtMs < LOOK_MS) return;

@@ -5,10 +5,10 @@ import type { PartitionLog } from "#cluster";
 import type { KeyValueEngine } from "#engine";
 import type { FlushSchedule } from "./flush-schedule.ts";
 
-/** A replica whose log can be cut. */
+/** A replica whose log can be compacted. */
 export interface CompactedReplica {
   readonly log: PartitionLog;
-  /** Index up to which the engine holds what was applied. */
+  /** `writtenIndex` is the last applied index that has been written to the engine. */
   readonly store: { readonly writtenIndex: number };
 }
 
@@ -17,13 +17,13 @@ export interface LogCompactionOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly flushes: FlushSchedule;
-  /** Log payload, over all partitions, after which logs are cut; default 256 MiB. */
+  /** Bytes of log payload, over all partitions, that trigger compaction. Default 256 MiB. */
   readonly compactionBytes?: number;
   readonly logger: Logger;
   replicas(): Iterable<CompactedReplica>;
   /**
-   * Index up to which an object store covers the log of a partition; `undefined` when that has no
-   * say in how far the log is cut.
+   * Returns the index up to which the object store covers a partition's log, or `undefined` if
+   * compaction does not wait for the object store.
    */
   archivedIndex?(partitionId: number): number | undefined;
   onFatal(error: Error): void;
@@ -31,20 +31,21 @@ export interface LogCompactionOptions {
 
 const COMPACTION_BYTES = 256 * 1024 * 1024;
 const COMPACTION_INTERVAL_MS = 5_000;
-/** Log payload that waits for the object store. Beyond, the logs are cut all the same. */
+/** Most log payload that is kept for the object store. Above this, logs are compacted anyway. */
 const HELD_BYTES_MAX = 1024 * 1024 * 1024;
 
 /**
- * Cuts the logs of a node below what the engine holds durably, once enough has gathered. Where
- * snapshots go to an object store, what they do not cover stays, up to a bound.
+ * Compacts a node's logs up to the index that is durable in the engine, once enough payload has
+ * accumulated. If snapshots go to an object store, records that they do not cover yet are kept, up
+ * to `HELD_BYTES_MAX`.
  */
 export class LogCompaction {
   readonly #options: LogCompactionOptions;
   #timer: ScheduledCall | undefined;
   #running: Promise<void> | undefined;
-  /** What the engine held durably when it was flushed last. */
+  /** For each log, the index that the last engine flush made durable. */
   #durable: ReadonlyMap<PartitionLog, number> = new Map();
-  /** What the last cut has left for the object store, and a little more. */
+  /** Bytes of log that the last compaction kept for the object store; a slight overestimate. */
   #heldBytes = 0;
   #isClosed = false;
 
@@ -66,14 +67,14 @@ export class LogCompaction {
     });
   }
 
-  /** Resolves when the engine is not used any more. */
+  /** Stops compaction, and resolves when it no longer uses the engine. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
     await this.#running;
   }
 
-  /** Cuts the log of one partition up to an index, as far as its tables are durable after this. */
+  /** Flushes, then compacts one partition's log up to `index`, but not beyond the durable index. */
   async cut(partitionId: number, index: number): Promise<void> {
     if (this.#isClosed) return;
     await this.#flush();
@@ -83,7 +84,7 @@ export class LogCompaction {
   }
 
   async #compactIfDue(): Promise<void> {
-    // The object store may have come forward.
+    // The object store may cover more of the logs than at the last compaction.
     if (this.#heldBytes > 0) this.#cut();
     const { replicas, compactionBytes = COMPACTION_BYTES } = this.#options;
     let bytes = 0;

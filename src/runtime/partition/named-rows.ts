@@ -13,7 +13,10 @@ import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
 
 type Records = readonly { readonly record: LogRecord }[];
 
-/** Loads the rows that the next records name, all at once; undefined if they are in memory. */
+/**
+ * Loads, concurrently, the rows that these records refer to. Returns undefined if all are already
+ * in memory.
+ */
 export function loadNamedRows(
   records: Records,
   store: PartitionStore,
@@ -42,7 +45,7 @@ function missingInvocations(records: Records, store: PartitionStore): Invocation
   return missing;
 }
 
-/** Keyed instances whose lock a request certainly looks at. */
+/** Returns the keyed instances whose lock these records will read and that are not in memory. */
 function missingInstances(records: Records, store: PartitionStore): string[] {
   const missing: string[] = [];
   const visit = (target: InvocationTarget): void => {
@@ -59,8 +62,9 @@ function missingInstances(records: Records, store: PartitionStore): string[] {
 }
 
 /**
- * Spares reading what cannot exist: a callee whose id was drawn at random is made by exactly one
- * record, this one; a message that was applied before is told by its sequence.
+ * Marks random ids as fresh, which saves reading rows that cannot exist. Exactly one record, this
+ * one, creates an invocation with such an id. Messages that were already applied are recognized by
+ * their sequence number and skipped.
  */
 function markMinted(command: Command, store: PartitionStore): void {
   if (command.kind === "invoke") {
@@ -85,8 +89,9 @@ function markMinted(command: Command, store: PartitionStore): void {
 }
 
 /**
- * True if the id of such a request is random: nothing about the request determines it. An event
- * comes twice under one id if its sender's partition has been set back, and its own has not.
+ * Returns true if the request's invocation id is random rather than derived from the request.
+ * Events do not count: an event arrives twice with the same id if the sender's partition was rolled
+ * back and the receiver's was not.
  */
 function isMinted(request: {
   readonly target: InvocationTarget;

@@ -58,31 +58,43 @@ import { kindOf, requireFormat } from "./rpc/request-kinds.ts";
 
 const ACCEPT_MS = 2_000;
 const DIGEST_INTERVAL_MS = 10 * 60_000;
-/** Time between two tries to have a replica replaced. */
+/** Delay before retrying the replacement of a replica. */
 const REBUILD_RETRY_MS = 5_000;
-/** Random bytes that tell one request from all others. */
+/** Number of random bytes in the id that deduplicates a request. */
 const DEDUPLICATION_ID_BYTES = 12;
-/** A replica to create or remove. */
+/** Identifies a replica to create or remove. */
 export interface ReplicaFacts {
-  /** Id that the replica has in its group; tables of an earlier one are removed. */
+  /** Id of the replica in its Raft group. Tables left by an earlier replica are removed. */
   readonly replicaId: number;
 }
 
-/** Tables of a partition and the state of its attempts, wherever its leader is. */
+/**
+ * The tables of a partition and the status of its attempts, read from its local or remote leader.
+ */
 export interface PartitionView {
   readonly tables: PartitionTables;
-  /** Undefined for a partition that is led elsewhere. */
+  /** Undefined if another node leads the partition. */
   readonly store: PartitionStore | undefined;
   attempts(ids: readonly InvocationId[]): Promise<readonly (InvokerStatus | undefined)[]>;
 }
 
-/** The replicas of this node: creates them, sends requests to leaders, writes the stores. */
+/**
+ * Owns all partition replicas of this node, and is the rest of the server's entry point to
+ * partitions.
+ *
+ * The cluster calls it to create and remove replicas. Requests and queries go directly to a local
+ * leader, or through `PartitionRouter` to a remote one. The host also runs the work that replicas
+ * share: flushing stores, compacting logs, computing digests and reporting changed invocations.
+ */
 export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #options: PartitionHostOptions;
   readonly #processors = new Map<number, PartitionProcessor>();
   readonly #flusher: StoreFlusher;
   readonly #flushes: FlushSchedule;
-  /** Shared by all replicas: a busy one can use the memory that others do not need. */
+  /**
+   * Cache capacity that all replicas share, so a busy replica can use memory that others leave
+   * free.
+   */
   readonly #rooms = cacheRooms();
   readonly #services: LeaderServices;
   readonly #metrics: PartitionMetrics;
@@ -90,9 +102,9 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #digester: Digester;
   readonly #retained: RetainedCounter;
   readonly #compaction: LogCompaction;
-  /** Puts a question to the leader of a partition, wherever it is. */
+  /** Sends a query to the leader of a partition, on this node or another. */
   readonly ask: PartitionRouter["ask"] = (...asked) => this.#router.ask(...asked);
-  /** Changed invocations of this node, for the SQL index. */
+  /** Feed of this node's changed invocations, for the SQL index. */
   readonly feed: InvocationFeed;
   readonly #changes = new InvocationNotifier();
   /** Reports changed invocations of the whole cluster. */
@@ -152,7 +164,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
         tables,
         flush,
       },
-      // Less is read from deployments meanwhile.
+      // Apply backpressure: the invoker reads less from deployments while a reply is unsent.
       holdAnswer: (bytes) => {
         invoker.holdReports(bytes);
         return () => invoker.releaseReports(bytes);
@@ -169,7 +181,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       watches,
       notes: new ChangeNotes({
         engine,
-        // Simulated nodes have no copy that could outlive them.
+        // A simulated node has no SQL index that outlives it, so it needs no session id.
         session: engine.directory === undefined ? "" : this.#mintId(),
         isAllowed: () => allows(this.#format(), "side-notes"),
       }),
@@ -216,15 +228,15 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   }
 
   /**
-   * Removes a replica with its tables, durably. The cluster has stopped it, and forgets its log
-   * afterwards; the partition may then be created again, as another replica.
+   * Durably removes a replica and its tables. The cluster has already stopped it, and deletes its
+   * log afterwards. The partition may then be created again as a new replica.
    */
   async removeStateMachine(partitionId: number): Promise<void> {
     await this.#letGo(partitionId);
     await wipePartition(this.#options.engine, partitionId);
   }
 
-  /** Ends the work of a stopped replica. Its tables stay, and its log has the rest. */
+  /** Closes a stopped replica. Its tables stay, and unflushed records remain in its log. */
   async #letGo(partitionId: number): Promise<void> {
     const processor = this.#processors.get(partitionId);
     if (processor === undefined) return;
@@ -242,7 +254,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     this.#compaction.start();
   }
 
-  /** Ids of the partitions that have a replica here. */
+  /** Ids of the partitions that have a replica on this node. */
   get partitionIds(): readonly number[] {
     return [...this.#processors.keys()];
   }
@@ -258,7 +270,9 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return count;
   }
 
-  /** Requests that wait at the leaders of this node, by partition. */
+  /**
+   * Returns the statistics of each leader on this node, such as its waiting requests, by partition.
+   */
   leaderStatistics(): ReadonlyMap<number, LeaderStatistics> {
     const statistics = new Map<number, LeaderStatistics>();
     for (const [partitionId, { leader }] of this.#processors) {
@@ -267,13 +281,15 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return statistics;
   }
 
-  /** Schedules that should make calls and do not, in the partitions that this node leads. */
+  /**
+   * Returns the schedules that fail to make their calls, in the partitions that this node leads.
+   */
   scheduleTroubles(): readonly (readonly [name: string, trouble: ScheduleTrouble])[] {
     const processors = [...this.#processors.values()];
     return processors.flatMap(({ leader }) => [...(leader?.scheduleTroubles ?? [])]);
   }
 
-  /** Rows that wait to be written. */
+  /** Number of rows that wait to be flushed. */
   get unwrittenCount(): number {
     return this.#flusher.dirtyCount;
   }
@@ -315,7 +331,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return progress;
   }
 
-  /** Answers a kind of question about partitions that this node leads. */
+  /** Registers an inspector, which serves one kind of query for partitions that this node leads. */
   addInspector(name: string, inspector: Inspector): void {
     this.#inspectors.set(name, inspector);
   }
@@ -330,17 +346,20 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return this.#changes;
   }
 
-  /** Resolves when each partition with a replica here is led, by this node or by another. */
+  /** Resolves when every partition with a replica on this node has a leader, local or remote. */
   async whenReady(): Promise<void> {
     for (const partitionId of this.partitionIds) await this.#router.whenLed(partitionId);
   }
 
-  /** Takes a new rule book: proposes it to every partition that this node leads, now or later. */
+  /** Sets new rules, and proposes them to every partition that this node leads, now or later. */
   updateRules(rules: readonly PartitionRule[]): void {
     this.rules.set(rules, this.#processors.values());
   }
 
-  /** The partitions that this node leads start the work of the services that were released. */
+  /**
+   * Makes the leaders on this node start the work of services that were resumed during a cluster
+   * pause.
+   */
   followPause(): void {
     for (const processor of this.#processors.values()) processor.leader?.followPause();
   }
@@ -349,14 +368,15 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return this.#options.clock.nowMs();
   }
 
-  /** Writes the stores; what is applied so far can then be read from the engine. */
+  /** Flushes the stores, so that everything applied so far can be read from the engine. */
   flush(): Promise<void> {
     return this.#flushes.flush();
   }
 
   /**
-   * Tables of this node's replica of a partition. Flush first. Their reads reject with
-   * `PARTITION_NOT_LEADER` once that replica has gone; this method throws it if there is none.
+   * Returns the tables of this node's replica of a partition. Call `flush` first. Throws
+   * `PARTITION_NOT_LEADER` if there is no replica; reads reject with that code once the replica is
+   * gone.
    */
   tables(partitionId: number): PartitionTables {
     const contents = this.#options.encryption?.()?.decryptor;
@@ -369,7 +389,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return store.reader;
   }
 
-  /** Tables of a partition as its leader has them; flush first. */
+  /** Returns the tables of a partition as its leader has them. Call `flush` first. */
   view(partitionId: number): PartitionView {
     const { invoker } = this.#options;
     const processor = this.#processors.get(partitionId);
@@ -387,7 +407,10 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     };
   }
 
-  /** Scopes of the keyed instances of a partition; undefined if no node can name them all. */
+  /**
+   * Returns the scopes of a partition's keyed instances, or undefined if no complete list is
+   * available.
+   */
   async scopes(partitionId: number): Promise<readonly string[] | undefined> {
     const { isKnown, scopes } = await this.#router.ask(SCOPES, { partitionId });
     return isKnown ? scopes : undefined;
@@ -397,12 +420,17 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return this.#processors.get(partitionId);
   }
 
-  /** Cuts the log of a partition up to an index, as far as its tables are durable here. */
+  /**
+   * Compacts a partition's log up to `index`, but not beyond what is durable in the local tables.
+   */
   cutLog(partitionId: number, index: number): Promise<void> {
     return this.#compaction.cut(partitionId, index);
   }
 
-  /** Compares the replicas of a partition that this node leads; undefined if it cannot. */
+  /**
+   * Compares the replicas of a partition that this node leads. Returns undefined if no comparison
+   * is possible.
+   */
   async checkDigest(partitionId: number): Promise<DigestVerdict | undefined> {
     return this.#processors.get(partitionId)?.leader?.checkDigest();
   }
@@ -465,7 +493,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       readable: encryption && ((state) => encryption()?.decrypt(state) ?? state),
     });
     this.#retained.count(store);
-    // Its tables may have been replaced by an image.
+    // A snapshot may have replaced the partition's tables.
     await this.feed.open(partitionId);
     this.#flusher.add(store);
     return store;
@@ -532,7 +560,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     for (const { leader } of this.#processors.values()) leader?.retryOutbox(partitionId);
   }
 
-  /** Requests a replacement for a replica that is out of use. */
+  /** Requests a replacement for a quarantined replica. */
   #rebuild(partitionId: number): void {
     const { scheduler, logger } = this.#options;
     const processor = this.#processors.get(partitionId);

@@ -2,10 +2,10 @@ import type { Summary } from "#base/metric";
 import { hasCode } from "#core/errors/index";
 import type { Command, Effect } from "#core/state-machine/index";
 
-/** How a request to a partition ended, as counted; the names are those of the original. */
+/** Outcome of a request to a partition, as a metric label. The values are Restate's. */
 export type RequestStatus = "completed" | "routing_error" | "overloaded_error";
 
-/** What partitions tell about their work, for metrics. Called synchronously; must be cheap. */
+/** Hooks through which partitions report metrics. They run synchronously and must be cheap. */
 export interface PartitionMetrics {
   onApplied(kind: Command["kind"], isLeader: boolean, durationMs: number): void;
   /** A leader has seen the state of an object expire. */
@@ -14,23 +14,23 @@ export interface PartitionMetrics {
   onLeaderAction(kind: Effect["kind"]): void;
   /** A leader has appended a journal entry of this wire type. */
   onJournalEntry(type: number): void;
-  /** Messages of an outbox have left for another partition. */
+  /** Outbox messages were sent to another partition. */
   onShuffled(partitionId: number, count: number): void;
   /** A request to a leader on this node has ended. */
   onRequest(partitionId: number, status: RequestStatus): void;
-  /** A limit whose home is led here has refused a call or a permit. */
+  /** A limit whose coordinator partition this node leads has refused a call or a permit. */
   onLimitRefused(refusal: Extract<Effect, { readonly kind: "limit-refused" }>): void;
   onReplicaStarted(partitionId: number): void;
   onReplicaStopped(partitionId: number, type: "normal" | "error"): void;
   /** Seconds from the time a timer was due to its proposal. */
   readonly timerFireDelay: Summary;
-  /** Seconds of one write of the stores. */
+  /** Duration of one flush of the stores, in seconds. */
   readonly storeWriteDuration: Summary;
 }
 
-/** How a request that failed is counted. */
+/** Returns the metric label for a failed request. */
 export function requestStatusOf(error: unknown): RequestStatus {
-  // It was carried out, and only its caller has left.
+  // The request was carried out; only its caller left.
   if (hasCode(error, "REQUEST_ABORTED")) return "completed";
   const isRefused = hasCode(error, "PARTITION_OVERLOADED") || hasCode(error, "STORAGE_FULL");
   return isRefused ? "overloaded_error" : "routing_error";

@@ -1,10 +1,14 @@
 import type { PartitionStore, TableWatcher } from "#runtime/partition-store/index";
 
-/** Turns what the records of a partition write into spans. */
+/** Turns the table writes of a partition's records into trace spans. */
 export interface RecordTrace extends TableWatcher {
-  /** The record is applied. @param timeMs of the record */
+  /**
+   * Called when a record has been applied.
+   *
+   * @param timeMs timestamp of the record
+   */
   commit(store: Pick<PartitionStore, "readStored">, timeMs: number): void;
-  /** The record is taken back, and will be applied again. */
+  /** Called when a record is rolled back. It will be applied again. */
   rollBack(): void;
 }
 

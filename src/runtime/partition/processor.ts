@@ -38,9 +38,9 @@ export interface ProcessorOptions {
   readonly logger: Logger;
 }
 
-/** Takes and restores images of whole partitions. */
+/** Takes and restores images (snapshots) of whole partitions. */
 export interface PartitionImages {
-  /** Takes an image of what is applied. */
+  /** Takes an image of the applied state. */
   take(): Promise<PartitionImage>;
   /** Replaces all tables by an image, and opens them. */
   restore(
@@ -50,7 +50,7 @@ export interface PartitionImages {
   ): Promise<PartitionStore>;
 }
 
-/** A record on its way through the log that this node proposed. */
+/** A record that this node has proposed and not yet applied. */
 interface Proposed {
   readonly data: Uint8Array;
   readonly record: LogRecord;
@@ -68,40 +68,46 @@ interface Decoded {
 
 interface BatchPosition {
   readonly from: number;
-  /** Rows that were loaded for the record there. */
+  /** Number of loads already made for the record at `from`. */
   readonly loads: number;
   /** The last index and the size of the whole batch. */
   readonly end: { readonly lastIndex: number; readonly bytes: number };
 }
 
-/** How often a record is tried at most. Each try loads another row that it needs. */
+/** Maximum number of tries to apply one record. Each try loads one more row that it needs. */
 const LOADS_PER_RECORD_MAX = 100_000;
-/** Records whose rows are read together when one of them misses a row. */
+/** After a cache miss, the rows of this many records are read ahead together. */
 const READ_AHEAD_RECORDS = 256;
-/** States that were reached longer ago than this are not compared any more. */
+/** A replica computes no digest for a `check-digest` record older than this. */
 const DIGEST_AGE_MAX_MS = 120_000;
-/** Older records that a new leader catches up on have had their spans. */
+/**
+ * A new leader that catches up makes no spans for records older than this: they were traced
+ * already.
+ */
 const TRACED_AGE_MAX_MS = 15_000;
-/** How long another replica has to take over from one that is out of use. */
+/** Time that another replica gets to take over leadership from a quarantined replica. */
 const HAND_OVER_MS = 1_000;
 
 /**
- * One replica of a partition: applies committed records to the store and, while it leads, hands
- * the effects over to the leader's part.
+ * One replica of a partition. It applies committed records to the store and, while it leads, passes
+ * their effects to the `PartitionLeader`.
  *
- * The log is durable before a record gets here, so effects leave as soon as it is applied in
- * memory; the store follows with its next flush.
+ * Applying is synchronous and works on rows in memory. If a record needs a row that is not loaded,
+ * the processor rolls the record back, loads the row and applies the record again.
+ *
+ * A record is durable in the log before it gets here, so its effects are dispatched as soon as it
+ * is applied in memory. The store catches up with its next flush.
  */
 export class PartitionProcessor implements StateMachine {
   readonly #options: ProcessorOptions;
-  /** Digests of states that replicas are compared at. */
+  /** Digests of this replica's state at the log indexes where replicas are compared. */
   readonly digests = new DigestBook();
-  /** Gets the records from now on, until this replica stops leading. */
+  /** If set, receives every committed entry until this replica stops leading. */
   tap: LogTap | undefined;
-  /** Its log commits nothing, so it refuses new calls; see `LogBacklog`. */
+  /** True while the log commits nothing and the replica refuses new calls. See `LogBacklog`. */
   isStuck = false;
   readonly #trace: RecordTrace | undefined;
-  /** In the order in which they are committed. */
+  /** This leader's pending proposals, in commit order. */
   #proposed: Proposed[] = [];
   #store: PartitionStore;
   #leader: PartitionLeader | undefined;
@@ -141,7 +147,7 @@ export class PartitionProcessor implements StateMachine {
     return this.#proposed.length;
   }
 
-  /** This replica differs from the others; see `quarantine`. */
+  /** True if this replica has diverged from the other replicas. See `quarantine`. */
   get isQuarantined(): boolean {
     return this.#isQuarantined;
   }
@@ -164,10 +170,10 @@ export class PartitionProcessor implements StateMachine {
     this.tap = undefined;
     this.isStuck = false;
     this.#loseProposed();
-    // A node that stops may still be elected; it leads no more.
+    // A node that is shutting down may still win an election, but must not act as leader.
     if (change.isLeader && !this.#isClosed) this.#lead(change.term);
     this.#options.services.onLeadership(this.partitionId);
-    // A change of leader ends and starts attempts, so watchers have to ask again.
+    // A leader change ends and starts attempts, so watchers must query again.
     this.#options.services.changes.tellUnknown();
   }
 
@@ -198,7 +204,7 @@ export class PartitionProcessor implements StateMachine {
     );
   }
 
-  /** It is unknown whether what this leader proposed last will be applied. */
+  /** Reports all pending proposals as lost. They may or may not be applied later. */
   #loseProposed(): void {
     const lost = this.#proposed;
     this.#proposed = [];
@@ -224,7 +230,9 @@ export class PartitionProcessor implements StateMachine {
     return this.#leader.submit(request, deduplicationId, caller);
   }
 
-  /** Takes messages of another partition's outbox; false if it does not lead. */
+  /**
+   * Accepts messages from another partition's outbox. Returns false if this replica does not lead.
+   */
   deliver(command: CommandOf<"deliver">, outcome: DeliveryOutcome): boolean {
     if (this.#leader === undefined) return false;
     this.#leader.deliver(command, outcome);
@@ -232,8 +240,9 @@ export class PartitionProcessor implements StateMachine {
   }
 
   /**
-   * Passes a cut, unless a message has made the partition pass it before; resolves with its last.
-   * Rejects with `PARTITION_NOT_LEADER`, also while the log has no room.
+   * Marks a cut in the log, unless an incoming message has already moved the partition past it.
+   * Resolves with the partition's latest cut. Rejects with `PARTITION_NOT_LEADER`, also while the
+   * log is full.
    */
   markCut(cut: number): Promise<Cut> {
     return new Promise((resolve, reject) => {
@@ -244,12 +253,12 @@ export class PartitionProcessor implements StateMachine {
     });
   }
 
-  /** Called by the log when it takes proposals again. */
+  /** Called by the log when it accepts proposals again. */
   onRoom(): void {
     this.#leader?.onRoom();
   }
 
-  /** This replica differs from the others: it does not lead any more, and waits to be replaced. */
+  /** Takes a diverged replica out of use: it no longer leads, and waits to be replaced. */
   quarantine(): void {
     if (this.#isQuarantined) return;
     this.#isQuarantined = true;
@@ -271,12 +280,12 @@ export class PartitionProcessor implements StateMachine {
     services.scheduler.after(HAND_OVER_MS, () => this.#handOver(tries + 1));
   }
 
-  /** The leader's part, while this replica leads. */
+  /** The leader role of this replica, or undefined while it does not lead. */
   get leader(): PartitionLeader | undefined {
     return this.#leader;
   }
 
-  /** Stops the leader's part; the replica goes on applying until its log stops. */
+  /** Stops the leader role. The replica keeps applying records until its log stops. */
   close(): void {
     this.#isClosed = true;
     this.#leader?.close();
@@ -307,14 +316,15 @@ export class PartitionProcessor implements StateMachine {
   ): ReturnType<PartitionLog["propose"]> {
     const { log } = this.#options;
     const payloadBytes = payloadBytesOf(command);
-    // A large record is not encoded in vain; of a small one the log says itself why it is refused.
+    // Avoid encoding a large record that the log would refuse. For a small record, the log itself
+    // reports the reason for a refusal.
     if (payloadBytes > LARGE_BYTES && !log.hasRoom(payloadBytes)) return "overloaded";
-    // Time as the clock tells, even if it was set back: what is due is decided against times that
-    // callers and timers take from the same clock, and a delay must not become shorter.
+    // Use the wall clock as it is, even if it has jumped back. Due times are compared with times
+    // that callers and timers take from the same clock, and a delay must not get shorter.
     const record: LogRecord = { timeMs: this.#options.services.clock.nowMs(), command };
     const data = encodeRecord(record, payloadBytes, this.#options.services.format());
-    // Entered before the proposal, which a lone voter may commit at once; the committed entry
-    // carries the same array, so that the leader never decodes what it has encoded.
+    // Register before proposing, because a single voter may commit immediately. The committed entry
+    // carries the same array, so the leader need not decode what it has just encoded.
     const proposed = { data, record, onApplied, onLost };
     this.#proposed.push(proposed);
     const result = log.propose(data);
@@ -332,10 +342,10 @@ export class PartitionProcessor implements StateMachine {
   }
 
   /**
-   * The proposal that an entry came from. The log keeps few bytes in memory, so a large record, or
-   * one that waited behind others, may have been read back from disk: then only its bytes tell.
-   * Entries are committed in the order of their proposals, so the first is nearly always the one,
-   * and equal ones answer in their order.
+   * Removes and returns the proposal that a committed entry came from. The log keeps few bytes in
+   * memory, so a large or long-queued record may have been read back from disk, and then matches
+   * only by content. Entries commit in proposal order, so the first proposal nearly always matches,
+   * and identical proposals are resolved in order.
    */
   #takeProposed(data: Uint8Array): Proposed | undefined {
     const proposals = this.#proposed;
@@ -369,7 +379,7 @@ export class PartitionProcessor implements StateMachine {
         if (missing === undefined || loads >= LOADS_PER_RECORD_MAX) throw error;
         this.#dispatch();
         const loadCount = i === from ? loads + 1 : 1;
-        // What one record misses, the next ones tend to miss as well.
+        // When one record misses the cache, the following records tend to miss it too.
         const ahead = loadCount === 1 ? records.slice(i, i + READ_AHEAD_RECORDS) : [];
         const commands = ahead.map((decoded) => decoded.record.command);
         return Promise.all([missing.load(), readAhead(commands, store)]).then(() =>
@@ -392,8 +402,9 @@ export class PartitionProcessor implements StateMachine {
   }
 
   /**
-   * Only the leader makes spans, from its election on: the one before it may not have applied its
-   * own last records. If it has, their spans arrive twice, with the same ids.
+   * Returns the trace if this replica should make spans. Only the leader does, starting at its
+   * election, because the previous leader may not have applied its own last records. If it has,
+   * those spans are exported twice, with the same ids.
    */
   #traceOfLeader(newest: LogRecord | undefined): RecordTrace | undefined {
     if (this.#trace === undefined || this.isLeader) return this.#trace;
@@ -402,7 +413,10 @@ export class PartitionProcessor implements StateMachine {
     return isRecent && log.leaderNode === services.nodeId ? this.#trace : undefined;
   }
 
-  /** Returns the time, which is also the start of the next record. */
+  /**
+   * Reports the metrics of an applied record. Returns the current time, which is the start time of
+   * the next record.
+   */
   #measure(kind: Command["kind"], startMs: number): number {
     const { services } = this.#options;
     const store = this.#store;
@@ -417,8 +431,8 @@ export class PartitionProcessor implements StateMachine {
   }
 
   /**
-   * Has the digest of the state right behind a record computed. Nothing is applied until the engine
-   * holds that state and a snapshot of it is taken.
+   * Starts computing the digest of the state just after a record. No further record is applied
+   * until that state is flushed and the engine has taken a snapshot of it.
    */
   #takeDigest(index: number, timeMs: number): Promise<unknown> | undefined {
     const { services, flushes, digester } = this.#options;

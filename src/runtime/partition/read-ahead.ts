@@ -1,4 +1,7 @@
-/** Rows that the events of attempts lead to: read side by side, not one by one while applied. */
+/**
+ * Prefetches the rows that attempt events will need, concurrently instead of one by one during
+ * apply.
+ */
 
 import { type AttemptEvent, instanceOf, isExclusive } from "#core/model/index";
 import { stateNameOf } from "#core/model/object-settings";
@@ -7,9 +10,9 @@ import type { TendStep } from "#core/state-machine/objects/catalogue";
 import type { PartitionStore } from "#runtime/partition-store/index";
 
 /**
- * Loads what these commands will probably look at. With more queued calls than the caches hold,
- * every call that ends needs the row of the next one. A read for each would cost a turn of the
- * event loop per record, and the replica would fall behind its log.
+ * Loads the rows that these commands will probably read. When more calls are queued than the caches
+ * hold, every call that ends needs the row of the next call. Separate reads would cost one event
+ * loop iteration per record, and the replica would fall behind its log.
  */
 export async function readAhead(
   commands: readonly Command[],
@@ -23,7 +26,11 @@ export async function readAhead(
   );
 }
 
-/** @param together objects whose rows are read at a time; each takes up to two scans */
+/**
+ * Loads the rows of the objects in a `tend-objects` step.
+ *
+ * @param together number of objects that are read concurrently; each takes up to two scans
+ */
 export async function readTended(
   step: TendStep,
   store: PartitionStore,

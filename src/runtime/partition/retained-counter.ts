@@ -10,12 +10,12 @@ export interface RetainedCounterOptions {
   readonly logger: Logger;
 }
 
-/** Pause after a thousand rows, which take 5 ms: keeps counting at a fifth of a core. */
+/** Pause after every thousand rows, which take 5 ms, so counting uses a fifth of a core. */
 const PAUSE_MS = 20;
 
 /**
- * Counts in the background, one partition at a time, which invocations were kept or paused when the
- * stores of a node were opened. The stores follow what comes then.
+ * Counts the invocations that were retained or paused when each store of this node was opened. It
+ * works in the background, one partition at a time. The stores track later changes themselves.
  */
 export class RetainedCounter {
   readonly #options: RetainedCounterOptions;
@@ -26,7 +26,10 @@ export class RetainedCounter {
     this.#options = options;
   }
 
-  /** Call when the store is opened, before it is written to. Never throws for want of a count. */
+  /**
+   * Starts counting. Call it when the store is opened, before any write. A failed count is logged,
+   * not thrown.
+   */
   count(store: PartitionStore): void {
     if (this.#isClosed) return;
     const { engine, logger } = this.#options;
@@ -44,7 +47,7 @@ export class RetainedCounter {
       .finally(() => snapshot.release());
   }
 
-  /** Breaks off what is under way; resolves when the engine is not read any more. */
+  /** Aborts counting, and resolves when the engine is no longer being read. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#last;

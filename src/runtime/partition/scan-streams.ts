@@ -1,4 +1,4 @@
-/** The rows of streams for SQL. Like all scans, these leave the TTL of a stream alone. */
+/** Scans streams for SQL. Like all scans, these do not renew a stream's TTL. */
 import {
   isJsonStream,
   parseStreamAddress,
@@ -12,7 +12,7 @@ import { isExpired, type StreamHead } from "#core/state-machine/streams/stream-r
 import type { ScanFilter, StreamMessageRow } from "./client.ts";
 import type { PartitionHost } from "./partition-host.ts";
 
-/** Undefined stands for a row that was read and is not wanted. */
+/** Yields the heads of the matching streams, and undefined for each row that is filtered out. */
 export async function* streamRows(
   host: PartitionHost,
   { scope, stream }: ScanFilter,
@@ -64,7 +64,7 @@ async function* messagesOf(host: PartitionHost, head: StreamHead): AsyncIterable
     const whole = drop === undefined ? data : resetMessage(drop, data);
     const messages = isJson && count > 1 ? splitMessages(whole) : [whole];
     for (const [part, message] of messages.entries()) {
-      // A view would take all of its append along to the query process.
+      // Copy the message: sending a view to the query process would send the whole append.
       const own = messages.length > 1 ? new Uint8Array(message) : message;
       yield { scope, name, next, part, state, message: own };
     }

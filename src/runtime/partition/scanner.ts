@@ -32,12 +32,12 @@ import type { PartitionHost, PartitionView } from "./partition-host.ts";
 import { streamMessageRows, streamRows } from "./scan-streams.ts";
 
 const PAGE_ROWS = 500;
-/** A page ends with the row that makes its contents this large. */
+/** A page ends with the row that brings its contents to this size. */
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * Reads the tables of all partitions for introspection, each from its leader. Every scan first
- * writes what is applied there, so a row is at most as old as the call.
+ * Creates a scanner that reads the tables of all partitions for introspection, each from its
+ * leader. Every scan flushes first, so its rows are at least as recent as the call.
  */
 export function createScanner(host: PartitionHost): PartitionScanner {
   return {
@@ -60,9 +60,9 @@ export function createScanner(host: PartitionHost): PartitionScanner {
 }
 
 /**
- * A page may be empty, so that its reader can stop a scan that finds nothing.
+ * Groups rows into pages. A page may be empty, so the reader can stop a scan that finds nothing.
  *
- * @param rows undefined stands for a row that was read and is not wanted
+ * @param rows undefined stands for a row that was read and filtered out
  */
 async function* pages<T>(
   rows: AsyncIterable<T | undefined>,
@@ -87,7 +87,7 @@ function bytesOf(result: PromiseRow["result"]): number {
   return result.kind === "success" ? result.value.length : result.failure.message.length;
 }
 
-/** Partitions that can hold what the filter asks for. */
+/** Returns the partitions that can hold rows matching the filter. */
 function partitionsOf(host: PartitionHost, filter: ScanFilter): readonly number[] {
   if (filter.invocationId !== undefined) return [host.partitionOf(filter.invocationId)];
   if (filter.scope !== undefined) return [host.partitionOfKey(scopePartitionKey(filter.scope))];
@@ -127,7 +127,7 @@ async function* invocationRows(
   }
 }
 
-/** Rows of a page, with what the invoker knows of those that run. */
+/** Builds the rows of a page, adding the invoker's status for running invocations. */
 async function withAttempts(
   page: readonly StatusRow[],
   { partitionId, attempts }: Pick<PartitionView, "attempts"> & { readonly partitionId: number },
@@ -190,7 +190,7 @@ async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
       const { afterJournalEntryIndex, appendedAtMs, event } = stored;
       const isFailure = event.kind === "transient-error";
       if (isFailure && filter.withRepeats !== true) {
-        // The original has one event for attempts in a row that fail in the same way.
+        // Restate reports one event for consecutive attempts that fail in the same way.
         const error = `${id}/${afterJournalEntryIndex}/${errorFingerprint(event.cause)}`;
         if (error === lastError) continue;
         lastError = error;
@@ -266,7 +266,7 @@ function isWanted(
   return serviceKey === undefined || names.serviceKey === serviceKey;
 }
 
-/** Tables that can hold what the filter asks for, with the instance or scope that it names. */
+/** Yields the tables that can hold matching rows, each with the instance or scope to read. */
 async function* tablesOf(
   host: PartitionHost,
   { scope, service, serviceKey }: ScanFilter,
@@ -276,7 +276,7 @@ async function* tablesOf(
 }> {
   await host.flush();
   const isNamed = service !== undefined && serviceKey !== undefined;
-  // Neither scopes nor services have a separator in them.
+  // Scope and service names never contain the separator, so nothing can match.
   if (isNamed && service.includes("/")) return;
   if (scope !== undefined) {
     const { tables } = host.view(host.partitionOfKey(scopePartitionKey(scope)));

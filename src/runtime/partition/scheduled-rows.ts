@@ -1,4 +1,4 @@
-/** Rows that commands of schedules look at: read at once, not one by one while they are applied. */
+/** Loads the rows that schedule commands read, concurrently instead of one by one during apply. */
 import {
   callOf,
   type InvocationId,
@@ -10,7 +10,7 @@ import {
 import { type Command, type OutboxMessage, receiverOf } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 
-/** Whether a command looks at schedules; most do not. */
+/** Returns true if a command reads schedules. Most commands do not. */
 export function namesSchedules(command: Command): boolean {
   const { kind } = command;
   if (kind === "fire-schedules" || kind === "put-schedule" || kind === "change-schedule")
@@ -40,7 +40,10 @@ function schedulesOf(commands: readonly Command[]): readonly InvocationId[] {
   });
 }
 
-/** Loads the schedules that commands look at, and what the calls need that they make here. */
+/**
+ * Loads the schedules that the commands read, and the rows needed by the calls that these schedules
+ * make in this partition.
+ */
 export async function loadScheduled(
   commands: readonly Command[],
   store: PartitionStore,

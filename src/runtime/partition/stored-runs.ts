@@ -1,2 +1,5 @@
-/** Decodes what `PartitionScanner.journal` reads; a thread can load this without the processor. */
+/**
+ * Decoders for the output of `PartitionScanner.journal`. A thread can import them without loading
+ * the processor.
+ */
 export { entriesOfRun, runOf, type StoredRun } from "#runtime/partition-store/index";

@@ -1,11 +1,17 @@
-/** A restored cluster cannot know what became of a release later, so it waits for an operator. */
+/**
+ * A restored cluster has no record of how a release continued after the restored moment, so the
+ * release waits for an operator.
+ */
 import { lastChangeOf, type Release } from "#runtime/schema/release";
 
 export const WAITS_AFTER_RESTORE =
   "An operator, since the cluster was restored, and the release may have been rolled back after " +
   "the restored moment. Roll it back, promote it, or set its share or steps again";
 
-/** A line for `stet cluster release`. */
+/**
+ * Returns the line that `stet cluster release` prints about a gradual release that came from a
+ * restore.
+ */
 export function noteOnInherited(release: Release): string {
   const { deploymentId: id, address, policy } = release;
   const { percent } = lastChangeOf(release);

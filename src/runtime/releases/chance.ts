@@ -1,21 +1,23 @@
-/** How likely it is that equally good code looks as bad as the new side does. */
+/** Computes how likely it is that equally good code looks as bad as the new side of a release. */
 import { CELL_COUNT, type Count, isNewCell, read, type Tally, totalOf } from "./tally.ts";
 
 const SEARCH_STEPS = 60;
-/** The slope that is tried last, in units of the largest excess. */
+/** The largest slope that the search tries, before it is divided by the largest excess. */
 const SLOPE_MAX = 200;
 
 /**
- * An upper bound for the chance that the draw alone gives the new side as much of `amount` per
- * `base` as it has.
+ * Returns an upper bound for the probability that random assignment alone gives the new side at
+ * least its observed `amount` per `base`, such as failures per call.
  *
- * If both sides are equally good, then whatever a key or invocation does, it would have done on
- * the other side as well, and it came to the new one with the probability `share`. So this needs no
- * model of failures. An outage raises both sides, and a busy key that always fails weighs as one
- * draw, not as thousands. It is Chernoff's bound for the sum of the new side's excesses over the
- * common rate, with each group as one draw.
+ * If both sides are equally good, a key or invocation would have behaved the same on either side,
+ * and it was assigned to the new side with the probability `share`. The test therefore needs no
+ * model of failures. An outage raises the counts of both sides, and a busy key that always fails
+ * counts as one draw, not as thousands.
  *
- * @param share between 0 and 1, without these
+ * The result is the Chernoff bound for the sum of the new side's excesses over the common rate.
+ * Each group of the tally counts as one draw.
+ *
+ * @param share the new side's share of the calls, strictly between 0 and 1
  */
 export function chanceOf(tally: Tally, amount: Count, base: Count, share: number): number {
   const both = (count: Count) => totalOf(tally, true, count) + totalOf(tally, false, count);
@@ -39,7 +41,7 @@ function logMean(exponent: number, share: number): number {
     : Math.log(1 - share + share * Math.exp(exponent));
 }
 
-/** Of a convex function, between 0 and `end`. */
+/** Returns the minimum of a convex function between 0 and `end`, by ternary search. */
 function minimumOf(valueAt: (x: number) => number, end: number): number {
   let [low, high] = [0, end];
   for (let step = 0; step < SEARCH_STEPS; step++) {

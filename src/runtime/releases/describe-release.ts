@@ -1,4 +1,4 @@
-/** A release as the admin API and events show it. */
+/** Converts a release to the form that the admin API and events show. */
 import { formatDuration } from "#base/duration";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
 import { lastChangeOf, type Release, type ReleaseChange } from "#runtime/schema/release";

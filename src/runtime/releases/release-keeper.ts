@@ -11,7 +11,7 @@ import { judge, type Verdict } from "./verdict.ts";
 
 const LOOK_MS = 2_000;
 
-/** What the nodes have counted for a release. */
+/** The counts for a release, collected from all nodes, and the nodes that did not respond. */
 export interface Counted {
   readonly cohorts: readonly Cohort[];
   readonly silentNodes: readonly number[];
@@ -22,32 +22,39 @@ export interface KeeperOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
-  /** True on one node. If two believe it for a moment, each decision is still stored once. */
+  /**
+   * True on the one node that controls releases. If it is briefly true on two nodes, each decision
+   * is still stored only once.
+   */
   isKeeper(): boolean;
-  /** Asks all nodes. Those that answer know the registry as this one does. */
+  /**
+   * Collects the counts from all nodes. The nodes that respond have caught up with this node's
+   * registry.
+   */
   count(release: Release): Promise<Counted>;
-  /** Whether a restore has brought the release, and no operator has confirmed it since. */
+  /** Whether the release came from a restore, and no operator has confirmed it since. */
   isInherited(release: Release): Promise<boolean>;
-  /** Tells the audit log and the event rules of a change. Repeating that has no effect. */
+  /** Reports a change to the audit log and the event rules. It is idempotent. */
   announce(release: Release, changeIndex: number): Promise<void>;
 }
 
-/** Whether a keeper has to look at this release. */
+/** Whether the controller has work for this release: it is running, or has unannounced changes. */
 export function needsKeeper(release: Release): boolean {
   return isRunning(release) || release.announcedCount < release.history.length;
 }
 
 /**
- * Takes the steps of releases, rolls them back, and announces their changes. All that it knows is
- * in the registry or on the nodes, so any node can take over.
+ * Drives gradual releases: advances them step by step, rolls them back, and announces their
+ * changes. Every node has an instance, but only the leader of the first partition acts. The
+ * controller's inputs are the registry and the nodes' counts, so any node can take over.
  */
 export class ReleaseKeeper {
   readonly #options: KeeperOptions;
-  /** The releases that it is busy with: a slow one does not hold up the others. */
+  /** The jobs in progress, named by job and release. A slow release does not delay the others. */
   readonly #busy = new Set<string>();
-  /** The last error of each, which is logged once. */
+  /** The last error of each job, so that a repeated error is logged only once. */
   readonly #errors = new Map<string, string>();
-  /** How the running releases do badly, by their names, as of the last look. */
+  /** The problems that the last check found in running releases, by release name. */
   readonly #problems = new Map<string, ConditionFinding>();
   #nextLook: ScheduledCall | undefined;
   #isClosed = false;
@@ -56,7 +63,7 @@ export class ReleaseKeeper {
     this.#options = options;
   }
 
-  /** Looks regularly from now on, for as long as a release needs it. */
+  /** Starts periodic checks, which continue for as long as any release needs the controller. */
   wake(): void {
     if (this.#isClosed || this.#nextLook !== undefined) return;
     this.#nextLook = this.#options.scheduler.after(LOOK_MS, () => {
@@ -77,7 +84,7 @@ export class ReleaseKeeper {
     this.#nextLook?.cancel();
   }
 
-  /** How a release does now. Any node can ask. */
+  /** Evaluates a release with the current counts, without changing it. Works on any node. */
   async inspect(release: Release): Promise<Partial<Verdict> & Pick<Counted, "silentNodes">> {
     const { cohorts, silentNodes } = await this.#options.count(release);
     if (!isRunning(release)) return { silentNodes };
@@ -85,14 +92,16 @@ export class ReleaseKeeper {
     return { ...judge(release, cohorts, this.#options.clock.nowMs(), isInherited), silentNodes };
   }
 
-  /** For the condition `RELEASE_FAILING`; only the node that keeps the releases has any. */
+  /**
+   * Returns the findings for the condition `RELEASE_FAILING`. Only the controlling node has any.
+   */
   findings(): readonly ConditionFinding[] {
     return [...this.#problems.values()];
   }
 
   async #keep(release: Release): Promise<void> {
     const isDue = release.announcedCount < release.history.length;
-    // A partition that takes no announcement must not keep a bad deployment in use.
+    // The jobs run concurrently, so that a blocked announcement cannot delay a rollback.
     await Promise.all([
       isRunning(release) && this.#alone(release, "decide", () => this.#decide(release)),
       isDue && this.#alone(release, "announce", () => this.#announce(release)),
@@ -149,7 +158,7 @@ export class ReleaseKeeper {
     });
   }
 
-  /** Changes a release as it is stored by now. */
+  /** Applies `change` to the latest stored version of a release, if the release still exists. */
   async #change(
     known: Release,
     change: (document: SchemaDocument, release: Release, nowMs: number) => SchemaDocument,
@@ -163,7 +172,11 @@ export class ReleaseKeeper {
   }
 }
 
-/** What an operator has done in the meantime comes first, but another share heals no bad code. */
+/**
+ * Whether a decision still applies to a release that may have changed since it was evaluated. An
+ * operator's change takes precedence, except that a new share does not cancel a rollback: the code
+ * is bad at any share.
+ */
 function holdsFor(decision: Decision, judged: Release, release: Release): boolean {
   if (!isRunning(release)) return false;
   const isSamePolicy = JSON.stringify(release.policy) === JSON.stringify(judged.policy);

@@ -7,23 +7,27 @@ export interface Sample {
   readonly step: number;
   readonly figures: ReleaseFigures;
   readonly tally: Tally;
-  /** The last one to two minutes of the same calls. */
+  /** The counts of the same cohorts in the last one to two minutes. */
   readonly recent: Tally;
   readonly cohorts: readonly Cohort[];
 }
 
-/** A way in which the new side is worse. */
+/** One respect in which the new side is worse than the old side. */
 export interface Finding {
   readonly text: string;
   readonly figures: ReleaseFigures;
   readonly chance: number;
 }
 
-/** Calls that began at different shares are never mixed: the sides would differ in their times. */
+/**
+ * Builds the samples of a release. Each step has samples for all handlers together and for each
+ * handler, both over the whole step and over the recent minutes. Calls that began at different
+ * shares are never mixed, since the two sides would then cover different periods.
+ */
 export function samplesOf({ history }: Release, cohorts: readonly Cohort[]): readonly Sample[] {
   const steps = new Set([history.length - 1, ...cohorts.map(({ step }) => step)]);
   return [...steps].flatMap((step) => {
-    // A node may know a later change than this one does.
+    // Another node may have seen a later change of the release than this node.
     const percent = history[step]?.percent;
     if (percent === undefined) return [];
     const all = cohorts.filter((each) => each.step === step);

@@ -1,21 +1,36 @@
-/** Finds a new side whose failing calls hold up others, so that it gets too few for any rate. */
+/**
+ * Detects a new side whose failing calls block other calls, so that it gets too few calls to
+ * compare failure rates.
+ */
 import { formatDuration } from "#base/duration";
 import type { Finding, Sample } from "./samples.ts";
 import { type Cohort, type Tally, totalOf } from "./tally.ts";
 
-/** The new side is worse with this many times the stuck calls of the old one, for its share. */
+/**
+ * The new side is worse if it has more than this many times the old side's stuck calls, adjusted
+ * for the shares.
+ */
 const STUCK_FACTOR = 2;
-/** A side stands still if it has completed none of as many calls as its share would have. */
+/**
+ * A side is at a standstill if no recent call succeeded on it, although its share predicts at least
+ * this many successes.
+ */
 const MISSED_CALLS_MIN = 30;
-/** For a side that stands still: the chance that as many calls in a row fail on the old one. */
+/**
+ * A standstill counts only if the probability that as many calls fail in a row on the old side is
+ * below this value.
+ */
 const STANDSTILL_CHANCE = 0.001;
-/** A call that holds up all others may fail for this long: seven attempts by the default policy. */
+/**
+ * A call that blocks all other calls may keep failing for this long, which is seven attempts under
+ * the default retry policy.
+ */
 export const BLOCKED_MS = 30_000;
-/** The run before it may have ended on a node whose clock is ahead by this much. */
+/** Allowance for clock skew: the previous call may have ended on a node whose clock is ahead. */
 const SKEW_MS = 2_000;
 
 export function stuckOf(tally: Tally, percent: number) {
-  // A call may recover in a later minute than it has failed in.
+  // The sum can be negative, since a call may fail in one minute and recover in a later one.
   const countOf = (isNew: boolean) => Math.max(0, totalOf(tally, isNew, "stuck"));
   const [own, old] = [countOf(true), countOf(false)];
   const isWorse = own * (100 - percent) > STUCK_FACTOR * old * percent;
@@ -23,8 +38,9 @@ export function stuckOf(tally: Tally, percent: number) {
 }
 
 /**
- * A call that fails or hangs blocks its key. So a broken deployment of objects gets one call per
- * key, too few for any rate, and shows in the calls that it no longer completes.
+ * Detects a standstill of the new side. A call that fails or hangs blocks its key, so a broken
+ * deployment of objects gets only one call per key. That is too few to compare rates, so this
+ * checks instead whether the deployment has stopped completing calls.
  */
 export function findStandstill({ figures, tally, recent }: Sample): readonly Finding[] {
   const { percent, handler, old } = figures;
@@ -42,12 +58,14 @@ export function findStandstill({ figures, tally, recent }: Sample): readonly Fin
 }
 
 /**
- * The run of a singleton holds up the calls of both sides, and so does a call of an object that has
- * only one key. Nothing is left to compare, so a call on the new side decides alone if it or its
- * callee keeps failing, and no call beside it has got anywhere since. That may be bad luck, but a
- * needless rollback costs less than a handler that answers nobody.
+ * Finds a failing call on the new side that blocks the calls of both sides. This happens with a
+ * singleton, and with an object that has only one key.
  *
- * @param samples those of all steps, since the call may have begun at an earlier share
+ * Nothing is left to compare then, so a single call decides: it counts if it or its callee keeps
+ * failing, and no call in the same queue has made progress since. The failure may be bad luck, but
+ * a needless rollback costs less than a handler that serves no calls.
+ *
+ * @param samples the samples of all steps, since the call may have begun at an earlier share
  */
 export function findBlocker(samples: readonly Sample[], nowMs: number): Finding | undefined {
   const own = samples.filter(({ figures }) => figures.handler !== null && !figures.is_recent);
@@ -59,7 +77,8 @@ export function findBlocker(samples: readonly Sample[], nowMs: number): Finding 
       const queue = queueOf({ handler, progress });
       const peers = all.filter((each) => queueOf(each) === queue);
       if (peers.some((each) => (each.progress?.movedAtMs ?? 0) > sinceMs + SKEW_MS)) continue;
-      // Old code that is stuck as well is no better. If it has keys, the sides can be compared.
+      // Skip if the old code is stuck too. For an object, skip if the old side has any calls, since
+      // the sides can then be compared.
       const count = blocks === "key" ? "calls" : "stuck";
       if (peers.reduce((sum, { whole }) => sum + totalOf(whole, false, count), 0) > 0) continue;
       const duration = formatDuration(Math.floor((nowMs - sinceMs) / 1_000) * 1_000);
@@ -72,7 +91,10 @@ export function findBlocker(samples: readonly Sample[], nowMs: number): Finding 
   return undefined;
 }
 
-/** Names the calls that wait for each other: the exclusive handlers of an object share its keys. */
+/**
+ * Returns the name of the queue in which a handler's calls wait for each other. The exclusive
+ * handlers of an object share its keys, and so have the same queue.
+ */
 function queueOf({ handler, progress }: { handler: string; progress?: Cohort["progress"] }) {
   return progress?.blocks === "key" ? handler.slice(0, handler.lastIndexOf("/")) : handler;
 }

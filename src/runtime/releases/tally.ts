@@ -1,11 +1,15 @@
-/** What the calls of both sides of a release did, counted in groups. */
+/**
+ * Counters for the calls of both sides of a release. A tally has one cell of counters for each side
+ * and each group of calls.
+ */
 import type { SideFigures } from "#core/api-types/releases";
 import type { ReleaseBlocker } from "#core/model/index";
 import { GROUP_COUNT } from "#runtime/schema/split";
 
 /**
- * The numbers of one group. `logMs` is the sum of the logarithms of the `timed` durations. Nodes
- * of different builds exchange tallies as arrays, so further numbers go into `Progress`.
+ * The offset of each counter in a cell. `logMs` is the sum of the logarithms of the `timed`
+ * durations. Nodes of different versions exchange tallies as arrays, so this layout is fixed: add
+ * new counters to `Progress`.
  */
 export const COUNTS = {
   calls: 0,
@@ -20,7 +24,7 @@ export const COUNTS = {
 export type Count = keyof typeof COUNTS;
 
 const GROUP_LENGTH = Object.keys(COUNTS).length;
-/** The groups of the new side come first, then those of the old one. */
+/** The cells of the new side come first, followed by the cells of the old side. */
 export const CELL_COUNT = 2 * GROUP_COUNT;
 
 export type Tally = number[];
@@ -45,7 +49,7 @@ export function add(tally: Tally, cell: number, count: Count, amount = 1): void 
   tally[cell * GROUP_LENGTH + COUNTS[count]] = read(tally, cell, count) + amount;
 }
 
-/** Durations count by their logarithm, so that a few very slow calls do not decide. */
+/** Adds the logarithm of a duration, so that a few very slow calls do not dominate. */
 export function addDuration(tally: Tally, cell: number, durationMs: number): void {
   add(tally, cell, "timed");
   add(tally, cell, "logMs", Math.log1p(durationMs));
@@ -60,8 +64,9 @@ export function sumOf(tallies: readonly Tally[]): Tally {
 }
 
 /**
- * Raises the calls of each group to those that have ended or failed. These may have begun before
- * the recent minutes, or on a node that has restarted since.
+ * Raises each cell's `calls` to at least the number of calls that ended or failed. The start of
+ * such a call may be missing from the tally: it was before the recent minutes, or on a node that
+ * has restarted since.
  */
 export function withMissedCalls(tally: Tally): Tally {
   for (let cell = 0; cell < CELL_COUNT; cell++) {
@@ -91,28 +96,34 @@ export function figuresOf(tally: Tally, isNew: boolean): SideFigures {
   };
 }
 
-/** The calls of one handler that began while a release had one share, on one node or on all. */
+/**
+ * The calls of one handler that began during one step of a release, as counted on one node or on
+ * all nodes.
+ */
 export interface Cohort {
-  /** The change in the history of the release that set the share. */
+  /** Index of the change in the release's history that set the share. */
   readonly step: number;
   readonly handler: string;
   readonly whole: Tally;
-  /** What happened in the last one to two minutes. */
+  /** The counts of the last one to two minutes. */
   readonly recent: Tally;
-  /** Missing from nodes of 0.4.0, which count a call as a success when it suspends. */
+  /** Nodes of version 0.4.0 omit this field, and count a call as a success when it suspends. */
   readonly progress?: Progress;
 }
 
-/** How far the calls of a cohort have come. Times are in milliseconds since the Unix epoch. */
+/** The progress of a cohort's calls. Times are in milliseconds since the Unix epoch. */
 export interface Progress {
   /** Calls on the new side whose first attempt has suspended. */
   suspended: number;
-  /** Calls on the new side that have ended in a later attempt than their first. */
+  /** Calls on the new side that ended in an attempt other than their first. */
   endedLater: number;
-  /** Whether each call holds up others until it ends. */
+  /** Set if each call of the handler blocks other calls until it ends. */
   blocks?: ReleaseBlocker["blocks"] | undefined;
-  /** When such a call on either side has last ended, or gone on after a failure. */
+  /** The last time that a blocking call on either side ended, or continued after a failure. */
   movedAtMs: number;
-  /** Since when such a call on the new side fails, or its callee; set after 30 s or at a pause. */
+  /**
+   * The time since which a blocking call on the new side, or its callee, has been failing. It is
+   * set after 30 s of failures, or when the call is paused.
+   */
   blockedSinceMs?: number | undefined;
 }

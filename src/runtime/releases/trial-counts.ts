@@ -21,27 +21,33 @@ import {
   type Tally,
 } from "./tally.ts";
 
-/** Calls that began at an earlier share than these no longer count. */
+/** Only calls that began during this many of the latest steps are counted. */
 const STEPS_KEPT = 4;
-/** Further handlers of a release are counted together. */
+/** Handlers beyond this number are counted together, as `OTHER_HANDLERS`. */
 const HANDLERS_MAX = 64;
-/** A handler that holds up other calls decides alone, so more of these are told apart. */
+/**
+ * A higher limit for handlers that block other calls, since one of their calls can trigger a
+ * rollback.
+ */
 const BLOCKERS_MAX = 256;
 export const OTHER_HANDLERS = "other handlers";
 const WINDOW_MS = 60_000;
-/** New processes are slow. Attempts that end this early are not timed, unless steps are short. */
+/**
+ * New processes are slow, so attempts that end this soon after the start of a release are not
+ * timed. The warm-up lasts at most a quarter of the step time.
+ */
 const WARM_UP_MS = 30_000;
 /** An attempt counts as stuck after this time, multiplied by the slowdown that is allowed. */
 const HANGS_MS = 5_000;
 
-/** A cohort as one node counts it. */
+/** The counters of one cohort on this node. */
 class CohortCounts {
   readonly whole = emptyTally();
-  /** Of the present minute, and of the one before. */
+  /** The tallies of the current minute and of the previous minute. */
   #windows: [Tally, Tally] = [emptyTally(), emptyTally()];
   #minute = 0;
   readonly progress: Progress = { suspended: 0, endedLater: 0, movedAtMs: 0 };
-  /** Attempts that are under way, except retries: those count as stuck already. */
+  /** Attempts in progress. Retries are left out, since they already count as stuck. */
   readonly open = new Set<OpenTrial>();
 
   windowsAt(nowMs: number): readonly [Tally, Tally] {
@@ -53,10 +59,11 @@ class CohortCounts {
   }
 }
 
+/** Follows one attempt, and adds its start, duration and outcome to the counters of its cohort. */
 class OpenTrial implements Trial {
   readonly #facts: TrialFacts;
   readonly #counts: CohortCounts;
-  /** Of the handler that holds up other calls while this one runs. */
+  /** The progress of the handler that blocks other calls while this attempt runs. */
   readonly #blocker: Progress | undefined;
   readonly #clock: Clock;
   readonly #cell: number;
@@ -103,7 +110,8 @@ class OpenTrial implements Trial {
     const { open, progress } = this.#counts;
     open.delete(this);
     if (result === "abandoned") return;
-    // One call that is retried for an hour says no more than one that fails once.
+    // Count only the first failure: a call that is retried for an hour is no more evidence than a
+    // call that fails once.
     if (failure !== undefined && !isRetry) this.#count("failed");
     if (failure !== undefined && failure.next !== "kill") {
       this.#stayStuck(failure);
@@ -129,7 +137,7 @@ class OpenTrial implements Trial {
       blocker.blockedSinceMs = Math.max(blocker.blockedSinceMs ?? 0, sinceMs);
   }
 
-  /** Calls move again when one that blocks them has ended, or one that has failed goes on. */
+  /** Records progress when a blocking call has ended, or has continued after a failure. */
   #unblock(result: AttemptResult): void {
     const { isFirst, isRetry, handler, blocker } = this.#facts;
     // A callee that ends in a later attempt may have been paused.
@@ -139,7 +147,7 @@ class OpenTrial implements Trial {
     this.#blocker.blockedSinceMs = undefined;
   }
 
-  /** Adds an attempt that is under way. */
+  /** Adds this unfinished attempt to the tallies: its duration so far, and whether it hangs. */
   addTo(whole: Tally, recent: Tally): void {
     if (this.#facts.isFirst) this.#time([whole, recent]);
     const ageMs = this.#clock.monotonicMs() - this.#startMs;
@@ -148,7 +156,7 @@ class OpenTrial implements Trial {
     if (ageMs < 2 * WINDOW_MS) add(recent, this.#cell, "stuck");
   }
 
-  /** Adds how long it has taken so far. */
+  /** Adds the attempt's duration so far to the tallies, except during the warm-up. */
   #time(tallies: readonly Tally[]): void {
     if (this.#warmsUp()) return;
     const durationMs = this.#clock.monotonicMs() - this.#startMs;
@@ -172,9 +180,10 @@ class OpenTrial implements Trial {
 type Steps = Map<number, Map<string, CohortCounts>>;
 
 /**
- * Counts how the invocations of running releases begin, fail and end on this node. One that ends
- * under another leader is counted there, and the keeper adds up all nodes. The counts are in memory
- * only: a node that restarts loses those of both sides alike, and the comparison takes longer.
+ * Counts how the invocations of running releases begin, fail and end on this node. An invocation
+ * that ends under another leader is counted on that node, and the release controller adds up all
+ * nodes. The counts are in memory only. A node that restarts loses the counts of both sides
+ * equally, so the comparison just takes longer.
  */
 export class TrialCounts implements Trials {
   readonly #clock: Clock;
@@ -200,7 +209,10 @@ export class TrialCounts implements Trials {
     return new OpenTrial(facts, counts, blocker, this.#clock);
   }
 
-  /** Attempts that are under way count with their age, so that handlers that hang show up. */
+  /**
+   * Returns this node's counts for a release. Attempts in progress count with their age, so that
+   * handlers that hang show up.
+   */
   cohortsOf(releaseName: string): readonly Cohort[] {
     return [...(this.#releases.get(releaseName) ?? [])].flatMap(([step, handlers]) =>
       [...handlers].map(([handler, counts]) => {
@@ -212,7 +224,7 @@ export class TrialCounts implements Trials {
     );
   }
 
-  /** Forgets all other releases, and the early steps of these. */
+  /** Drops the counts of releases that are not in `running`, and of steps that are too old. */
   retain(running: readonly Release[]): void {
     for (const [name, steps] of this.#releases) {
       const release = running.find((each) => releaseNameOf(each) === name);

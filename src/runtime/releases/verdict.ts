@@ -1,4 +1,4 @@
-/** Whether a running release goes on, waits or is rolled back. */
+/** Decides whether a running release advances, waits or is rolled back. */
 import { formatDuration } from "#base/duration";
 import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
 import { lastChangeOf, type Release } from "#runtime/schema/release";
@@ -9,38 +9,53 @@ import { type Finding, type Sample, samplesOf } from "./samples.ts";
 import { findBlocker, findStandstill, hasOutage, stuckOf } from "./standstill.ts";
 import { type Cohort, type Count, totalOf } from "./tally.ts";
 
-/** To be worse, a rate has to be this many times the old one, and this much above it. */
+/**
+ * A failure rate is worse if it is at least `RATE_FACTOR` times the old side's rate, and at least
+ * `RATE_MARGIN` above it.
+ */
 const RATE_FACTOR = 2;
 const RATE_MARGIN = 0.01;
 const BAD_CALLS_MIN = 10;
 const SLOWER_MS_MIN = 20;
 const TIMED_CALLS_MIN = 30;
-/** As many calls that all fail are enough, even if they are those of a few keys. */
+/**
+ * If this many calls fail and none succeeds, that is conclusive even if they have only a few keys.
+ */
 const ALL_FAILED_MIN = 30;
 /**
- * The chance below which a difference is clear, for all handlers together. It is small since Stet
- * looks every few seconds, and the recent calls are other ones every two minutes.
+ * The significance level for a rollback, over all handlers together. It is low because the test is
+ * repeated every few seconds, and the set of recent calls changes completely every two minutes.
  */
 const CLEAR_CHANCE = { whole: 1e-6, recent: 1e-8 };
-/** The chance below which a difference is no reason to roll back, but one to wait. */
+/** The significance level at which a difference makes the release wait, without a rollback. */
 const DOUBTFUL_CHANCE = 0.01;
-/** As many calls are worth a warning if all fail; one more may still be under way. */
+/**
+ * Stet warns if at least this many calls failed, and they are all calls but at most one, which may
+ * still be running.
+ */
 const WARNING_CALLS_MIN = 5;
 const GO_ON = "To go on without them, set the next step or promote";
 
 export interface Verdict {
-  /** At the present share: all handlers together, then each one. */
+  /** The figures at the current share: first for all handlers together, then for each handler. */
   readonly figures: readonly ReleaseFigures[];
-  /** One of these two is there. */
+  /** Exactly one of `decision` and `waitsFor` is set. */
   readonly decision?: Decision;
   readonly waitsFor?: string;
-  /** How the new side does badly although it is not rolled back. */
+  /** Describes a problem of the new side that has not led to a rollback. */
   readonly problem?: string | undefined;
 }
 
 /**
- * @param cohorts those of all nodes
- * @param isInherited a restore has brought the release: it can be rolled back, but takes no step
+ * Compares the two sides of a running release, and returns the next action.
+ *
+ * A significant difference, a standstill or a blocking call rolls the release back, or makes it
+ * wait for an operator if automatic rollback is off. A doubtful difference makes it wait for more
+ * calls. Otherwise `goOn` checks whether the step is complete.
+ *
+ * @param cohorts the cohorts of all nodes
+ * @param isInherited whether the release came from a restore. It can then be rolled back, but does
+ *   not advance.
  */
 export function judge(
   release: Release,
@@ -62,7 +77,7 @@ export function judge(
   );
   const blocker = findBlocker(samples, nowMs);
   const isCompared = lastChangeOf(release).percent < 100 && !hasOutage(samples);
-  // A handler tells the operator more than all of them together.
+  // Prefer a finding about one handler, which helps the operator more than the total.
   const clear =
     clearOnes.find((each) => each.figures.handler !== null) ??
     clearOnes[0] ??
@@ -83,7 +98,11 @@ export function judge(
   return { figures, problem, waitsFor: `More calls, to tell whether this is chance: ${problem}` };
 }
 
-/** @param present the samples of the present share, first that of all handlers */
+/**
+ * Decides to take the next step or to promote the release, or says what the release waits for.
+ *
+ * @param present the samples of the current share, starting with the one for all handlers
+ */
 function goOn(
   release: Release,
   present: readonly Sample[],
@@ -121,8 +140,9 @@ function goOn(
 }
 
 /**
- * Quick calls must not pass a step for those that take long, and may fail only at their end. So
- * `callsMin` or half of a handler's calls have to end, and also of those of them that suspend.
+ * Checks that enough calls of a handler have ended. Fast calls alone must not complete a step,
+ * since slow calls may fail only at their end. So `callsMin` calls must have ended, or half of the
+ * handler's calls if that is fewer. The same rule applies separately to calls that suspend.
  */
 function findUnended({ figures, cohorts }: Sample, callsMin: number): readonly string[] {
   const total = (count: "suspended" | "endedLater") =>
@@ -143,7 +163,10 @@ function endedOf({ succeeded, terminal }: SideFigures): number {
   return succeeded + terminal;
 }
 
-/** Too few calls or keys for a rollback are still enough for a warning. */
+/**
+ * Returns a warning if nearly all calls on the new side fail, even if the calls or keys are too few
+ * for a rollback.
+ */
 function findAllFailed({ figures: { new: own, old, handler } }: Sample): readonly string[] {
   const badOf = ({ failed, terminal }: SideFigures) => Math.max(failed, terminal);
   const isAllBad = badOf(own) >= Math.max(WARNING_CALLS_MIN, own.calls - 1);
@@ -160,7 +183,7 @@ const RATES = [
   ["terminal", "ended with an error"],
 ] as const;
 
-/** Differences that are large enough to matter, whether or not they are chance. */
+/** Finds the differences that are large enough to matter, whether or not they are significant. */
 function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Finding[] {
   const { new: own, old, percent, handler } = figures;
   if (own.calls === 0 || old.calls === 0) return [];
@@ -170,7 +193,7 @@ function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Fi
     figures,
     chance: isCertain ? 0 : chanceOf(tally, amount, base, percent / 100),
   });
-  // Calls that are still under way must not dilute the failures of those that have come far.
+  // Shrink the margin, so that calls in progress do not dilute the failure rate.
   const margin = RATE_MARGIN * Math.min(1, (endedOf(own) + own.failed) / own.calls);
   const isOldGood = old.succeeded > 0 && old.succeeded >= 9 * (old.failed + old.terminal);
   const findings = RATES.flatMap(([count, what]) => {
@@ -190,7 +213,10 @@ function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Fi
   return [...findings, found("logMs", "timed", `Typical ${calls} took ${times}`)];
 }
 
-/** Where the old side fails half of its calls, no rate is twice as high: what is left counts. */
+/**
+ * Whether the new side's success rate is at most half of the old side's. If the old side fails more
+ * than half of its calls, no failure rate can be twice as high.
+ */
 function isMostlyBad(rate: number, oldRate: number): boolean {
   return oldRate < 1 - RATE_MARGIN && RATE_FACTOR * (1 - rate) <= 1 - oldRate;
 }

@@ -1,4 +1,7 @@
-/** Whether new code that waits behind the last step waits for the signals of the recorded call. */
+/**
+ * Checks that new code which waits after the last step waits for the same signals as the recorded
+ * call.
+ */
 import { isDeepStrictEqual } from "node:util";
 import {
   CANCEL_SIGNAL,
@@ -13,15 +16,15 @@ import {
 } from "#core/model/index";
 import type { RecordedCall } from "./recorded-call.ts";
 
-/** Each costs a replay. */
+/** The most signals to check for one call. Each signal costs a replay. */
 const SIGNALS_MAX = 8;
-/** A rejection, since no value would fit every handler. */
+/** The probe signal is a rejection, since no value would be valid for every handler. */
 const PROBE = { kind: "failure", failure: failureOf(409, "sent by a replay check") } as const;
 
 /**
- * A signal that the call waits for, or that has let it end, and that the new code ignores. SDKs
- * have no common way to name what they wait for, so this replays the journal with and without each
- * signal: a handler that stops in the very same way has not noticed it.
+ * Finds a signal that the new code ignores, although the call waits for it or ended right after it.
+ * SDKs have no common way to report what they wait for, so this replays the journal with and
+ * without each signal. A handler that stops in exactly the same way both times ignores the signal.
  *
  * @param stop how the handler stops with the recorded journal
  */
@@ -46,7 +49,7 @@ export async function findIgnoredSignal<Stop>(
 }
 
 function awaitedSignals({ awaiting, entries }: RecordedCall): readonly SignalId[] {
-  // It has got further since the cluster said what it waits for.
+  // If the journal has grown since `awaiting` was read, `awaiting` is out of date.
   if (awaiting === undefined || awaiting.journalLength !== entries.length) return [];
   const signals = awaiting.signals.filter((signal) => signal !== CANCEL_SIGNAL);
   if (signals.length === 0) return [];
@@ -55,18 +58,18 @@ function awaitedSignals({ awaiting, entries }: RecordedCall): readonly SignalId[
     .map(({ body }) => decodeNotification(body).id);
   const arrived = new Set(ids.flatMap((id) => (id.kind === "signal" ? id.signal : [])));
   if (awaiting.isSuspended) {
-    // A name may be sent many times.
+    // A named signal may be sent many times, so it counts as arrived only after the last step.
     const latest = new Set(signalsBehindSteps(entries));
     return signals.filter((signal) => !(typeof signal === "string" ? latest : arrived).has(signal));
   }
-  // A running handler may have gone on without saying so.
+  // A running handler may have received a notification and continued without reporting it.
   const hasNews =
     signals.some((signal) => arrived.has(signal)) ||
     ids.some((id) => id.kind !== "signal" && awaiting.completions.includes(id.completionId));
   return hasNews ? [] : signals;
 }
 
-/** Of a call that has returned, the signal that came last before, if no step lies in between. */
+/** For a call that has returned, returns the signal that directly precedes its output, if any. */
 function endingSignals(entries: readonly JournalEntry[]): readonly SignalId[] {
   const end = entries.findIndex(({ type }) => type === COMMAND_TYPES.output);
   const signal = signalOf(entries[end - 1]);

@@ -1,4 +1,4 @@
-/** Puts into words where new code leaves the steps of a call. */
+/** Describes in words how new code diverges from the recorded steps of a call. */
 
 import type { ReplayedStep, ReplayProblem } from "#core/api-types/replay-check";
 import { describeEntry, traitsOf } from "#core/journal/index";
@@ -6,9 +6,12 @@ import type { InvocationId, JournalEntry } from "#core/model/index";
 import { type RecordedCall, stepsOf } from "./recorded-call.ts";
 import type { Difference } from "./verdict.ts";
 
-/** What is wrong with one call. */
+/** The problem that a replay found in one call. */
 export interface Finding {
-  /** The same for calls that have the same problem, although their values and ids differ. */
+  /**
+   * Grouping key: calls with the same problem have the same key, even if their values and ids
+   * differ.
+   */
   readonly sort: string;
   readonly details: Omit<ReplayProblem, "example" | "count">;
 }
@@ -25,7 +28,8 @@ export function describeProblem(
   }
   const recorded = stepOf(id, entry);
   const attempted = taken && { kind: traitsOf(taken.type)?.kind ?? "other", name: taken.name };
-  // For steps of different kinds, the message of the SDKs has the two sides the wrong way round.
+  // If the steps are of different kinds, the SDKs' message swaps the recorded and the attempted
+  // step.
   const isOtherKind = attempted !== undefined && attempted.kind !== recorded.kind && !hasThrown;
   const reason = isOtherKind ? insteadOf(attempted) : message.trim();
   return {

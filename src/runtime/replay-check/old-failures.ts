@@ -1,11 +1,11 @@
-/** Tells calls that new code breaks from those that the code which they run on fails as well. */
+/** Separates calls that the new code breaks from calls that already fail on their current code. */
 import type { RecordedCall } from "./recorded-call.ts";
 import { type AskRows, listOf } from "./recorded-calls.ts";
 import { type Difference, JOURNAL_MISMATCH } from "./verdict.ts";
 
-/** A failed attempt, as `sys_journal_events` has it. */
+/** A failed attempt, as read from `sys_journal_events`. */
 export interface OldFailure {
-  /** Entries that the journal had then. */
+  /** The number of journal entries at the time of the failure. */
   readonly journalLength: number;
   readonly error_code?: number;
   readonly error_message?: string;
@@ -19,10 +19,10 @@ interface EventRow {
   readonly event_json?: string;
 }
 
-/** The handler has failed, and not the way to it. */
+/** The error code for a failure in the handler itself, rather than in reaching it. */
 const HANDLER_ERROR = "RT0007";
 
-/** The last failed attempt of each call that has one. */
+/** Reads the last failed attempt of each call that has one. */
 export async function readOldFailures(
   ask: AskRows,
   ids: readonly string[],
@@ -42,7 +42,10 @@ export async function readOldFailures(
   );
 }
 
-/** A failure inside a step excuses nothing: the old code has got as far as that step. */
+/**
+ * Whether the call already fails on the old code in the way that the replay found. A failure inside
+ * a step does not count, since the old code did reach that step.
+ */
 export function failsAlready(
   { isStopped, awaiting }: Omit<RecordedCall, "entries">,
   {
@@ -51,14 +54,14 @@ export function failsAlready(
   }: { readonly journalLength: number; readonly difference: Difference },
   old: OldFailure | undefined,
 ): boolean {
-  // The old code has got past its failure.
+  // The old code has made progress since its failure.
   if (old?.journalLength !== journalLength || awaiting !== undefined) return false;
   const isMismatch = old.error_code === JOURNAL_MISMATCH;
   const hasThrown =
     old.restate_doc_error_code === HANDLER_ERROR && old.related_command_index === undefined;
   if (!isMismatch && !hasThrown) return false;
   if (old.error_message === difference.message) return true;
-  // Messages may contain times or ids.
+  // Messages may contain times or ids, so a failure of the same kind also counts.
   const throwsAtEnd = difference.hasThrown === true && difference.step === undefined;
   return isStopped === true && (isMismatch || throwsAtEnd);
 }

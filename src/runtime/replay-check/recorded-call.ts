@@ -9,12 +9,12 @@ import {
   type Uint64Halves,
 } from "#core/model/index";
 
-/** What the handler of a call last said that it waits for. */
+/** The signals and completions that a call's handler last reported waiting for. */
 export interface Awaiting {
   readonly signals: readonly SignalId[];
   readonly completions: readonly number[];
   readonly isSuspended: boolean;
-  /** Entries that the journal had when this was read. */
+  /** The number of journal entries when this information was read. */
   readonly journalLength: number;
 }
 
@@ -23,37 +23,48 @@ export interface RecordedCall {
   readonly id: InvocationId;
   readonly target: InvocationTarget;
   readonly createdAtMs: number;
-  /** That it began with. */
+  /** The protocol version that the call began with. */
   readonly protocolVersion: number | undefined;
   readonly entries: readonly JournalEntry[];
   readonly hasEnded?: boolean | undefined;
-  /** No attempt runs or waits: the last one has failed, or the call is paused or has ended. */
+  /**
+   * Whether no attempt is running or queued: the last attempt failed, or the call is paused or has
+   * ended.
+   */
   readonly isStopped?: boolean | undefined;
   readonly awaiting?: Awaiting | undefined;
-  /** That it runs on. */
+  /** The id of the deployment that the call is pinned to. */
   readonly deployment?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   readonly limitKey?: string | undefined;
-  /** Of the calls that it is a restart of: a restart from a step keeps their random numbers. */
+  /**
+   * The random seeds of the calls that this call was restarted from. A restart from a step keeps
+   * the earlier call's random numbers.
+   */
   readonly earlierSeeds?: readonly Uint64Halves[] | undefined;
 }
 
-/** A step that no handler takes: whatever comes behind the journal differs from it. */
+/**
+ * The guard: a step that no handler takes, so any step after the recorded journal mismatches it.
+ */
 const END: JournalEntry = {
   type: COMMAND_TYPES.completeAwakeable,
   body: Buffer.from("\x0a\x11end of the replay", "latin1"),
   appendedAtMs: 0,
 };
 
-/** The steps to repeat, from the input on. The result is none: new code may return another. */
+/**
+ * Returns the steps to replay, starting with the input. The output is left out, since new code may
+ * return a different result.
+ */
 export function stepsOf(entries: readonly JournalEntry[]): readonly JournalEntry[] {
   return entries.filter(({ type }) => !isNotificationType(type) && type !== COMMAND_TYPES.output);
 }
 
 /**
- * The journal with its first `count` steps, and one behind them that stops the handler. The SDK
- * never gets past that one, so it is still replaying when it stops, and runs no function in
- * `ctx.run`, not even one whose result is missing.
+ * Returns the journal with only its first `count` steps, followed by a guard step that stops the
+ * handler. The SDK never gets past the guard, so it is still replaying when it stops. It therefore
+ * runs no function in `ctx.run`, even if that step's result is missing.
  */
 export function guarded(entries: readonly JournalEntry[], count: number): readonly JournalEntry[] {
   let seen = 0;
@@ -63,7 +74,7 @@ export function guarded(entries: readonly JournalEntry[], count: number): readon
   return [...kept, END];
 }
 
-/** State as the handler has read it: what it has written since must not be there. */
+/** Rebuilds the state as the handler first read it, without the handler's later writes. */
 export function stateOf(entries: readonly JournalEntry[]): {
   readonly entries: readonly (readonly [key: string, value: Uint8Array])[];
   readonly partial: boolean;

@@ -12,22 +12,25 @@ import {
 } from "#core/model/index";
 import type { Awaiting, RecordedCall } from "./recorded-call.ts";
 
-/** Rows of a SQL query to a cluster; rejects if it withholds `payload`, as its `…_length` shows. */
+/**
+ * Runs a SQL query on a cluster and returns the rows. Rejects if the cluster withholds the column
+ * `payload`, which the matching `…_length` column reveals.
+ */
 export type AskRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
 
-/** What to replay. */
+/** Selects the calls to replay. */
 export interface CallChoice {
   readonly services: readonly string[];
   readonly count: number;
-  /** Also those of other services that run there, or ran there. */
+  /** Also selects the calls of other services that run or ran on this deployment. */
   readonly alsoDeployment?: string | undefined;
-  /** None of those that run there, or ran there. */
+  /** Excludes the calls that run or ran on this deployment. */
   readonly exceptDeployment?: string | undefined;
-  /** Only those that run there, or ran there. */
+  /** Selects only the calls that run or ran on this deployment. */
   readonly onlyDeployment?: string | undefined;
-  /** Only those with these ids. */
+  /** Selects only the calls with these ids. */
   readonly ids?: readonly string[] | undefined;
-  /** None that has completed. */
+  /** Excludes completed calls. */
   readonly isUnfinished?: boolean;
 }
 
@@ -61,7 +64,7 @@ interface EntryRow {
 
 interface SizeRow {
   readonly id: string;
-  /** Of the whole journal. */
+  /** The size of the whole journal. */
   readonly bytes: number;
 }
 
@@ -76,13 +79,16 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
   workflow: "workflow",
 };
 const STOPPED = ["backing-off", "paused", "completed"];
-/** How far a restart of a restart is followed. */
+/** The longest chain of restarts that is followed back. */
 const RESTARTS_MAX = 16;
 const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
-/** Longer journals are read one by one. */
+/** Journals up to this size are read in batches, and larger ones individually. */
 const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
 
-/** Names the calls to replay: those that are under way first, and of each handler the latest. */
+/**
+ * Finds the calls to replay, without their journals. Unfinished calls come first, and the latest
+ * calls of each handler are preferred.
+ */
 export async function findCalls(
   ask: AskRows,
   choice: CallChoice,
@@ -114,7 +120,7 @@ export async function findCalls(
     const serviceType = SERVICE_TYPES[row.target_service_ty] ?? "service";
     const target = {
       serviceType,
-      // Makes no difference to the handler.
+      // The handler type has no effect on a replay.
       handlerType: "shared" as const,
       service: row.target_service_name,
       handler: row.target_handler_name,
@@ -152,7 +158,10 @@ function awaitingOf(row: CallRow): Awaiting | undefined {
   return { signals, completions, isSuspended: status === "suspended", journalLength };
 }
 
-/** The calls that these are restarts of, by id, as far as the cluster still has them. */
+/**
+ * Finds the calls that `calls` were restarted from, directly or indirectly, as far as the cluster
+ * still has them. Returns them by id.
+ */
 async function findOrigins(
   ask: AskRows,
   calls: readonly OriginRow[],
@@ -182,16 +191,16 @@ function earlierSeedsOf(call: OriginRow, origins: ReadonlyMap<string, OriginRow>
   return seeds;
 }
 
-/** Texts as literals of SQL. */
+/** Formats strings as a comma-separated list of SQL literals. */
 export function listOf(texts: readonly string[]): string {
   return texts.map((text) => `'${text.replaceAll("'", "''")}'`).join(", ");
 }
 
-/** A journal has more bytes than a replay reads. */
+/** Thrown for a journal that exceeds the byte limit of a replay. */
 export class JournalTooLong extends Error {}
 
 /**
- * Reads the journal of a call; empty if it is gone by now.
+ * Reads the journal of a call. Returns an empty list if the journal no longer exists.
  *
  * @throws JournalTooLong
  */
@@ -200,7 +209,7 @@ export async function readJournal(
   id: string,
   bytesMax = JOURNAL_BYTES_MAX,
 ): Promise<RecordedCall["entries"]> {
-  // Of a journal that is too long, only the first row comes.
+  // If the journal is too long, the query returns only its first row.
   const rows = await ask<EntryRow & Pick<SizeRow, "bytes">>(
     'SELECT entry_type, raw, raw_length, bytes FROM (SELECT "index", entry_type, raw, ' +
       "raw_length, sum(raw_length) OVER () AS bytes FROM sys_journal " +
@@ -213,7 +222,9 @@ export async function readJournal(
   return rows.map(entryOf);
 }
 
-/** Reads the short journals among those of some calls at once: a query costs more than a replay. */
+/**
+ * Reads the short journals of the given calls in one batch, since a query costs more than a replay.
+ */
 export async function readShortJournals(
   ask: AskRows,
   ids: readonly string[],

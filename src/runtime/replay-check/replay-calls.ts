@@ -15,23 +15,26 @@ import type { ReplayTarget } from "./replay-target.ts";
 import { ReportDraft } from "./report-draft.ts";
 import type { Difference, Verdict } from "./verdict.ts";
 
-/** What to replay against which code. */
+/** Says which calls to replay, and against which code. */
 export interface ReplayRequest extends Omit<CallChoice, "services" | "alsoDeployment"> {
   readonly ask: AskRows;
-  /** What needs code, as a node has counted it. What has no steps needs only its handler. */
+  /**
+   * The calls, schedules and subscriptions that need code, as counted by a node. If they have no
+   * steps yet, the check only looks for their handler.
+   */
   readonly needs?: readonly CodeNeed[] | undefined;
   /** The deployment that is registered at the address of the new code, if there is one. */
   readonly replaces?: string | undefined;
-  /** Longer journals are skipped. */
+  /** Calls whose journal is larger than this are skipped. */
   readonly journalBytesMax?: number;
   readonly target: ReplayTarget;
-  /** If left out: all of the target, and of the deployment that it replaces. */
+  /** Defaults to all services of the target and of the deployment that it replaces. */
   readonly services?: readonly string[] | undefined;
-  /** Told from time to time how many calls have been replayed. */
+  /** Called periodically with the number of calls processed so far. */
   readonly onProgress?: (callCount: number) => void;
-  /** Told of each call that has been replayed. */
+  /** Called after each call that was replayed. */
   readonly onReplayed?: ((call: ReplayedCall) => void) | undefined;
-  /** Asked before each call; the others are skipped once it is true. */
+  /** Checked before each call. Once it returns true, the remaining calls are skipped. */
   readonly isOver?: () => boolean;
 }
 
@@ -42,10 +45,12 @@ export interface ReplayedCall {
   readonly problem: string | undefined;
 }
 
-/** The new code gave no answer, so that it is not known what it would do with a call. */
+/**
+ * Thrown when the new code does not respond properly, so that the outcome of a replay is unknown.
+ */
 export class ReplayUnanswered extends Error {}
 
-/** A call that the new code cannot repeat. */
+/** A call that the new code fails to replay. */
 interface Broken {
   readonly call: Omit<RecordedCall, "entries">;
   readonly journalLength: number;
@@ -53,15 +58,15 @@ interface Broken {
   readonly finding: Finding;
 }
 
-/** Journals read and replayed at a time. */
+/** The number of journals that are read and replayed concurrently. */
 const LANES = 4;
 const BATCH_CALLS_MAX = 50;
 const NOTE_EVERY = 100;
 
 /**
- * Repeats recorded calls with new code, and tells what became of them.
+ * Replays recorded calls against new code, and returns a report.
  *
- * @throws ReplayUnanswered, and what `ask` throws
+ * @throws ReplayUnanswered, or any error that `ask` throws
  */
 export async function replayCalls(request: ReplayRequest): Promise<ReplayReport> {
   const { ask, journalBytesMax, onProgress, isOver = () => false } = request;
@@ -81,7 +86,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
       if (hasFailed) return;
       const entries = isOver() ? undefined : (short?.get(call.id) ?? (await journalOf(call.id)));
       if (entries === undefined) draft.skipped++;
-      // It may be gone by now.
+      // The journal is empty if it has been deleted in the meantime.
       else if (entries.length > 1) broken.push(...(await replayOne(request, call, entries, draft)));
       if (++done % NOTE_EVERY === 0) onProgress?.(done);
     }
@@ -111,7 +116,7 @@ function skipIfTooLong(error: unknown): undefined {
   if (!(error instanceof JournalTooLong)) throw error;
 }
 
-/** Notes a call that goes on, and returns one that does not. */
+/** Replays one call. Adds it to the report if it passes, and returns it if it fails. */
 async function replayOne(
   { target, onReplayed }: ReplayRequest,
   call: Broken["call"],
@@ -139,8 +144,9 @@ async function noteBroken(
   broken: readonly Broken[],
   draft: ReportDraft,
 ): Promise<void> {
-  // Who names calls asks whether these would go on. And at the same address, the failures so far
-  // may be those of the new code.
+  // Earlier failures excuse a call, with two exceptions. A user who names calls needs to know
+  // whether those calls can continue. And if the call is pinned to the deployment that the new code
+  // replaces, its earlier failures may come from the new code.
   const excusable = broken.filter(({ call }) => ids === undefined && call.deployment !== replaces);
   const old = await readOldFailures(
     ask,
@@ -152,7 +158,10 @@ async function noteBroken(
   }
 }
 
-/** Calls without steps, schedules and subscriptions can run if their handler is there. */
+/**
+ * Adds schedules, subscriptions and calls without steps to the report. They pass if the new code
+ * has their handler.
+ */
 function noteUnstarted(
   { needs = [], target, ids }: ReplayRequest,
   { services, alsoDeployment, onlyDeployment, exceptDeployment }: CallChoice,

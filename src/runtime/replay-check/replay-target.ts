@@ -17,7 +17,7 @@ import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#runti
 import { guarded, type RecordedCall, stateOf } from "./recorded-call.ts";
 import { judge, type Stop, type Verdict } from "./verdict.ts";
 
-/** Sends a POST request to a deployment; every status is an answer. */
+/** Sends a POST request to a deployment, and resolves with the response whatever its status. */
 export type Exchange = (request: {
   readonly path: string;
   readonly headers: readonly (readonly [name: string, value: string])[];
@@ -27,14 +27,14 @@ export type Exchange = (request: {
 interface Callee {
   readonly service: string;
   readonly handler: string;
-  /** Null if it is not known. */
+  /** Null if the type of the service is unknown. */
   readonly serviceType: ServiceType | null;
 }
 
 interface Run {
   readonly count: number;
   readonly version: ProtocolVersion;
-  /** The call's own if undefined. */
+  /** If undefined, the replay uses the call's own seed. */
   readonly randomSeed: Uint64Halves | undefined;
 }
 
@@ -48,14 +48,18 @@ export class ReplayTarget {
   readonly manifest: Pick<Manifest, "services" | "minProtocolVersion" | "maxProtocolVersion">;
   readonly close: () => Promise<void>;
 
-  /** Of a deployment that has said already what it serves. */
+  /** Creates a target for a deployment whose manifest is already known. */
   constructor(manifest: ReplayTarget["manifest"], exchange: Exchange, close = async () => {}) {
     this.#exchange = exchange;
     this.manifest = manifest;
     this.close = close;
   }
 
-  /** @throws Error if it does not say what it serves */
+  /**
+   * Connects to a deployment and fetches its manifest.
+   *
+   * @throws Error if the deployment does not return a valid manifest
+   */
   static async open(uri: string, usesHttp1: boolean): Promise<ReplayTarget> {
     const transport = createTransport({ uri, protocol: usesHttp1 ? "http1" : "h2" });
     const { status, headers, body } = await fetchOnce(transport, {
@@ -74,7 +78,7 @@ export class ReplayTarget {
     throw new Error(parsed.ok ? `It answers with status ${status}` : parsed.message);
   }
 
-  /** Why the code cannot take any call of a handler; undefined if it can. */
+  /** Returns the reason why the code cannot serve any call of a handler, or undefined if it can. */
   findMissing({ service, handler, serviceType }: Callee): string | undefined {
     const described = this.manifest.services.find(({ name }) => name === service);
     if (!described?.handlers.some(({ name }) => name === handler)) {
@@ -85,7 +89,7 @@ export class ReplayTarget {
     return `${service} was a ${before}, and is a ${now} now`;
   }
 
-  /** Repeats a call up to the end of its journal. No function of the handler's steps runs. */
+  /** Replays a call to the end of its journal, without running any function in `ctx.run`. */
   async replay(call: RecordedCall): Promise<Verdict> {
     const refuse = (message: string): Verdict => ({ kind: "differs", step: 0, message });
     const missing = this.findMissing(call.target);
@@ -103,7 +107,8 @@ export class ReplayTarget {
       judge(call, (count, entries = call.entries) =>
         this.#run({ ...call, entries }, { count, version, randomSeed }),
       );
-    // SQL does not tell whose seed a restart has. The right one gets furthest.
+    // The SQL tables do not show which seed a restarted call uses. Try each seed, and keep the
+    // replay that gets furthest.
     let verdict = await withSeed();
     for (const seed of call.earlierSeeds ?? []) {
       if (verdict.kind === "same") break;
@@ -115,7 +120,7 @@ export class ReplayTarget {
     return verdict;
   }
 
-  /** Gives the handler the first `count` steps of a call. */
+  /** Runs the handler with the first `count` steps of a call, and returns how it stopped. */
   async #run(call: RecordedCall, { count, version, randomSeed }: Run): Promise<Stop> {
     const { id, target, createdAtMs, idempotencyKey, limitKey } = call;
     const entries = guarded(call.entries, count);
@@ -145,7 +150,12 @@ export class ReplayTarget {
   }
 }
 
-/** @throws Error if the answer is none that an SDK gives to a guarded journal */
+/**
+ * Reads from a deployment's response how the handler stopped.
+ *
+ * @throws Error if the response has neither an error nor a suspension, which an SDK sends for a
+ *   guarded journal
+ */
 function stopOf(answer: Uint8Array): Stop {
   const decoder = new FrameDecoder(ANSWER_BYTES_MAX);
   decoder.push(answer);

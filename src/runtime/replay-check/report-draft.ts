@@ -1,11 +1,11 @@
 import type { HandlerReport, ReplayProblem, ReplayReport } from "#core/api-types/replay-check";
 import type { Finding } from "./describe-problem.ts";
 
-/** What became of calls that are alike. */
+/** The replay outcome of a set of similar calls. */
 interface Outcome extends Pick<ReplayProblem, "example" | "count"> {
-  /** Undefined if they go on. */
+  /** Undefined if the calls can continue on the new code. */
   readonly finding?: Finding | undefined;
-  /** They fail without the new code, too. */
+  /** Whether the calls also fail without the new code. */
   readonly isOld?: boolean;
 }
 
@@ -16,7 +16,7 @@ interface Collected {
   readonly old: Map<string, ReplayProblem>;
 }
 
-/** Gathers a report, with each problem of a handler once. */
+/** Builds a replay report, which lists each problem of a handler once, with a count. */
 export class ReportDraft {
   skipped = 0;
   unstarted = 0;

@@ -1,38 +1,51 @@
-/** Tells from the way a handler stops whether it has repeated the steps of a call. */
+/** Infers from the way a handler stops whether it has repeated the recorded steps of a call. */
 import { COMMAND_TYPES, type JournalEntry, nameOfCommand, type SignalId } from "#core/model/index";
 import type { ErrorMessage } from "#core/service-protocol/index";
 import { findIgnoredSignal } from "./awaited-signals.ts";
 import { type RecordedCall, stepsOf } from "./recorded-call.ts";
 
-/** What new code made of a recorded call. */
+/** The result of replaying a recorded call against new code. */
 export type Verdict =
-  /** It took the same steps. */
+  /** The new code took the same steps. */
   | { readonly kind: "same" }
-  /** It took another step, or failed. */
+  /** The new code took a different step, or failed. */
   | {
       readonly kind: "differs";
-      /** Place among the steps, from 0; undefined if it failed behind the last one. */
+      /** Zero-based index of the step, or undefined if the code failed after the last step. */
       readonly step: number | undefined;
       readonly message: string;
-      /** The step that it took there, by its type in the protocol. */
+      /** The step that the new code took instead, with its message type in the protocol. */
       readonly attempted?: { readonly type: number; readonly name: string } | undefined;
-      /** The message is that of an exception, not of the SDK's comparison. */
+      /**
+       * Whether `message` comes from an exception, rather than from the SDK's journal comparison.
+       */
       readonly hasThrown?: boolean | undefined;
     };
 
 export type Difference = Extract<Verdict, { readonly kind: "differs" }>;
 
-/** How a handler stops that is given a guarded journal. */
+/** The message with which a handler stops when it replays a guarded journal. */
 export type Stop = ErrorMessage | { readonly suspension: Uint8Array };
 
 /** Runs the handler with the first `count` steps of the call or of `entries`, and the guard. */
 type Rehearse = (count: number, entries?: readonly JournalEntry[]) => Promise<Stop>;
 
-/** The handler has taken another step than the journal has, or waits before the journal ends. */
+/**
+ * The SDK's error code for a handler that takes a different step than the journal has, or that
+ * waits before the journal ends.
+ */
 export const JOURNAL_MISMATCH = 570;
 const SAME: Verdict = { kind: "same" };
 const WAITS = "The handler now waits before this step, for something that had not happened by then";
 
+/**
+ * Replays a call and decides whether the new code takes the same steps.
+ *
+ * A handler that reaches the guard has repeated all steps. If the SDK blames a recorded step, that
+ * step is the difference. Otherwise the handler waited or threw, and further replays find the first
+ * step that it does not reach. A handler that waits after the last step passes, unless it ignores a
+ * signal of the recorded call.
+ */
 export async function judge(call: RecordedCall, rehearse: Rehearse): Promise<Verdict> {
   const steps = stepsOf(call.entries);
   const count = steps.length;
@@ -60,7 +73,7 @@ function ignores(signal: SignalId): string {
   return `The handler now waits for something other than ${awaited}`;
 }
 
-/** What the SDK says of a handler that has given up. */
+/** Converts the error that the SDK reports for a handler into a difference. */
 export function verdictOf(
   failure: Pick<ErrorMessage, "code" | "message"> & Partial<ErrorMessage>,
 ): Difference {
@@ -71,8 +84,9 @@ export function verdictOf(
 }
 
 /**
- * The SDK does not say where a handler waits or throws. Moving the guard forward shows it: the
- * handler runs into the guard at each step that it reaches.
+ * Finds the first step that the handler does not reach, by binary search. The SDK does not report
+ * where a handler waits or throws. But if the guard replaces a step, the handler hits the guard
+ * exactly when it reaches that step.
  */
 async function findStepNotReached(count: number, rehearse: Rehearse): Promise<number | undefined> {
   const reaches = async (step: number): Promise<boolean> => isAtGuard(await rehearse(step), step);
@@ -88,7 +102,10 @@ async function findStepNotReached(count: number, rehearse: Rehearse): Promise<nu
   return missed;
 }
 
-/** The SDK blames a `ctx.run` that has no result yet, although it is the recorded one. */
+/**
+ * Whether the SDK reports a mismatch for a `ctx.run` that matches the recorded step and only lacks
+ * its result.
+ */
 function waitsForRun(failure: ErrorMessage, steps: readonly JournalEntry[]): boolean {
   const { code, relatedCommandIndex: index, relatedCommandType: type } = failure;
   const step = index === undefined ? undefined : steps[index];

@@ -4,15 +4,16 @@ import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
 
 /**
- * The registry as calls see it that were accepted earlier. Their callers were promised a
- * result, so they go on where their handler was, although new calls no longer do.
+ * A view of the registry for calls that were accepted earlier. Their callers were promised a
+ * result, so these calls still resolve to a deployment that had their handler, even if new calls
+ * can no longer use it.
  */
 export class AcceptedCalls implements SchemaView {
   readonly version: number;
   readonly #present: SchemaSnapshot;
   readonly #all: SchemaSnapshot;
 
-  /** @param all the deployments of `present`, and everything that was removed since */
+  /** @param all the deployments of `present`, plus the removed deployments */
   constructor(present: SchemaSnapshot, all: SchemaSnapshot) {
     this.version = present.version;
     this.#present = present;
@@ -24,8 +25,8 @@ export class AcceptedCalls implements SchemaView {
   }
 
   /**
-   * Where a handler is that the latest revision of its service lacks. Deployments that were rolled
-   * back come after the others, and removed ones last.
+   * Finds a handler that the latest revision of its service lacks. Searches the normal deployments
+   * first, then those that were rolled back, then the removed ones.
    */
   #findOlder(service: string, handler: string): ResolvedHandler | undefined {
     const { deployments, removed } = this.#present.document;

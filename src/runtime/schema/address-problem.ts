@@ -1,36 +1,42 @@
 import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
 import { type DeploymentAddress, parseDeploymentAddress } from "./deployment-address.ts";
 
-/** An address as people give it, read; or what is wrong with it and what to write instead. */
+/**
+ * The result of parsing an address that a user gave: the address, or a message that says what is
+ * wrong and what to write instead.
+ */
 export type ReadAddress =
   | { readonly ok: true; readonly address: DeploymentAddress }
   | { readonly ok: false; readonly problem: string };
 
 const LENGTH_MAX = 4_096;
 const PORT_MAX = 65_535;
-/** Scheme, authority, and what follows it. */
+/** Splits a URI into scheme, authority and the rest. */
 const PARTS = /^([a-z][a-z0-9+.-]*):\/\/([^/?#\\]*)(.*)$/isu;
-/** Host (IPv6 in brackets) and port of an authority. */
+/** Splits an authority into host (IPv6 in brackets) and port. */
 const AUTHORITY = /^(\[[^\]]*\]|[^:[\]]*)(?::(.*))?$/u;
 const HOST_WITH_PORT = /^(?:[\w.-]+|\[[0-9a-f:.]+\]):\d+(?:\/|$)/i;
 
 /**
- * Reads the address of a deployment from a request. Space around it is left out, and a fragment,
- * which is never sent; names outside of ASCII are written as on the wire.
+ * Parses the address of a deployment from a request. Drops surrounding whitespace and the fragment,
+ * which is never sent. Converts non-ASCII characters to their wire form.
  */
 export function readDeploymentAddress(text: string): ReadAddress {
   const uri = text.trim();
   const problem = findProblem(uri);
   if (problem !== undefined) return { ok: false, problem };
   const [plain = ""] = uri.split("#", 1);
-  // Brings letters of other scripts, in host and path, into the form that requests carry.
+  // `URL` encodes non-ASCII characters in the host and the path as requests carry them.
   const printed = /^[\x21-\x7e]*$/.test(plain) ? plain : new URL(plain).href;
   const address = parseDeploymentAddress(printed.replace(/^([^/]*\/\/[^/?]*):(?=[/?]|$)/, "$1"));
   if (address === undefined) return { ok: false, problem: `'${shorten(uri)}' is no valid address` };
   return { ok: true, address };
 }
 
-/** Reads the ARN of a Lambda function from a request; the first two texts are the original's. */
+/**
+ * Parses the ARN of a Lambda function from a request. The messages about a qualified ARN are
+ * Restate's.
+ */
 export function readFunctionArn(text: string): ReadAddress {
   const arn = text.trim();
   const address = parseDeploymentAddress(arn);
@@ -59,7 +65,7 @@ function findProblem(uri: string): string | undefined {
   if (!/^(https?|grpcs?|dial-in)$/i.test(scheme)) {
     return `The scheme '${scheme}' is not supported; use http://, https://, grpc:// or grpcs://`;
   }
-  // Not quoted in the answer, since a password would be in it.
+  // This message does not quote the URI, since that may contain a password.
   if (authority.includes("@")) {
     return (
       "It contains a user name or a password, which are not sent. Leave them out, and give what " +
@@ -73,7 +79,9 @@ function findProblem(uri: string): string | undefined {
   return findAuthorityProblem(authority) ?? findRemainingProblem(uri);
 }
 
-/** The words of the original, and what was probably meant. */
+/**
+ * Returns Restate's message for a relative URI, plus a suggestion of what the user probably meant.
+ */
 function describeRelative(uri: string): string {
   const problem =
     `The provided uri ${shorten(uri)} is not absolute, ` + "only absolute URIs can be used.";

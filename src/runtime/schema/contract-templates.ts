@@ -6,10 +6,10 @@ import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
 
-/** A contract, as templates use it. `api/contracts` implements it. */
+/** The part of a service's contract that templates use. `api/contracts` implements it. */
 export interface ServiceContract {
   /**
-   * Undefined if no method calls the handler.
+   * Returns the messages of a handler, or undefined if no method calls the handler.
    *
    * @param handlers all handlers of the service, since a method calls at most one of them
    */
@@ -18,7 +18,7 @@ export interface ServiceContract {
 
 type PathField = Extract<TemplateField, { readonly kind: "path" }>;
 
-/** By convention, a first value with such a name stands for a field that is not set. */
+/** By convention, an enum's first value with such a name means that the field is not set. */
 const UNSET_NAME = /UNSPECIFIED|UNKNOWN|UNDEFINED|UNSET|INVALID/i;
 const TYPE_WORDS: Readonly<Record<ContractField["type"], string>> = {
   number: "a number",
@@ -68,7 +68,8 @@ export function withContract(
       const { steps, field } = found.input(path);
       return field?.type === "number" ? { steps, field } : { steps };
     }),
-    // The handler writes its result itself, so a 0 in it is no default that Stet has filled in.
+    // The handler writes its result itself, so a 0 in the result is not a default that Stet filled
+    // in.
     used: used && bindUnits(used, (path) => ({ steps: found.result(path).steps })),
     group: group && { ...group, name: group.name && bindAll(group.name) },
   };
@@ -87,7 +88,7 @@ function pathsOf({ limit = [], cost, used = [], group }: HandlerFlow) {
   };
 }
 
-/** One sentence for each path in the metadata of a service that does not fit its contract. */
+/** Returns a sentence for each path in a service's metadata that does not fit its contract. */
 export function findContractMismatches(
   service: StoredService,
   contract: ServiceContract | undefined,
@@ -126,14 +127,20 @@ function checkAmount({ type }: ContractField): string | undefined {
   return type === "number" ? undefined : `it is ${TYPE_WORDS[type]}. Name a field with a number`;
 }
 
-/** Finds the fields whose default is probably a value that callers mean. */
+/**
+ * Returns a warning for a field whose default counts as missing, although callers probably mean it
+ * as a value.
+ */
 function checkName({ type, hasPresence, defaultValue }: ContractField): string | undefined {
   const isMeant = type === "bool" || (type === "enum" && !UNSET_NAME.test(defaultValue));
   if (hasPresence || !isMeant) return undefined;
   return `${defaultValue} counts as missing, like a field that is not set. Make the field optional`;
 }
 
-/** A field of a service is for those handlers whose input has it, so one of them is enough. */
+/**
+ * Checks the paths in `stet.about`. A field of a service applies to the handlers whose input has
+ * it, so one such handler is enough.
+ */
 function checkAbout(
   { options, metadata }: StoredService | StoredHandler,
   messages: () => readonly (HandlerMessages | undefined)[],

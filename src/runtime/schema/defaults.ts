@@ -6,18 +6,21 @@ import type {
 } from "#core/model/index";
 import type { RetryPolicy } from "./types.ts";
 
-/** Values of the server configuration that apply where a manifest says nothing, and its limits. */
+/**
+ * The defaults and upper limits from the server configuration. The defaults apply where a manifest
+ * sets no value.
+ */
 export interface SchemaDefaults extends ConfiguredOptions {
   readonly retryPolicy: RetryPolicy;
   readonly maxima: SchemaMaxima;
 }
 
-/** Upper limits of what manifests and operators may ask for; undefined is unlimited. */
+/** Upper limits for the values that manifests and operators may set. Undefined means unlimited. */
 export interface SchemaMaxima extends OptionMaxima {
   readonly retryMaxAttempts: number | undefined;
 }
 
-/** A value of a setting, or the upper limit if that is less. */
+/** Returns the value of a setting, capped at its upper limit. */
 export function limited<Value extends SettingValue | undefined>(
   value: Value,
   key: keyof ServiceOptions,

@@ -1,31 +1,40 @@
-/** The one parser of deployment addresses, for the registry and for the transports. */
+/** Parses deployment addresses. The registry and the transports share this parser. */
 
-/** How deployments are reached: over HTTP or gRPC, with TLS or without, or by their own call. */
+/**
+ * The ways to reach a deployment: HTTP or gRPC, each with or without TLS, or a connection that the
+ * deployment opens itself (dial-in).
+ */
 export type UrlScheme = "http" | "https" | "grpc" | "grpcs" | "dial-in";
 
 interface CommonParts {
-  /** The form that is stored and shown. */
+  /** The address in the form that Stet stores and shows. */
   readonly uri: string;
-  /** Equal for addresses that reach the same deployment: scheme and query do not matter. */
+  /**
+   * The address without scheme and query. Addresses that reach the same deployment have the same
+   * identity.
+   */
   readonly identity: string;
-  /** What precedes the path of a request, without a trailing slash; empty for none. */
+  /** The prefix for request paths, without a trailing slash. It may be empty. */
   readonly pathPrefix: string;
-  /** What follows it, with the question mark; empty for none. */
+  /** The query string to append to request paths, including the question mark. It may be empty. */
   readonly query: string;
 }
 
-/** `scheme://host:port/prefix?query` */
+/** An address of the form `scheme://host:port/prefix?query`. */
 export interface UrlAddress extends CommonParts {
   readonly scheme: UrlScheme;
   readonly secure: boolean;
-  /** Host name or address, IPv6 without brackets. */
+  /** The host name or IP address. An IPv6 address has no brackets. */
   readonly host: string;
   readonly port: number;
-  /** Value of `:authority` and `host`: brackets kept, default port left out. */
+  /**
+   * The value for the `:authority` and `host` headers. It keeps IPv6 brackets, and omits a default
+   * port.
+   */
   readonly authority: string;
 }
 
-/** `arn:partition:lambda:region:account:function:name:qualifier` */
+/** An address of the form `arn:partition:lambda:region:account:function:name:qualifier`. */
 export interface LambdaAddress extends CommonParts {
   readonly scheme: "lambda";
   readonly region: string;
@@ -40,13 +49,18 @@ const DEFAULT_PORTS: Readonly<Record<UrlScheme, number>> = {
   grpcs: 443,
   "dial-in": 0,
 };
-/** Scheme, host and port, path, query; a user before the host and a fragment are left out. */
+/**
+ * Captures the scheme, host with port, path and query of a URI. Skips user info and the fragment.
+ */
 const ABSOLUTE = /^(https?|grpcs?|dial-in):\/\/(?:[^/?#]*@)?([^/?#]+)(\/[^?#]*)?(\?[^#]*)?/i;
 /** The region becomes part of a host name, so it must not be able to name another domain. */
 const FUNCTION_ARN =
   /^arn:aws[a-z-]*:lambda:([a-z]+(?:-[a-z]+)+-\d+):\d{12}:function:[\w.-]{1,256}:[\w$.-]{1,128}$/;
 
-/** Parses an absolute URI of a known scheme, or a qualified ARN; undefined for anything else. */
+/**
+ * Parses an absolute URI with a known scheme, or a qualified ARN. Returns undefined for anything
+ * else.
+ */
 export function parseDeploymentAddress(text: string): DeploymentAddress | undefined {
   const region = FUNCTION_ARN.exec(text)?.[1];
   if (region !== undefined) {
@@ -56,7 +70,7 @@ export function parseDeploymentAddress(text: string): DeploymentAddress | undefi
   const url = URL.parse(text);
   if (match === null || url === null || url.hostname === "") return undefined;
   const scheme = url.protocol.slice(0, -1) as UrlScheme;
-  // Stored as it was written, as the original does: `URL` would drop a default port.
+  // Like Restate, store the address as it was written. `URL` would drop a default port.
   const [, , written = "", path = "/", query = ""] = match;
   const identity = `${written.toLowerCase()}${path}`;
   return {
@@ -72,12 +86,12 @@ export function parseDeploymentAddress(text: string): DeploymentAddress | undefi
   };
 }
 
-/** Finds addresses that reach the same deployment as this one. */
+/** Returns a predicate that matches the addresses which reach the same deployment as `uri`. */
 export function matcherOf(uri: string): (other: string) => boolean {
   const wanted = parseDeploymentAddress(uri)?.identity;
   if (wanted === undefined) return (other) => other === uri;
   const [place = ""] = wanted.toLowerCase().split("/", 1);
-  // Most are elsewhere, and there may be thousands.
+  // Check the host before parsing: there may be thousands of addresses, and most have another host.
   return (other) =>
     other.toLowerCase().includes(place) && parseDeploymentAddress(other)?.identity === wanted;
 }

@@ -15,14 +15,16 @@ import {
 } from "./schema-document.ts";
 import { SCOPE_METADATA } from "./scope-rule.ts";
 
-/** What discovery learnt about a deployment, already parsed and negotiated. */
+/** The result of discovering a deployment, already parsed and negotiated. */
 export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"> {
   readonly lambdaCompression?: Manifest["lambdaCompression"];
   /** Value of `x-restate-server`, such as `restate-sdk-typescript/1.17.2`. */
   readonly sdkVersion: string | undefined;
 }
 
-/** How a deployment is reached and announced. */
+/**
+ * The settings for connecting to a deployment: address, HTTP version, headers and Lambda options.
+ */
 export type DeploymentConnection = Pick<
   StoredDeployment,
   "uri" | "secretUri" | "httpVersion" | "additionalHeaders" | "lambda"
@@ -31,29 +33,32 @@ export type DeploymentConnection = Pick<
 export interface DeploymentRegistration extends DeploymentConnection {
   readonly metadata: Readonly<Record<string, string>>;
   readonly discovered: DiscoveredDeployment;
-  /** Replace a known deployment; implies `isBreakingAllowed`. */
+  /** Replaces the deployment if it is already registered. Implies `isBreakingAllowed`. */
   readonly isForced: boolean;
   /** Services may change their type. */
   readonly isBreakingAllowed: boolean;
-  /** It is to take a share of calls. Then only `isBreakingAllowed` allows breaking changes. */
+  /**
+   * Set if the deployment is to take a share of calls in a gradual release. In a release, only
+   * `isBreakingAllowed` allows breaking changes, and `isForced` does not.
+   */
   readonly release?: ReleaseWish | undefined;
 }
 
-/** What a registration gets from outside. */
+/** The inputs of a registration that come from the node rather than from the request. */
 export interface RegistrationFacts {
-  /** Id for a deployment that is not known yet. */
+  /** The id to use if the deployment is new. */
   readonly freshId: DeploymentId;
   readonly nowMs: number;
-  /** Headers, in lower case, that make two deployments at one address distinct. */
+  /** Lower-case names of the headers that distinguish two deployments at the same address. */
   readonly routingHeaders: readonly string[];
-  /** Of the cluster. */
+  /** The fingerprint of the cluster. */
   readonly fingerprint?: string | undefined;
 }
 
 export interface ChangedSchema {
   readonly document: SchemaDocument;
   readonly deployment: StoredDeployment;
-  /** `unchanged`: known, and kept as it was. */
+  /** `unchanged` means that the deployment was already registered, and was left as it was. */
   readonly outcome: "created" | "overwritten" | "unchanged";
 }
 
@@ -61,11 +66,11 @@ export interface ChangedSchema {
 export interface DeploymentUpdate extends DeploymentConnection {
   readonly id: DeploymentId;
   readonly discovered: DiscoveredDeployment;
-  /** Replace the services too, keeping revision numbers. */
+  /** Also replaces the services, which keep their revision numbers. */
   readonly isOverwriting: boolean;
 }
 
-/** The deployment at an address, the newest if there are several. */
+/** Returns the deployment at an address, or the newest if there are several. */
 export function findDeployment(
   document: SchemaDocument,
   connection: Pick<DeploymentConnection, "uri" | "additionalHeaders">,
@@ -95,8 +100,8 @@ function findDeployments(
 /**
  * Adds or replaces a deployment.
  *
- * @throws ServerError `SERVICE_TYPE_CHANGED`, `DEPLOYMENT_ADDRESS_AMBIGUOUS`, or about the manifest
- *         or the release
+ * @throws ServerError `SERVICE_TYPE_CHANGED`, `DEPLOYMENT_ADDRESS_AMBIGUOUS`, or an error about the
+ *   manifest or the release
  */
 export function registerDeployment(
   document: SchemaDocument,
@@ -148,7 +153,8 @@ export function registerDeployment(
 }
 
 /**
- * A repeated registration changes nothing, which must not look as if it had.
+ * Refuses a repeated registration that would look successful although it has no effect: the
+ * deployment's release ended without a promotion, or is still running and the request has no share.
  *
  * @throws ServerError `RELEASE_ENDED`, `RELEASE_RUNNING`
  */
@@ -170,10 +176,11 @@ export function requireRepeatable(
 }
 
 /**
- * Changes address, headers and, if asked, the services of a known deployment.
+ * Changes the address and headers of a registered deployment, and its services if `isOverwriting`
+ * is set.
  *
- * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `DEPLOYMENT_UPDATE_INCOMPATIBLE`, or about the
- *         manifest
+ * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `DEPLOYMENT_UPDATE_INCOMPATIBLE`, or an error about
+ *   the manifest
  */
 export function updateDeployment(
   document: SchemaDocument,
@@ -215,9 +222,10 @@ export interface ImportedDeployment
 }
 
 /**
- * Adds a deployment under its id, unless that is known. Leaves out services without a revision.
+ * Adds an imported deployment under its id, unless that id is already registered. Leaves out
+ * services without a revision.
  *
- * @throws ServerError about the manifest
+ * @throws ServerError if the manifest is invalid
  */
 export function importDeployment(document: SchemaDocument, imported: ImportedDeployment) {
   const { id, metadata, createdAtMs, discovered, revisions } = imported;
@@ -257,7 +265,7 @@ export function deleteDeployments(
       removedAtMs: nowMs,
     }),
   );
-  // In one step, since partitions never follow the revisions in between.
+  // Remove all deployments in one step, since partitions never see the intermediate revisions.
   return carrySettings(document, {
     ...document,
     deployments: document.deployments.filter((other) => !gone.has(other)),
@@ -267,7 +275,7 @@ export function deleteDeployments(
 
 function withoutDescription(service: StoredService): StoredService {
   const { documentation, metadata, operatorOptions, ...rest } = service;
-  // It decides in which scope the streams of the remaining calls are.
+  // Keep the scope rule, which determines the scope of the streams that the remaining calls use.
   const scopeRule = metadata?.[SCOPE_METADATA];
   return {
     ...rest,
@@ -308,7 +316,10 @@ function assertSameType(service: StoredService, previous: StoredService | undefi
   );
 }
 
-/** How a function is called once it is discovered; undefined for other deployments. */
+/**
+ * Returns the settings for invoking a discovered Lambda function, or undefined for other
+ * deployments.
+ */
 export function lambdaSettingsOf(
   { lambda }: Pick<DeploymentConnection, "lambda">,
   { lambdaCompression }: DiscoveredDeployment,

@@ -1,4 +1,6 @@
-/** The secrets of a deployment: its headers, credentials in its address, and its role at AWS. */
+/**
+ * Handles the secrets of a deployment: its headers, credentials in its address, and its AWS role.
+ */
 import { maskAddress, Secret } from "#base/secret";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
 import type { SecretCodec, SecretKeeper } from "#platform/documents/secret-keeper";
@@ -7,18 +9,24 @@ import type { ResolvedDeployment } from "./types.ts";
 
 type Address = Pick<ResolvedDeployment, "uri" | "secretUri">;
 
-/** An address as a deployment keeps it. */
+/**
+ * Masks the credentials and query of an address. If it has any, the full address is kept as a
+ * secret.
+ */
 export function guardUri(whole: string): Address {
   const uri = maskAddress(whole);
   return { uri, secretUri: uri === whole ? undefined : new Secret(whole) };
 }
 
-/** The address for a request. */
+/** Returns the full, unmasked address, for sending a request. */
 export function revealUri({ uri, secretUri }: Address): string {
   return secretUri?.reveal() ?? uri;
 }
 
-/** Without encryption, a deployment is stored as every release reads it: with its whole `uri`. */
+/**
+ * Returns the codec for stored deployments. Without encryption, it stores the full address in
+ * `uri`, a form that every version of Stet can read.
+ */
 export function deploymentCodec(keeper: SecretKeeper): SecretCodec<StoredDeployment> {
   const codec = keeper.codecFor(SCHEMA_DOCUMENT_NAME, secretsOf);
   return {

@@ -1,4 +1,4 @@
-/** Which changes of flow control do not reach the calls that were accepted before them. */
+/** Finds the changes of flow control that do not apply to calls accepted before the change. */
 
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
@@ -8,7 +8,7 @@ import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
 export interface FlowChange {
   readonly service: string;
   readonly handler: string;
-  /** Such as `stet.cost`. */
+  /** The names of the changed metadata, such as `stet.cost`. */
   readonly metadata: readonly string[];
 }
 
@@ -34,7 +34,8 @@ type Values = ReturnType<typeof valuesOf>;
 function valuesOf(service: StoredService, handler: StoredHandler) {
   const { limit, cost = [], priority } = handlerFlowOf(service, handler) ?? {};
   const places = flowPlacesOf({ ...service, handlers: [handler] });
-  // Otherwise `stet.concurrency` or `stet.rate` names the limit, and those reach all calls.
+  // Without `stet.limit`, the limit comes from `stet.concurrency` or `stet.rate`, whose changes
+  // apply to all calls.
   const isNamed = places.some(({ texts }) => texts.limit !== undefined);
   return {
     named: isNamed ? limit : undefined,

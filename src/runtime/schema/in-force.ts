@@ -1,4 +1,4 @@
-/** Says in words what the metadata of a service does, after the changes of operators. */
+/** Describes in words what a service's metadata does, including the changes that operators made. */
 import { formatDuration } from "#base/duration";
 import type { InForce } from "#core/api-types/registry";
 import type { ScopeRule } from "#core/model/calling-handler";
@@ -33,9 +33,10 @@ const SINGLETONS = {
 } as const;
 
 /**
- * What holds for all handlers is said once, of the service.
+ * Describes the effective settings of a service. A setting that all handlers share is listed once,
+ * under the service.
  *
- * @param rules undefined for a client that may not see them
+ * @param rules undefined if the client may not see the rules
  */
 export function describeInForce(
   service: StoredService,
@@ -55,7 +56,7 @@ export function describeInForce(
   ];
 }
 
-/** `1 day 12 hours` */
+/** Formats a duration in words, such as `1 day 12 hours`. */
 function inWords(ms: number): string {
   return formatDuration(ms).replace(/(\d+)([a-z]+)/g, (_, count: string, unit: string) =>
     counted(Number(count), TIME_WORDS[unit] ?? unit),
@@ -91,7 +92,10 @@ export function describeScope(rule: ScopeRule | undefined): readonly string[] {
   );
 }
 
-/** For the service, and then for each of its handlers. */
+/**
+ * Describes `stet.concurrency` and `stet.rate`. Returns one list for the service, then one for each
+ * handler.
+ */
 function describeShortForms(service: StoredService, rules: LimitRules | undefined) {
   return flowPlacesOf(service).map((place, at): readonly string[] => {
     const short = readShortForm(place);

@@ -1,8 +1,8 @@
 /**
- * The registry of deployments, services and handlers, and the rule book.
+ * The registry of deployments, services and handlers, and the flow control rules.
  *
- * Keeps both as versioned documents of the metadata store, resolves options once per change, and
- * answers lookups from memory. It does not contact deployments: discovery happens in admin.
+ * Stores both as versioned documents in the metadata store, resolves options once per change, and
+ * serves lookups from memory. It does not contact deployments: the admin API does the discovery.
  */
 
 export { readDeploymentAddress, readFunctionArn } from "./address-problem.ts";

@@ -22,7 +22,7 @@ const SCHEMA_VALUES = new Set([
   "unevaluatedItems",
   "unevaluatedProperties",
 ]);
-/** Schemas in schemas; each takes up to two levels of JSON. */
+/** The maximum nesting depth of schemas. Each level takes up to two levels of JSON. */
 const DEPTH_MAX = 128;
 
 /**
@@ -34,7 +34,7 @@ const DEPTH_MAX = 128;
  * @returns the problem, or undefined
  */
 export function findJsonSchemaProblem(schema: unknown): string | undefined {
-  // Later code walks and prints the schema by recursion.
+  // Check the depth first, since later code walks and prints the schema recursively.
   if (isDeeperThan(schema, 2 * DEPTH_MAX)) return tooDeep(2 * DEPTH_MAX);
   const ids = new Set<string>();
   collectIds(schema, ids, 0);

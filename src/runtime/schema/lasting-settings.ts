@@ -1,4 +1,7 @@
-/** An operator's expiry outlasts deployments, which would otherwise remove state unasked. */
+/**
+ * Keeps an operator's expiry settings across deployments. Otherwise a new deployment could delete
+ * state unexpectedly.
+ */
 import { formatDuration } from "#base/duration";
 import { ServerError } from "#core/errors/index";
 import { LASTING_SETTINGS } from "#core/model/object-settings";
@@ -6,7 +9,7 @@ import { latestOf, releasedOf } from "./latest-services.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";
 
-/** The service without these settings of an operator, so that its metadata holds again. */
+/** Returns the service without the named operator settings, so that its metadata applies again. */
 export function withoutSettings(service: StoredService, names: readonly string[]): StoredService {
   const options = Object.entries(service.options).filter(([name]) => !names.includes(name));
   const operatorOptions = service.operatorOptions?.filter((name) => !names.includes(name));
@@ -15,10 +18,11 @@ export function withoutSettings(service: StoredService, names: readonly string[]
 }
 
 /**
- * Passes the lasting settings on to the revisions that a change makes the latest. When a change
- * brings back a revision with a shorter time, the present time stays, as a setting.
+ * Carries the lasting settings over to the revisions that a change makes the latest. If the change
+ * brings back a revision with a shorter expiry time, the current time is kept as a setting.
  *
- * @throws ServerError `INVALID_ARGUMENT` if a registration lacks the handler that an operator named
+ * @throws ServerError `INVALID_ARGUMENT` if a registration lacks the `on_expiry` handler that an
+ *   operator set
  */
 export function carrySettings(before: SchemaDocument, after: SchemaDocument): SchemaDocument {
   const earlier = latestOf(before);
@@ -28,7 +32,8 @@ export function carrySettings(before: SchemaDocument, after: SchemaDocument): Sc
     const old = earlier.get(name)?.service;
     if (old === service || old?.type !== "virtual-object" || service.type !== old.type) continue;
     const carried = withSettingsOf(old, service);
-    // Also a deployment that is replaced by one without the service brings an earlier one back.
+    // An earlier revision also comes back if a deployment is replaced by one that lacks the
+    // service.
     const isBack = known.has(service);
     if (!isBack) requireHandler(carried);
     const kept = isBack ? withLongerTime(carried, old) : carried;
@@ -43,7 +48,10 @@ export function carrySettings(before: SchemaDocument, after: SchemaDocument): Sc
   return { ...after, deployments };
 }
 
-/** A time that Stet has kept is there to save state, so it ends with a revision that saves more. */
+/**
+ * Copies the lasting settings of `old` to `service`. An expiry time that Stet kept through a
+ * rollback only protects state, so it is dropped if the new revision keeps state at least as long.
+ */
 function withSettingsOf(old: StoredService, service: StoredService): StoredService {
   const carried = withSettings(service, old.options);
   if (old.isTimeKept !== true) return carried;

@@ -1,7 +1,7 @@
 import { isRunning } from "./release.ts";
 import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
 
-/** A service revision beside the deployment that serves it. */
+/** A service revision and the deployment that serves it. */
 export interface ServiceRevision {
   readonly deployment: StoredDeployment;
   readonly service: StoredService;
@@ -22,20 +22,23 @@ export function newestOf(
   return newest;
 }
 
-/** The deployments that can be the latest of a service: all that no release holds back. */
+/**
+ * Returns the deployments that can be the latest of a service: all except those with an unpromoted
+ * release.
+ */
 export function releasedOf({ deployments }: SchemaDocument): readonly StoredDeployment[] {
   return deployments.filter(({ isHeld }) => isHeld !== true);
 }
 
-/** The deployments of running releases. No two of them have a service in common. */
+/** Returns the new deployments of running releases. No two of them have a service in common. */
 export function candidatesOf(document: SchemaDocument): readonly StoredDeployment[] {
   const ids = (document.releases ?? []).filter(isRunning).map((each) => each.deploymentId);
   return document.deployments.filter(({ id }) => ids.includes(id));
 }
 
 /**
- * The revision of each service whose settings hold for new calls. That of a running release does
- * only if no other deployment has the service.
+ * Returns, for each service, the revision whose settings apply to new calls. The revision of a
+ * running release is used only if no other deployment has the service.
  */
 export function latestOf(document: SchemaDocument): ReadonlyMap<string, ServiceRevision> {
   const released = newestOf(releasedOf(document));

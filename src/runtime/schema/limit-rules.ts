@@ -1,4 +1,4 @@
-/** Which rules may apply to the limit of a handler, as far as its template tells. */
+/** Finds the rules that may apply to a handler's limit, judging by its template alone. */
 import { fitsPattern } from "#base/fits-pattern";
 import type { Template } from "#core/model/call-template";
 import { CALLS, type FlowLimits, readFlowSettings } from "#core/model/index";
@@ -7,33 +7,41 @@ import type { Rule } from "./rule-book.ts";
 import type { StoredService } from "./schema-document.ts";
 import { impliedRules } from "./service-flow.ts";
 
-/** A rule of the book, or one that `stet.concurrency` and `stet.rate` stand for. */
+/** A stored rule, or a rule that `stet.concurrency` and `stet.rate` imply. */
 export interface KnownRule {
-  /** As it is stored, with hashes. */
+  /** The pattern in its stored form, in which components may be hashes. */
   readonly pattern: string;
-  /** As its author wrote it. */
+  /** The pattern as its author wrote it. */
   readonly name: string;
-  /** The parts of `name`. */
+  /** The components of `name`, split at slashes. */
   readonly parts: readonly string[];
-  /** Undefined for a short form. */
+  /** The stored rule, or undefined if the rule is implied by metadata. */
   readonly stored: Rule | undefined;
-  /** Its rates and budgets in other units than calls, each with a text like `rate 5tokens/1m`. */
+  /**
+   * The rule's rates and budgets in units other than calls, each with a text like `rate
+   * 5tokens/1m`.
+   */
   readonly amounts: readonly { readonly unit: string; readonly text: string }[];
 }
 
-/** The rules that may apply to one level of a limit. Handlers with the same level share it. */
+/**
+ * The rules that may apply to one level of a limit. Handlers with the same level share one object.
+ */
 export interface RuledLevel {
-  /** Such as `openai/*`, with `*` for each field. */
+  /** The level's path with `*` for each field, such as `openai/*`. */
   readonly path: string;
-  /** Also the disabled ones. */
+  /** All rules that may match, including disabled rules. */
   readonly rules: readonly KnownRule[];
-  /** The enabled ones, by the units that they count. */
+  /** The enabled rules, grouped by the unit that they count. */
   readonly counting: ReadonlyMap<string, readonly KnownRule[]>;
 }
 
 const HASH = /^[\da-f]{32}$/;
 
-/** Matches each level only once, since a book may have thousands of rules. */
+/**
+ * Matches limit templates against all stored and implied rules. It caches the result for each
+ * level, since there may be thousands of rules.
+ */
 export class LimitRules {
   readonly all: readonly KnownRule[];
   readonly byRoot: ReadonlyMap<string, readonly KnownRule[]>;
@@ -56,7 +64,7 @@ export class LimitRules {
     this.byRoot = Map.groupBy(this.all, ({ parts }) => parts[0] ?? "");
   }
 
-  /** The levels of a limit that have a rule for some call. */
+  /** Returns the levels of a limit to which at least one rule may apply. */
   levelsOf(limit: readonly Template[]): readonly RuledLevel[] {
     const globs = limit.map(globOf);
     const levels = globs.map((_, at) => this.#levelOf(globs.slice(0, at + 1)));
@@ -92,7 +100,7 @@ function amountsOf(flow: FlowLimits | undefined): KnownRule["amounts"] {
   ].filter(({ unit }) => unit !== CALLS);
 }
 
-/** A part of a limit with `*` for each field. */
+/** Converts one component of a limit to a glob, with `*` for each field. */
 export function globOf(template: Template): string {
   return template.map((part) => (typeof part === "string" ? part : "*")).join("");
 }
@@ -117,9 +125,9 @@ export function printLimit(limit: readonly Template[]): string {
 export const NAMES_MAX = 3;
 
 /**
- * `a, b, c and 7 more`
+ * Lists the first few names, as in `a, b, c and 7 more`.
  *
- * @param count of all names, if `names` has only the first ones
+ * @param count the total number of names, if `names` has only the first few
  */
 export function listSome(names: readonly string[], count = names.length): string {
   const more = count > NAMES_MAX ? ` and ${count - NAMES_MAX} more` : "";

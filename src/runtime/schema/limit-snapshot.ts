@@ -1,6 +1,9 @@
 import { SchemaSnapshot } from "./schema-snapshot.ts";
 
-/** The registry with some of its services, and the deployments that have one of them. */
+/**
+ * Returns a snapshot with only the services that `isShown` accepts, and the deployments that have
+ * such a service.
+ */
 export function limitSnapshot(
   { document, version, defaults, contracts }: SchemaSnapshot,
   isShown: (service: string) => boolean,

@@ -23,8 +23,8 @@ const HANDLER_TYPE_NAMES = {
 } as const;
 
 /**
- * Checks the services of a manifest and gives each its revision. Of services, and of handlers, with
- * the same name, the last one counts.
+ * Validates the services of a manifest and assigns each its revision. If several services or
+ * handlers have the same name, the last one wins.
  *
  * @throws ServerError `SERVICE_NAME_RESERVED` or `SERVICE_DEFINITION_INVALID`
  */
@@ -128,7 +128,7 @@ function checkJsonSchema(place: string, schema: unknown): void {
 function normaliseRetry(options: ManifestService["options"]): ManifestService["options"] {
   const policy = options.retryPolicy;
   if (policy?.maxAttempts !== 0) return options;
-  // Zero attempts would be a handler that can never run.
+  // With zero attempts, the handler could never run.
   return { ...options, retryPolicy: { ...policy, maxAttempts: 1 } };
 }
 

@@ -1,4 +1,7 @@
-/** Metadata that registration accepts, although it does not do what its author probably wants. */
+/**
+ * Warns about metadata that registration accepts, but that probably does not do what its author
+ * wants.
+ */
 import { compileTemplate } from "#core/model/call-template";
 import { FLOW_METADATA, withoutInput } from "#core/model/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
@@ -18,9 +21,11 @@ export const KNOWN_NAMES: readonly string[] = [
   SCOPE_METADATA,
   ABOUT_METADATA,
 ];
-/** Also takes the wrong case, and other separators than the dot. */
+/**
+ * Matches `stet.*` names, including those with the wrong case or another separator than the dot.
+ */
 const OUR_NAME = /^\s*stet[._:/ -]/i;
-/** Other words for the same thing, which are too far from the name to count as typing mistakes. */
+/** Synonyms of metadata names, which differ too much from the name to be detected as typos. */
 const OTHER_WORDS: readonly (readonly [RegExp, string])[] = [
   [/^on.?expir/, OBJECT_METADATA.on_expiry],
   [/expir|ttl/, OBJECT_METADATA.expires_after],
@@ -30,12 +35,14 @@ const OTHER_WORDS: readonly (readonly [RegExp, string])[] = [
   [/^usage/, "stet.used"],
   [/^prio/, "stet.priority"],
 ];
-/** The usual name of a group that is meant to have all calls. */
+/** The conventional name of a group that is meant to contain all calls. */
 const ALL_KEYS = "all";
 const NAME_LENGTH_MAX = 80;
 const TEMPLATE_FIELDS = ["limit", "cost", "used", "group"] as const;
 
-/** One sentence for each `stet.*` name that has no effect: it is unknown, or in the wrong place. */
+/**
+ * Returns a warning for each `stet.*` name that has no effect, because it is unknown or misplaced.
+ */
 export function findIdleMetadata({ service, deployment }: ServiceRevision): readonly string[] {
   const places = [
     { where: `service ${service.name}`, metadata: service.metadata },
@@ -85,7 +92,10 @@ function checkAbout(text: string | undefined, where: string): readonly string[] 
   ];
 }
 
-/** Names that only say how another one applies. An operator may have switched that one off. */
+/**
+ * Warns about metadata that only modifies another setting, if that setting is missing. It does not
+ * warn if an operator has switched the setting off.
+ */
 function findLonelyNames(service: StoredService): readonly string[] {
   const { name, handlers, options } = service;
   const lonely = (field: string, needed: string) =>
@@ -105,7 +115,9 @@ function findLonelyNames(service: StoredService): readonly string[] {
   ];
 }
 
-/** One sentence for each field of a template that may read something else than it seems to. */
+/**
+ * Returns a warning for each template field that may not read the value that it appears to read.
+ */
 export function findUnclearFields(service: StoredService): readonly string[] {
   const hasScopeRule = declaredScopeRule(service) !== undefined;
   const found = flowPlacesOf(service).flatMap(({ name, texts }, at) => {
@@ -133,7 +145,10 @@ export function findUnclearFields(service: StoredService): readonly string[] {
   return [...new Set(found), ...findFixedGroups(service), ...checkExpiryLimit(service)];
 }
 
-/** A field without its braces is a fixed text, so the calls of strangers would share a result. */
+/**
+ * Warns about a `stet.group` that is a fixed text, such as a field without its braces. The calls of
+ * unrelated callers would then share a result.
+ */
 function findFixedGroups(service: StoredService): readonly string[] {
   return flowPlacesOf(service).flatMap(({ name, texts: { group = ALL_KEYS } }, at) => {
     const where = at === 0 ? `service ${name}` : `handler ${service.name}/${name}`;

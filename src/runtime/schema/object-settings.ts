@@ -1,4 +1,4 @@
-/** The expiry and the index that a service declares, or an operator has given it. */
+/** The expiry and index settings of a service, from its metadata or from an operator. */
 import type { Parsed } from "#core/model/call-template";
 import {
   type IndexField,
@@ -11,23 +11,29 @@ import type { StoredService } from "./schema-document.ts";
 
 export interface ObjectSettings {
   readonly expiresAfterMs: number | undefined;
-  /** Runs before an object expires. */
+  /** The handler that runs before an object expires. */
   readonly handler: string | undefined;
   readonly fields: readonly IndexField[];
-  /** For each setting that is wrong, a sentence with its place and the reason. */
+  /** A sentence for each invalid setting, which says where it is declared and what is wrong. */
   readonly problems: readonly string[];
 }
 
 const known = new WeakMap<StoredService, ObjectSettings>();
 
-/** Earlier builds stored any metadata, so a setting that is wrong has no effect here. */
+/**
+ * Returns the cached expiry and index settings of a service. Earlier versions stored metadata
+ * without checking it, so an invalid setting has no effect, and is listed in `problems`.
+ */
 export function objectSettingsOf(service: StoredService): ObjectSettings {
   const settings = known.get(service) ?? readSettings(service);
   known.set(service, settings);
   return settings;
 }
 
-/** What an operator has set replaces the metadata, and an empty text removes it. */
+/**
+ * Returns the text of a setting. An operator's value overrides the metadata, and an empty value
+ * removes the setting.
+ */
 export function objectSettingText(service: StoredService, name: ObjectSettingName) {
   return (service.options[name] ?? service.metadata?.[OBJECT_METADATA[name]])?.trim() || undefined;
 }
@@ -51,7 +57,7 @@ function readSettings(service: StoredService): ObjectSettings {
   const fields = read("index", parseIndex) ?? [];
   const handler = read("on_expiry", (text) => readHandler(service, text));
   const afterMs = read("expires_after", parseExpiresAfter);
-  // No state goes without the handler that was to see it first.
+  // If `on_expiry` is invalid, state does not expire, since that handler was meant to see it first.
   const lacksHandler =
     handler === undefined && objectSettingText(service, "on_expiry") !== undefined;
   const expiresAfterMs = lacksHandler ? undefined : afterMs;

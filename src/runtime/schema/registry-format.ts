@@ -1,7 +1,8 @@
 /**
- * How the registry is stored from format 4 of the cluster on: a document that names the
- * deployments, and one for each of them, so that a registration writes one deployment and not all.
- * Before, all stand in the one document (`schema-document.ts`), and move out with the next change.
+ * The storage format of the registry. From cluster format 4 on, a root document lists the
+ * deployments, and each deployment has a separate document (a part), so that a registration writes
+ * only one deployment. In earlier formats, all deployments are in a single document
+ * (`schema-document.ts`). They move to separate documents with the first change after the upgrade.
  */
 
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -28,31 +29,39 @@ import {
 } from "./schema-document.ts";
 
 const FORMAT_VERSION = 2;
-/** Sorts before the registry: who copies documents in their order has the deployments first. */
+/**
+ * This prefix sorts before the root document's name, so a copy in name order gets the deployments
+ * first.
+ */
 const PART_PREFIX = "schema/deployments/";
-/** JSON of all deployments: each node holds it, decoded, in some times as much memory. */
+/**
+ * The limit for the JSON of all deployments together. Each node holds them decoded, which takes
+ * several times as much memory.
+ */
 const PARTS_BYTES_MAX = 256 * 1024 * 1024;
-/** What a deployment counts at least. */
+/** Each deployment counts as at least this many bytes toward the limit. */
 const PART_BYTES_MIN = 2_048;
 const NONCE_BYTES = 9;
 
-/** Documents that are read as this node has them, and removed. */
+/** A document store that can also read and list this node's local copies, and delete documents. */
 export interface PartStore extends DocumentStore {
   get(name: string): Promise<StoredDocument | undefined>;
   list(prefix: string): Promise<readonly string[]>;
   delete(name: string, expectedVersion: number): Promise<unknown>;
 }
 
-/** What the format is made of. */
 export interface RegistryFormatOptions {
   readonly documents: PartStore;
   readonly random: Random;
-  /** Format that the cluster has released; the newest if nothing is said. */
+  /** Returns the format that the cluster has enabled. Defaults to the newest format. */
   readonly format?: () => number;
   readonly secrets?: SecretKeeper;
 }
 
-/** A deployment, or the name of its document: its id, a random part, and the bytes of its JSON. */
+/**
+ * A deployment, or the name of its document. The name consists of the id, a nonce, and the size of
+ * the JSON in bytes.
+ */
 type Item = StoredDeployment | string;
 
 interface StoredRegistry {
@@ -61,16 +70,16 @@ interface StoredRegistry {
   readonly removed?: readonly Item[];
 }
 
-/** Reads and writes the registry; deployments that are known are not read again. */
+/** Reads and writes the registry, and caches deployments so that they are not read again. */
 export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   readonly name = SCHEMA_DOCUMENT_NAME;
   readonly empty = EMPTY_SCHEMA_DOCUMENT;
   readonly #options: RegistryFormatOptions;
   readonly #codec: SecretCodec<StoredDeployment>;
-  /** Those of the registry that was read or written last, by the names of their documents. */
+  /** The deployments of the registry version that was last read or written, by document name. */
   #parts = new Map<string, StoredDeployment>();
   readonly #names = new WeakMap<StoredDeployment, string>();
-  /** Those that the change under way has added. */
+  /** The deployment documents that the change in progress has added, by name. */
   #added = new Map<string, StoredDeployment>();
 
   constructor(options: RegistryFormatOptions) {
@@ -82,7 +91,10 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
     return this.#hasParts ? PARTS_BYTES_MAX : SCHEMA_DOCUMENT_BYTES_MAX;
   }
 
-  /** Another node may have heard earlier that the upgrade is finished. */
+  /**
+   * Whether to write separate documents. Another node may have seen the end of the upgrade first,
+   * and written some already.
+   */
   get #hasParts(): boolean {
     const { format } = this.#options;
     return this.#parts.size > 0 || format === undefined || allows(format(), "deployment-documents");
@@ -105,8 +117,8 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   }
 
   /**
-   * The documents with unencrypted secrets that the registry does not name: a node has failed to
-   * remove them, or is registering them right now.
+   * Finds deployment documents that have unencrypted secrets and that the registry does not
+   * reference. Either a node failed to delete them, or a node is registering them right now.
    */
   async findExposed(): Promise<readonly string[]> {
     const exposed: string[] = [];
@@ -130,7 +142,10 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
     return encodeJson(stored);
   }
 
-  /** Undefined if a newer registry has taken the place of this one. */
+  /**
+   * Returns undefined if a newer version of the registry has replaced `contents`, and a document
+   * that `contents` references is gone.
+   */
   async decode(contents: Uint8Array): Promise<SchemaDocument | undefined> {
     const stored = decodeJson<StoredRegistry>(contents);
     if (stored.formatVersion !== FORMAT_VERSION)
@@ -159,7 +174,10 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
     };
   }
 
-  /** Removes the documents that nothing names any more; what stays after a failure is small. */
+  /**
+   * Deletes the documents that the registry no longer references. A failed deletion is ignored,
+   * since the leftovers are small.
+   */
   onWritten(before: Uint8Array | undefined, after: Uint8Array, isWritten: boolean): void {
     if (!isWritten) {
       for (const deployment of this.#added.values()) this.#names.delete(deployment);
@@ -174,8 +192,11 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   }
 
   /**
-   * The answer to a write may have been lost, and another change have followed before it was asked
-   * for again: then it counts as not written, and the registry names its documents all the same.
+   * Deletes those of the named documents that the latest registry does not reference.
+   *
+   * The check is needed because a write can be reported as failed although it succeeded: its
+   * response was lost, and another change followed before the retry. The registry then does
+   * reference that write's documents.
    */
   async removeUnnamed(names: readonly string[]): Promise<void> {
     const latest = await this.#options.documents.getLatest(this.name);

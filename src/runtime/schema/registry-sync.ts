@@ -7,23 +7,28 @@ export interface RegistrySyncOptions {
   readonly scheduler: Scheduler;
   /** The other nodes of the cluster. */
   peers(): readonly { readonly nodeId: number; readonly isAlive: boolean }[];
-  /** Has a node call its `reach`. */
+  /** Calls `reach` on another node. */
   tell(nodeId: number, version: number, timeoutMs: number): Promise<unknown>;
 }
 
 const PATIENCE_MS = 2_000;
-/** The pause between two reads, however many calls name unknown services. */
+/**
+ * The minimum pause between two reads of the registry, however many calls name unknown services.
+ */
 const READ_PAUSE_MS = 50;
 
 /**
- * Makes a registration count on every node by the time that it is answered. The metadata reaches
- * the nodes a moment after it is committed, so the registering node waits for the others
- * (`spread`). It cannot wait for a node that is away, so a node also reads the latest registry
- * before it calls a service unknown (`catchUp`).
+ * Makes a registration effective on every node before its response is sent. Metadata reaches the
+ * nodes shortly after it is committed, so the registering node waits for the other nodes
+ * (`spread`). It cannot wait for an unreachable node, so each node also reads the latest registry
+ * before it reports a service as unknown (`catchUp`).
  */
 export class RegistrySync {
   readonly #options: RegistrySyncOptions;
-  /** The read that has not begun yet. One that is under way may miss the newest change. */
+  /**
+   * The next read, which has not started yet. Callers cannot join a read in progress, since it may
+   * miss the newest change.
+   */
   #nextRead: Promise<boolean> | undefined;
   #mayRead: Promise<void> = Promise.resolve();
 
@@ -31,7 +36,7 @@ export class RegistrySync {
     this.#options = options;
   }
 
-  /** Waits until all nodes that answer have the registry of this one. Never rejects. */
+  /** Waits until all responsive nodes have this node's version of the registry. Never rejects. */
   async spread(): Promise<void> {
     const { registry, peers, tell } = this.#options;
     const { version } = registry.view();
@@ -39,13 +44,16 @@ export class RegistrySync {
     await Promise.allSettled(alive.map(({ nodeId }) => tell(nodeId, version, PATIENCE_MS)));
   }
 
-  /** Waits until this node has a version that another one has written. */
+  /** Waits until this node has at least `version`, which another node has written. */
   async reach(version: number): Promise<void> {
     const { registry } = this.#options;
     if (registry.view().version < version) await registry.refresh();
   }
 
-  /** Waits until this node has all that is registered; false if it cannot reach the metadata. */
+  /**
+   * Waits until this node has the latest registry. Returns false if it cannot read the metadata in
+   * time.
+   */
   async catchUp(): Promise<boolean> {
     const { registry, scheduler, peers } = this.#options;
     if (peers().length === 0) return true;

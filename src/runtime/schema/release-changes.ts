@@ -1,4 +1,4 @@
-/** What starting, changing and ending a gradual release do to the registry. */
+/** Registry changes that start, adjust and end a gradual release. */
 import { ServerError } from "#core/errors/index";
 import type { DeploymentId } from "#core/model/index";
 import { carrySettings } from "./lasting-settings.ts";
@@ -16,23 +16,32 @@ import { checkSides } from "./release-check.ts";
 import { type SchemaDocument, type StoredDeployment, withDeployment } from "./schema-document.ts";
 
 const RUNNING_MAX = 64;
-/** Older ones are forgotten. Their deployments stay as they are. */
+/**
+ * The number of ended releases to keep. Older ones are dropped, which does not affect their
+ * deployments.
+ */
 const ENDED_MAX = 32;
-/** Of the changes of its share. A release can always end. */
+/** The most changes of share that a release can have. A release at this limit can still end. */
 const CHANGES_MAX = 100;
 
-/** What an operator asks for. A share means that Stet takes no steps of its own. */
+/**
+ * The settings that an operator requests for a release. With `percent`, Stet takes no automatic
+ * steps.
+ */
 export interface ReleaseWish extends Partial<ReleasePolicy> {
   readonly percent?: number;
 }
 
 interface Choice {
   readonly wish: ReleaseWish;
-  /** Of the cluster in which the operator asks. */
+  /** The fingerprint of the cluster that received the operator's request. */
   readonly fingerprint?: string | undefined;
 }
 
-/** A change whose time and state follow from what it is. */
+/**
+ * A decision to change a release's share or to end the release. `decide` adds the time and the
+ * state.
+ */
 export type Decision = Pick<ReleaseChange, "by" | "reason" | "figures"> &
   ({ readonly to: "promoted" | "rolled-back" | "superseded" } | { readonly to: number });
 
@@ -41,7 +50,10 @@ function findRelease({ releases }: SchemaDocument, id: string): Release | undefi
   return releases?.findLast(({ deploymentId }) => deploymentId === id);
 }
 
-/** The release with which a deployment was last registered; undefined if it had none then. */
+/**
+ * Returns the release that a deployment's latest registration started, or undefined if it started
+ * none.
+ */
 export function currentReleaseOf(
   document: SchemaDocument,
   { id, createdAtMs }: StoredDeployment,
@@ -58,9 +70,11 @@ export function requireRelease(document: SchemaDocument, id: string): Release {
 }
 
 /**
- * Adds a deployment that takes a share of calls. With no service to share, it is promoted at once.
+ * Adds a deployment that takes a share of calls. If no other deployment has any of its services, it
+ * is promoted immediately.
  *
- * @throws ServerError `RELEASE_RUNNING`, `RELEASE_INCOMPATIBLE`, `REGISTRY_FULL`, or as a promotion
+ * @throws ServerError `RELEASE_RUNNING`, `RELEASE_INCOMPATIBLE`, `REGISTRY_FULL`, or any error of a
+ *   promotion
  */
 export function startRelease(
   document: SchemaDocument,
@@ -90,7 +104,8 @@ export function startRelease(
     ...withDeployment(document, { ...deployment, isHeld: true }),
     releases: [...(document.releases ?? []), release],
   };
-  // Also when it is not used: what would stand in the way of the promotion is refused now.
+  // Compute the promotion even if it is not used, so that a release that could not be promoted is
+  // refused now.
   const reason = "No other deployment has its services";
   const promoted = decide(started, release, { to: "promoted", by: "stet", reason }, nowMs);
   return oldIds.size === 0 ? promoted : started;
@@ -109,7 +124,7 @@ function requireRoom(document: SchemaDocument, deployment: StoredDeployment): vo
   );
 }
 
-/** The running releases of a deployment, and of any of its services. */
+/** Returns the running releases that involve this deployment or any of its services. */
 function runningBeside(
   { releases = [] }: SchemaDocument,
   { id, services }: StoredDeployment,
@@ -129,7 +144,7 @@ function policyOf(present: ReleasePolicy, { percent, ...wish }: ReleaseWish): Re
   return { ...present, ...wish, ...(percent !== undefined && { steps: [] }) };
 }
 
-/** Ends the releases that a deployment without a share takes the place of. */
+/** Ends the running releases that are superseded by a deployment registered without a share. */
 export function supersede(document: SchemaDocument, by: StoredDeployment): SchemaDocument {
   const reason = `${by.id} was registered without a share`;
   const decision = { to: "superseded", by: "operator", reason } as const;
@@ -140,7 +155,7 @@ export function supersede(document: SchemaDocument, by: StoredDeployment): Schem
 }
 
 /**
- * For a change that removes a deployment, or replaces its services.
+ * Checks that a deployment may be removed, or have its services replaced.
  *
  * @throws ServerError `RELEASE_RUNNING` if it is a side of a running release, or may become one
  */
@@ -157,7 +172,7 @@ export function requireNoSide(document: SchemaDocument, deployment: StoredDeploy
 }
 
 /**
- * Gives a running release another share, other steps or other limits.
+ * Changes the share, steps or thresholds of a running release.
  *
  * @throws ServerError `RELEASE_NOT_FOUND`, `RELEASE_ENDED`, `REGISTRY_FULL`
  */
@@ -169,19 +184,21 @@ export function adjustRelease(
   const present = requireRelease(document, id);
   requireRunning(present);
   const to = wish.percent ?? wish.steps?.[0];
-  // Another limit alone is no decision that a restored release is to go on.
+  // Only a share or steps confirm that a restored release should continue. A new threshold does
+  // not.
   const chosenIn = to === undefined ? present.chosenIn : fingerprint;
   const release = { ...present, policy: policyOf(present.policy, wish), chosenIn };
   const changed = withRelease(document, release);
-  // The same share keeps its figures, and its step goes on.
+  // If the share is unchanged, the current step continues and keeps its figures.
   if (to === undefined || to === lastChangeOf(release).percent) return changed;
   return decide(changed, release, { to, by: "operator" }, nowMs);
 }
 
 /**
- * Changes the share of a running release, or ends it. Repeating its end changes nothing.
+ * Changes the share of a running release, or ends it. Ending it again in the same way has no
+ * effect.
  *
- * @throws ServerError `RELEASE_ENDED`, `REGISTRY_FULL`, or as `carrySettings`
+ * @throws ServerError `RELEASE_ENDED`, `REGISTRY_FULL`, or any error of `carrySettings`
  */
 export function decide(
   document: SchemaDocument,
@@ -220,7 +237,7 @@ function requireRunning(release: Release): void {
   throw new ServerError("RELEASE_ENDED", text);
 }
 
-/** Replaces a release by a later state of itself, and forgets old ones. */
+/** Stores a new state of a release, and drops the oldest ended releases. */
 export function withRelease(document: SchemaDocument, release: Release): SchemaDocument {
   const name = releaseNameOf(release);
   const all = (document.releases ?? []).map((each) =>

@@ -1,4 +1,7 @@
-/** Whether two revisions of a service can take calls side by side, and what differs then. */
+/**
+ * Checks whether two revisions of a service can take calls side by side, and lists their
+ * differences.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { ServerError } from "#core/errors/index";
 import type { ServiceRevision } from "./latest-services.ts";
@@ -6,21 +9,25 @@ import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
 import { handlerFlowOf } from "./service-flow.ts";
 
-/** Of differences, and of notes: a message names no more. */
+/** The most differences or notes that one message lists. */
 const NAMED_MAX = 20;
 
 interface Difference {
   readonly text: string;
-  /** What it means for calls if the release runs all the same. */
+  /** The effect on calls if the release runs despite the difference. */
   readonly effect: string;
-  /** A release with this difference needs `breaking`, or is not possible at all. */
+  /**
+   * Whether a release with this difference is allowed, needs the option `breaking`, or is
+   * impossible.
+   */
   readonly severity: "none" | "breaking" | "impossible";
 }
 
 /**
- * Returns notes for the operator.
+ * Checks that a new deployment can share calls with the old ones, and returns notes for the
+ * operator.
  *
- * @param latest the revisions that take all calls so far
+ * @param latest the revisions that currently take all calls
  * @throws ServerError `RELEASE_INCOMPATIBLE`
  */
 export function checkSides(
@@ -46,7 +53,10 @@ export function checkSides(
   ];
 }
 
-/** Says where a call does not stay on the side of its caller. The old side decides the groups. */
+/**
+ * Returns notes on the services and handlers whose calls do not stay on their caller's side. The
+ * old side's metadata determines the groups.
+ */
 function findCrossings(shared: readonly StoredService[]): readonly string[] {
   const keyed = shared.filter(({ type }) => type !== "service").map(({ name }) => name);
   const grouped = shared.flatMap((service) =>
@@ -121,13 +131,15 @@ function compareHandlers(
   }
   const typesOf = ({ input, output }: StoredHandler) => [input?.contentType, output?.contentType];
   const [types, oldTypes] = [typesOf(handler), typesOf(old)];
-  // A handler that names no type has none to disagree with.
+  // A handler that declares no content type is compatible with any type.
   if (types.every((type, at) => (type ?? oldTypes[at]) === (oldTypes[at] ?? type)))
     return compareSettings(name, handler, old);
   return [{ text: `${name} has other content types`, effect: AT_PROMOTION, severity: "breaking" }];
 }
 
-/** What applies when a call is accepted, which is before it has a side. */
+/**
+ * Compares the settings that apply when a call is accepted, which is before it is assigned a side.
+ */
 function compareSettings(
   name: string,
   ...sides: readonly Pick<StoredService, "metadata" | "options">[]

@@ -3,13 +3,16 @@ import type { ReleaseFigures, ReleaseState } from "#core/api-types/releases";
 import type { DeploymentId } from "#core/model/index";
 
 export interface ReleasePolicy {
-  /** Rising shares in percent. Stet promotes after the last; without any, an operator decides. */
+  /**
+   * Increasing shares, in percent. Stet promotes the release after the last step. If the list is
+   * empty, an operator decides.
+   */
   readonly steps: readonly number[];
-  /** A step lasts at least this long, and until this many calls have succeeded on the new side. */
+  /** A step lasts at least `stepMs`, and until `callsMin` calls have succeeded on the new side. */
   readonly stepMs: number;
   readonly callsMin: number;
   readonly rollsBack: boolean;
-  /** How many times as long as on the old side calls may take. */
+  /** The factor by which calls on the new side may be slower than on the old side. */
   readonly slowdownMax: number;
 }
 
@@ -33,19 +36,25 @@ export interface ReleaseChange {
 
 export interface Release {
   readonly deploymentId: DeploymentId;
-  /** A release outlasts its deployment, so it repeats what lists show of that. */
+  /**
+   * Copied from the deployment for display, like `services`, since a release can outlive its
+   * deployment.
+   */
   readonly address: string;
   readonly services: readonly string[];
   readonly oldDeploymentIds: readonly DeploymentId[];
   readonly policy: ReleasePolicy;
   readonly notes: readonly string[];
-  /** In the order of their times. The first change is the start. */
+  /** The changes in chronological order. The first change is the start of the release. */
   readonly history: readonly [ReleaseChange, ...ReleaseChange[]];
-  /** How many of these changes the audit log and the event rules have been told. */
+  /**
+   * The number of changes in `history` that have been reported to the audit log and the event
+   * rules.
+   */
   readonly announcedCount: number;
   /**
-   * The fingerprint of the cluster in which an operator last chose its share or steps. A restored
-   * cluster has another one. Earlier builds do not note it.
+   * The fingerprint of the cluster in which an operator last chose the share or steps. A restored
+   * cluster has a different fingerprint. Earlier versions do not set this field.
    */
   readonly chosenIn?: string | undefined;
 }
@@ -58,7 +67,10 @@ export function isRunning(release: Release): boolean {
   return lastChangeOf(release).state === "running";
 }
 
-/** Tells a release from all others, also from earlier ones of its deployment. */
+/**
+ * Returns a unique name for a release, which also distinguishes it from earlier releases of its
+ * deployment.
+ */
 export function releaseNameOf({ deploymentId, history }: Release): string {
   return `${deploymentId}@${history[0].atMs}`;
 }

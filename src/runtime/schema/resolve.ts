@@ -85,7 +85,7 @@ function merge(layers: readonly ManifestOptions[], options: MergeOptions): Handl
     // A private service hides all its handlers; a public one may hide some.
     public: layers.every((layer) => layer.public !== false),
     preloadedStateKeys: preloadedKeysOf(layers),
-    // Over such a transport an attempt never waits on an open stream.
+    // With a request-response transport, an attempt never waits on an open stream.
     ...(isRequestResponse
       ? { inactivityTimeoutMs: 0, ownInactivityTimeoutMs: first("inactivityTimeoutMs") }
       : {}),
@@ -98,7 +98,10 @@ function preloadedKeysOf(layers: readonly ManifestOptions[]): readonly string[] 
   return preload === "all" ? undefined : preload;
 }
 
-/** What of the state a service or a handler wants with Start; undefined: it does not say. */
+/**
+ * Returns the state keys that a service or handler wants in the Start message, or undefined if it
+ * does not specify any preference.
+ */
 export function statePreloadOf({
   lazyState,
   preloadedStateKeys = [],
@@ -126,7 +129,10 @@ function mergeRetryPolicy(
   return policy;
 }
 
-/** What a handler without a declared input takes: nothing at all, or anything with a type. */
+/**
+ * The rules for a handler without a declared input: it accepts an empty request, or any body with a
+ * content type.
+ */
 const ANYTHING: readonly InputRule[] = [
   { kind: "nothing" },
   { kind: "content-type", contentType: "*/*", bodyRequired: false },

@@ -14,55 +14,67 @@ import { findValueProblem } from "#core/model/scope-name";
 
 export const RULE_BOOK_DOCUMENT_NAME = "schema/rules";
 export const RULE_BOOK_BYTES_MAX = 8 * 1024 * 1024;
-/** Rules that the book can hold; one more is refused. */
+/** The maximum number of rules. A write that would exceed it is refused. */
 export const RULES_MAX = 10_000;
-/** Queues that can be paused at a time. */
+/** The maximum number of queues that can be paused at the same time. */
 export const PAUSED_QUEUES_MAX = 1_000;
-/** Budgets that have a time zone: each carries the offsets of its zone to every partition. */
+/**
+ * The maximum number of budgets with a time zone. Each of them sends its zone's offsets to every
+ * partition.
+ */
 export const ZONED_BUDGETS_MAX = 2_000;
 const COMPONENTS_MAX = 3;
 const FORMAT_VERSION = 1;
 
 /** A flow-control rule: how many invocations of a scope or limit key may run, and when. */
 export interface Rule extends Partial<SetLimits> {
-  /** `scope`, `scope/l1` or `scope/l1/l2`; each part a literal or `*`. */
+  /** The pattern `scope`, `scope/l1` or `scope/l1/l2`, in which each part is a literal or `*`. */
   readonly pattern: string;
-  /** The pattern as its author wrote it, if that needed a hash. Only with `written-patterns`. */
+  /**
+   * The pattern as its author wrote it, if `pattern` contains a hash. It is stored only if the
+   * cluster's format allows `written-patterns`.
+   */
   readonly written?: string | undefined;
-  /** Only in a cluster whose format allows `flow-control`; never empty. */
+  /**
+   * The settings other than concurrency. They are set only if the cluster's format allows
+   * `flow-control`, and are never empty.
+   */
   readonly flow?: FlowSettings | undefined;
-  /** The set whose file declares it. */
+  /** The name of the rule set whose file declares this rule. */
   readonly set?: string | undefined;
   readonly description?: string | undefined;
-  /** Kept, but not applied. */
+  /** A disabled rule stays stored, but is not applied. */
   readonly disabled: boolean;
   readonly version: number;
   readonly lastModifiedMs: number;
 }
 
-/** All rules; never changed in place. */
+/** The stored document with all flow control rules and paused queues. It is immutable. */
 export interface RuleBook {
-  /** Grows by one with every change of a rule. */
+  /** Increases by one with every change of a rule. */
   readonly version: number;
   readonly rules: readonly Rule[];
   /** Ids of queues that an operator has paused. */
   readonly pausedQueues: readonly string[];
 }
 
-/** What the author of a rule says. */
+/** The fields of a rule that its author sets. */
 type RuleContent = Required<Omit<Rule, "version" | "lastModifiedMs">>;
 
 export interface RuleWrite extends Omit<RuleContent, "flow" | "set" | "written"> {
-  /** Without it, the rule keeps the text that it has. */
+  /** If omitted, the rule keeps its current text. */
   readonly written?: string | undefined;
-  /** Without it, the rule stays in its set. */
+  /** If omitted, the rule stays in its set. */
   readonly set?: string | undefined;
-  /** Clients that know only of concurrency leave the rest as it is. */
+  /**
+   * Changes to the flow settings. Omitted settings stay, so a client that supports only concurrency
+   * does not erase them.
+   */
   readonly flow?: FlowChanges | undefined;
   readonly precondition: RulePrecondition;
 }
 
-/** What must be true of the present rule for a write to happen. */
+/** A condition that the current rule must meet for a write to succeed. */
 export type RulePrecondition =
   | { readonly kind: "none" }
   | { readonly kind: "does-not-exist" }
@@ -75,12 +87,12 @@ export interface RuleDeletion {
 
 export const EMPTY_RULE_BOOK: RuleBook = { version: 0, rules: [], pausedQueues: [] };
 
-/** The pattern as people know it. */
+/** Returns a rule's pattern as its author wrote it, for display. */
 export function nameOfRule({ pattern, written }: Pick<Rule, "pattern" | "written">): string {
   return written ?? pattern;
 }
 
-/** Finds what is wrong with a pattern; undefined if nothing is. */
+/** Returns the problem with a pattern, or undefined if the pattern is valid. */
 export function findPatternProblem(pattern: string): string | undefined {
   if (pattern === "") return "pattern cannot be empty";
   const components = pattern.split("/");
@@ -93,7 +105,7 @@ export function findPatternProblem(pattern: string): string | undefined {
 }
 
 /**
- * Adds or replaces rules, all or none, and returns them in the order of the writes.
+ * Adds or replaces rules atomically, and returns them in the order of the writes.
  *
  * @throws ServerError `INVALID_ARGUMENT`, `RULE_PRECONDITION_FAILED`, `RULE_BOOK_FULL`
  */
@@ -150,12 +162,16 @@ function ruleAfter(
   const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
   const rule = { ...present, ...content };
-  // These are not enforced, so the version that callers compare stays.
+  // These fields do not affect enforcement, so the version that preconditions compare stays the
+  // same.
   if (changed.every((name) => ["description", "set", "written"].includes(name))) return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }
 
-/** Checks the whole rule, since a field that stays may depend on one that changes. */
+/**
+ * Applies a write's flow changes. Validates all settings, since an unchanged field may depend on a
+ * changed one.
+ */
 function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | undefined {
   const settings = changeFlowSettings(present?.flow, write.flow ?? {});
   if (settings === undefined) return undefined;
@@ -169,7 +185,7 @@ function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | 
 }
 
 /**
- * Removes rules, all or none, and returns the patterns that were there.
+ * Removes rules atomically, and returns the patterns that existed.
  *
  * @throws ServerError `RULE_PRECONDITION_FAILED`
  */
@@ -191,7 +207,7 @@ export function deleteRules(
 }
 
 /**
- * Pauses a queue, or lets it go on.
+ * Pauses or resumes a queue.
  *
  * @throws ServerError `RULE_BOOK_FULL`
  */
@@ -227,16 +243,16 @@ function assertPrecondition(
 
 export function encodeRuleBook(book: RuleBook): Uint8Array {
   const { pausedQueues, ...rest } = book;
-  // Builds that know of no pause have written none.
+  // Omit an empty list, which matches what versions without paused queues wrote.
   const paused = pausedQueues.length === 0 ? {} : { pausedQueues };
   return new TextEncoder().encode(
     JSON.stringify({ formatVersion: FORMAT_VERSION, ...rest, ...paused }),
   );
 }
 
-/** Decodes what `encodeRuleBook` wrote, and keeps what only a newer build knows. */
+/** Decodes what `encodeRuleBook` wrote, and preserves fields that a newer version added. */
 export function decodeRuleBook(contents: Uint8Array): RuleBook {
-  // Only this module writes the document, so that its shape is an invariant and not checked again.
+  // Only this module writes the document, so its shape is not validated again.
   const stored = decodeJson(contents) as Omit<RuleBook, "pausedQueues"> &
     Partial<RuleBook> & { formatVersion: number };
   const { formatVersion, pausedQueues = [], ...book } = stored;

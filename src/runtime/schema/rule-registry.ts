@@ -21,7 +21,10 @@ import {
 } from "./rule-book.ts";
 import { applyRuleSet, type RuleSet } from "./rule-sets.ts";
 
-/** The flow-control rules of the cluster: one document, changed by compare-and-set. */
+/**
+ * Holds the cluster's flow control rules. They are stored in one document, which is changed by
+ * compare-and-set.
+ */
 export class RuleRegistry {
   readonly #clock: Clock;
   readonly #format: () => number;
@@ -65,16 +68,16 @@ export class RuleRegistry {
     return this.#document.refresh();
   }
 
-  /** Calls back after every change, until the returned function is called. */
+  /** Calls `listener` after every change. Returns a function that unsubscribes it. */
   onChange(listener: (book: RuleBook) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
   /**
-   * Adds or replaces rules, all or none. A dry run only says what they would be.
+   * Adds or replaces rules atomically. A dry run returns the resulting rules without storing them.
    *
-   * @throws ServerError `UPGRADE_UNFINISHED`, and what `putRules` throws
+   * @throws ServerError `UPGRADE_UNFINISHED`, or any error of `putRules`
    */
   async put(writes: readonly RuleWrite[], { isDryRun = false } = {}): Promise<readonly Rule[]> {
     this.#checkFormat(writes);
@@ -86,10 +89,10 @@ export class RuleRegistry {
   }
 
   /**
-   * Makes the rules of a set as declared, all or none. A dry run only says what would change.
+   * Atomically makes the rules of a set match its declaration. A dry run only reports the changes.
    *
-   * @returns also the book as it is then, or would be
-   * @throws ServerError `UPGRADE_UNFINISHED`, and what `applyRuleSet` throws
+   * @returns the changes, and the resulting rule document
+   * @throws ServerError `UPGRADE_UNFINISHED`, or any error of `applyRuleSet`
    */
   async apply(
     set: RuleSet,
@@ -107,7 +110,7 @@ export class RuleRegistry {
   }
 
   /**
-   * Removes rules, all or none; returns the patterns that were there.
+   * Removes rules atomically, and returns the patterns that existed.
    *
    * @throws ServerError `RULE_PRECONDITION_FAILED`
    */
@@ -119,7 +122,7 @@ export class RuleRegistry {
   }
 
   /**
-   * Pauses a queue, so that nothing in it starts, or lets it go on.
+   * Pauses or resumes a queue. No call in a paused queue starts.
    *
    * @throws ServerError `RULE_BOOK_FULL`, `UPGRADE_UNFINISHED`
    */
@@ -133,7 +136,10 @@ export class RuleRegistry {
     });
   }
 
-  /** Until the upgrade is finished, a rule keeps only its hashes, which every build applies. */
+  /**
+   * Drops `written` until the upgrade is finished. A rule then keeps only its hashed pattern, which
+   * every version can apply.
+   */
   #storable<T extends Pick<RuleWrite, "written">>(writes: readonly T[]): readonly T[] {
     if (allows(this.#format(), "written-patterns")) return writes;
     return writes.map((write) => ({ ...write, written: undefined }));
@@ -156,10 +162,10 @@ export class RuleRegistry {
 }
 
 export interface RuleRegistryOptions {
-  /** `Metadata` of `#cluster`. */
+  /** The cluster's metadata store (`Metadata` of `#cluster`). */
   readonly documents: DocumentStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Format that the cluster has released. */
+  /** Returns the format that the cluster has enabled. */
   readonly format: () => number;
 }

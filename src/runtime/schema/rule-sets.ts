@@ -14,19 +14,19 @@ import {
 
 export interface RuleSet {
   readonly name: string;
-  /** Each is whole: a field that it leaves out is removed. */
+  /** Each rule is complete: a field that it omits is removed from the stored rule. */
   readonly rules: readonly Omit<RuleWrite, "precondition" | "set">[];
-  /** It may take rules from other sets, and may be empty. */
+  /** Allows the set to take over rules from other sets, and to be empty. */
   readonly isReplacing: boolean;
 }
 
 const NO_FLOW = Object.fromEntries(FLOW_FIELDS.map((field) => [field, null]));
 
 /**
- * Writes the declared rules and deletes the others of the set, all or none. A declared rule that
- * belongs to no set joins this one.
+ * Atomically writes the declared rules and deletes all other rules of the set. A declared rule that
+ * belongs to no set joins this set.
  *
- * @throws ServerError what `putRules` throws
+ * @throws ServerError any error of `putRules`
  */
 export function applyRuleSet(
   book: RuleBook,

@@ -9,7 +9,7 @@ export const SCHEMA_DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 
 const FORMAT_VERSION = 1;
 
-/** A handler as it is kept: what the manifest said, checked. */
+/** A handler as the registry stores it: its validated entry from the manifest. */
 export interface StoredHandler extends ManifestHandler {
   readonly type: HandlerType;
 }
@@ -17,9 +17,9 @@ export interface StoredHandler extends ManifestHandler {
 /** A revision of a service; `options` carry the modifications made by an operator. */
 export interface StoredService extends ManifestService {
   readonly revision: number;
-  /** Names of those that an operator has set since the revision was registered. */
+  /** The names of the options that an operator has set since the revision was registered. */
   readonly operatorOptions?: readonly string[] | undefined;
-  /** Its `expires_after` is not an operator's: Stet has kept it through a rollback. */
+  /** Set if `expires_after` was kept by Stet through a rollback, rather than set by an operator. */
   readonly isTimeKept?: true | undefined;
   readonly handlers: readonly StoredHandler[];
 }
@@ -30,30 +30,36 @@ export interface StoredDeployment extends ResolvedDeployment {
   readonly sdkVersion?: string | undefined;
   readonly createdAtMs: number;
   readonly services: readonly StoredService[];
-  /** Its release has not been promoted: it takes its share while that runs, and then no call. */
+  /**
+   * Set if the deployment's release has not been promoted. The deployment takes its share of calls
+   * while the release runs, and no calls afterwards.
+   */
   readonly isHeld?: true | undefined;
 }
 
 /**
- * A deployment that was removed while calls may need it: how to reach it, and the options of its
- * handlers. What only describes them is left out.
+ * A removed deployment that accepted calls may still need. It keeps the connection settings and the
+ * handlers' options, but not descriptive fields such as documentation.
  */
 export interface RemovedDeployment extends StoredDeployment {
   readonly removedAtMs: number;
 }
 
-/** Everything that is registered. Never changed in place. */
+/** The stored document with all deployments and releases. It is immutable. */
 export interface SchemaDocument {
   readonly deployments: readonly StoredDeployment[];
-  /** No new call goes there; those that were accepted before still may. In order of removal. */
+  /**
+   * Removed deployments, in order of removal. They get no new calls, but may still get calls that
+   * were accepted earlier.
+   */
   readonly removed: readonly RemovedDeployment[];
-  /** In the order of their starts. */
+  /** The releases, ordered by start time. */
   readonly releases?: readonly Release[];
 }
 
 export const EMPTY_SCHEMA_DOCUMENT: SchemaDocument = { deployments: [], removed: [] };
 
-/** Replaces a deployment in its place, or adds it at the end. */
+/** Replaces the deployment with the same id, keeping its position, or appends a new one. */
 export function withDeployment(
   document: SchemaDocument,
   deployment: StoredDeployment,
@@ -67,7 +73,7 @@ export function withDeployment(
   };
 }
 
-/** @param write gives the stored form of a deployment */
+/** @param write converts a deployment to its stored form */
 export function encodeSchemaDocument(
   { removed, ...document }: SchemaDocument,
   write: (deployment: StoredDeployment) => unknown,
@@ -82,14 +88,14 @@ export function encodeSchemaDocument(
 }
 
 /**
- * Decodes what `encodeSchemaDocument` wrote. Fields that only a newer build knows stay in the
- * document, and in all that it holds.
+ * Decodes what `encodeSchemaDocument` wrote. Preserves fields that a newer version added, at every
+ * level of the document.
  */
 export function decodeSchemaDocument(
   contents: Uint8Array,
   read: (stored: unknown) => StoredDeployment,
 ): SchemaDocument {
-  // Only this module writes the document, so that its shape is an invariant and not checked again.
+  // Only this module writes the document, so its shape is not validated again.
   const stored = decodeJson(contents) as Partial<SchemaDocument> & {
     formatVersion: number;
   };

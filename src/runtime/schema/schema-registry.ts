@@ -40,16 +40,21 @@ import { refuseEarlyFlow, tooEarly } from "./service-flow.ts";
 import type { SchemaView } from "./types.ts";
 
 export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> {
-  /** `Metadata` of `#cluster`. */
+  /** The cluster's metadata store (`Metadata` of `#cluster`). */
   readonly documents: PartStore;
-  /** Format that the cluster has released; the newest if nothing is said. */
+  /** Returns the format that the cluster has enabled. Defaults to the newest format. */
   readonly format?: () => number;
-  /** Of the cluster; releases note it, so that a restored cluster knows the inherited ones. */
+  /**
+   * Returns the cluster's fingerprint. Releases record it, so that a restored cluster recognizes
+   * the releases that came from the restore.
+   */
   readonly fingerprint?: () => string | undefined;
-  /** Without it, secrets are stored as they are. */
+  /** If omitted, secrets are stored unencrypted. */
   readonly secrets?: SecretKeeper;
   readonly defaults: SchemaDefaults;
-  /** Headers that make two deployments at one address distinct (`deployment-routing-headers`). */
+  /**
+   * Headers that distinguish two deployments at the same address (`deployment-routing-headers`).
+   */
   readonly routingHeaders: readonly string[];
   readonly clock: Clock;
   readonly random: Random;
@@ -59,16 +64,23 @@ export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> 
 export interface RegistrationOutcome {
   readonly outcome: ChangedSchema["outcome"];
   readonly deployment: StoredDeployment;
-  /** The registry with the change; of a dry run, as it would have been. */
+  /** The registry after the change. For a dry run, the registry as it would have been. */
   readonly snapshot: SchemaSnapshot;
 }
 
-/** Deployments, their services and handlers: one document, changed by compare-and-set. */
+/**
+ * The registry of deployments, with their services and handlers. Changes are written to one
+ * document by compare-and-set. Each node reads from an immutable `SchemaSnapshot`, which is
+ * replaced after every change.
+ */
 export class SchemaRegistry {
   readonly #options: SchemaRegistryOptions;
   readonly #document: VersionedDocument<SchemaDocument>;
   readonly #format: RegistryFormat;
-  /** Documents that deployments have left behind; undefined until this node has looked. */
+  /**
+   * Leftover deployment documents with unencrypted secrets. It is undefined until this node has
+   * searched for them.
+   */
   #exposed: readonly string[] | undefined;
   readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
   #snapshot: SchemaSnapshot;
@@ -90,7 +102,7 @@ export class SchemaRegistry {
     });
   }
 
-  /** Reads what is registered, and follows every change from then on. */
+  /** Loads the registry, and follows every change from then on. */
   static async open(options: SchemaRegistryOptions): Promise<SchemaRegistry> {
     const registry = new SchemaRegistry(options);
     await registry.#document.open();
@@ -99,19 +111,21 @@ export class SchemaRegistry {
   }
 
   /**
-   * Encrypts earlier secrets, and removes leftover documents that have some: backups copy those.
+   * Encrypts secrets that were stored earlier, and deletes leftover documents with unencrypted
+   * secrets, which backups would copy.
    */
   async #renew(): Promise<void> {
     await this.#document.renew();
     if (this.#exposed?.length === 0) return;
     this.#exposed = await this.#format.findExposed();
     if (this.#exposed.length === 0) return;
-    // After a write, no registration that has begun before can still name one of them.
+    // This write ensures that no registration in progress can still commit a reference to a
+    // leftover document.
     await this.#document.change((document) => ({ content: { ...document }, result: undefined }));
     await this.#format.removeUnnamed(this.#exposed);
   }
 
-  /** The registry as this node knows it: immutable, replaced with every change. */
+  /** Returns this node's current snapshot of the registry. Each change creates a new snapshot. */
   view(): SchemaSnapshot {
     return this.#snapshot;
   }
@@ -122,20 +136,20 @@ export class SchemaRegistry {
     this.#install(this.#snapshot.document, this.#snapshot.version);
   }
 
-  /** Replaces the contracts by which templates read the calls of their services. */
+  /** Replaces the contracts that templates use to read the calls of their services. */
   setContracts(contracts: NonNullable<ServiceContracts>): void {
     if (contracts.size === 0 && this.#contracts === undefined) return;
     this.#contracts = contracts.size > 0 ? contracts : undefined;
     this.#install(this.#snapshot.document, this.#snapshot.version);
   }
 
-  /** Calls back after every change, until the returned function is called. */
+  /** Calls `listener` after every change. Returns a function that unsubscribes it. */
   onChange(listener: (snapshot: SchemaSnapshot) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Headers that make two deployments at one address distinct. */
+  /** Headers that distinguish two deployments at the same address. */
   get routingHeaders(): readonly string[] {
     return this.#options.routingHeaders;
   }
@@ -144,13 +158,16 @@ export class SchemaRegistry {
     return this.#options.fingerprint?.();
   }
 
-  /** As `view`, with what other nodes have just registered, unless the metadata has no leader. */
+  /**
+   * Refreshes the registry and returns it. If the metadata has no leader, returns this node's
+   * current snapshot.
+   */
   async latest(): Promise<SchemaSnapshot> {
     await this.#document.refresh().catch(() => undefined);
     return this.view();
   }
 
-  /** Reads what other nodes have just registered; rejects while the metadata has no leader. */
+  /** Reads the latest changes from other nodes. Rejects while the metadata has no leader. */
   async refresh(): Promise<void> {
     await this.#document.refresh();
   }
@@ -193,10 +210,10 @@ export class SchemaRegistry {
   }
 
   /**
-   * Changes address, headers and, if asked, the services of a known deployment.
+   * Changes the address and headers of a registered deployment, and optionally its services.
    *
-   * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `DEPLOYMENT_UPDATE_INCOMPATIBLE`, or about the
-   *         manifest
+   * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `DEPLOYMENT_UPDATE_INCOMPATIBLE`, or an error about
+   *   the manifest
    */
   updateDeployment(
     update: DeploymentUpdate,
@@ -214,7 +231,7 @@ export class SchemaRegistry {
     });
   }
 
-  /** @throws ServerError about the manifest */
+  /** @throws ServerError if the manifest is invalid */
   importDeployment(imported: ImportedDeployment): Promise<void> {
     return this.#document.change((document) => ({
       content: importDeployment(document, imported),
@@ -223,7 +240,8 @@ export class SchemaRegistry {
   }
 
   /**
-   * Removes a deployment: no new call goes there, and those accepted before still find it.
+   * Removes a deployment. It gets no new calls, but calls that were accepted earlier can still use
+   * it.
    *
    * @throws ServerError `DEPLOYMENT_NOT_FOUND`
    */
@@ -235,7 +253,7 @@ export class SchemaRegistry {
     }));
   }
 
-  /** Removes several deployments with one write; tells which of them were there. */
+  /** Removes several deployments with one write, and returns the ids that existed. */
   deleteDeployments(ids: readonly DeploymentId[]): Promise<ReadonlySet<DeploymentId>> {
     const nowMs = this.#options.clock.nowMs();
     return this.#document.change((document) => {
@@ -255,8 +273,9 @@ export class SchemaRegistry {
   }
 
   /**
-   * Sets options of the latest revision of a service, until the next revision. Those of expiry
-   * last until they are withdrawn. Resolves with the registry as it is then, or would be.
+   * Sets options on the latest revision of a service. They last until the next revision, except
+   * expiry options, which last until they are withdrawn. Resolves with the resulting registry, also
+   * for a dry run.
    *
    * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
    */
@@ -278,8 +297,8 @@ export class SchemaRegistry {
   }
 
   /**
-   * Makes one of the changes of `release-changes.ts`. Resolves with the registry as it is then, or
-   * would be.
+   * Applies a change from `release-changes.ts`. Resolves with the resulting registry, also for a
+   * dry run.
    */
   changeReleases(
     change: (document: SchemaDocument, nowMs: number) => SchemaDocument,
@@ -298,7 +317,10 @@ export class SchemaRegistry {
     return this.#snapshotOf(promoted, version);
   }
 
-  /** Nodes of the release before would take the ARN of a function for a URI. */
+  /**
+   * Refuses Lambda deployments until the upgrade is finished, since nodes of the previous version
+   * would mistake the ARN for a URI.
+   */
   #assertReadable({ lambda }: DeploymentConnection): void {
     if (lambda !== undefined)
       this.#require("lambda-deployments", "Lambda functions can be registered");

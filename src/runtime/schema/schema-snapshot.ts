@@ -10,7 +10,7 @@ import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-d
 import type { Split } from "./split.ts";
 import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
 
-/** A service revision whose handlers are resolved when the first of them is asked for. */
+/** A service revision whose handlers are resolved lazily, on the first lookup. */
 class ResolvedService implements ServiceRevision {
   readonly deployment: StoredDeployment;
   readonly service: StoredService;
@@ -37,7 +37,10 @@ class ResolvedService implements ServiceRevision {
   }
 }
 
-/** A deployment with what is made of it, which outlives the changes of others. */
+/**
+ * A deployment with its resolved services. Snapshots share the entry for as long as the deployment
+ * does not change.
+ */
 interface DeploymentEntry {
   readonly stored: StoredDeployment;
   readonly services: readonly ResolvedService[];
@@ -57,9 +60,11 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
 }
 
 interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "onUnreadable"> {
-  /** What the node serves itself: handlers can call it, and no list shows it. */
+  /**
+   * Deployments that the node serves itself. Handlers can call them, but lists do not show them.
+   */
   readonly builtIn?: readonly StoredDeployment[];
-  /** Whether all nodes know `stet.scope = "confined"`; absent where they always do. */
+  /** Whether all nodes support `stet.scope = "confined"`. If omitted, they are assumed to. */
   readonly allowsConfined?: () => boolean;
   readonly contracts?: ServiceContracts;
 }
@@ -67,7 +72,7 @@ interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "onU
 /** The contracts of the cluster, by the names of their services. */
 export type ServiceContracts = ReadonlyMap<string, ServiceContract> | undefined;
 
-/** The registry at one version: everything is resolved once, and never changes. */
+/** An immutable view of the registry at one version. Each handler is resolved only once. */
 export class SchemaSnapshot implements SchemaView {
   readonly version: number;
   readonly document: SchemaDocument;
@@ -76,17 +81,23 @@ export class SchemaSnapshot implements SchemaView {
   readonly allowsWaits: (() => boolean) | undefined;
   readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
-  /** Undefined if there are none. */
+  /** Undefined if no service has a contract. */
   readonly contracts: ServiceContracts;
-  /** Handlers of services with a contract, and the same with that contract in their templates. */
+  /**
+   * Caches, for each handler of a service with a contract, a copy whose templates are bound to that
+   * contract.
+   */
   readonly #bound = new WeakMap<ResolvedHandler, ResolvedHandler>();
   readonly #deployments = new Map<string, DeploymentEntry>();
   readonly #latest = new Map<string, ResolvedService>();
-  /** The latest revisions, and what is built in. */
+  /** The latest revisions and the built-in services, by service name. */
   readonly #callable = new Map<string, ResolvedService>();
   /** The revisions of running releases. */
   readonly #candidates = new Map<string, readonly [ResolvedService, Release]>();
-  /** The latest revisions of their services, with the handlers that the releases add. */
+  /**
+   * For each service in a running release, its latest revision plus the handlers that the release
+   * adds.
+   */
   readonly #extended = new Map<string, ResolvedService>();
   readonly #builtIn: readonly StoredDeployment[];
   readonly #allowsConfined: () => boolean;
@@ -157,8 +168,11 @@ export class SchemaSnapshot implements SchemaView {
   }
 
   /**
-   * An earlier build may have stored "confined", which has no effect until the upgrade is finished.
-   * That moment makes no new snapshot, and callers cache the handler, so its rule is a getter.
+   * Returns a handler as it currently applies, with its contract bound.
+   *
+   * An earlier version may have stored "confined", which has no effect until the upgrade is
+   * finished. Finishing the upgrade creates no new snapshot, and callers cache the handler, so
+   * `scopeRule` is a getter.
    */
   #inForce(stored: ResolvedHandler | undefined): ResolvedHandler | undefined {
     const handler = this.contracts === undefined ? stored : this.#withContract(stored);
@@ -183,7 +197,7 @@ export class SchemaSnapshot implements SchemaView {
     return bound;
   }
 
-  /** The messages of a handler; undefined if no method of a contract calls it. */
+  /** Returns the messages of a handler, or undefined if no method of a contract calls it. */
   messagesOf(target: Pick<ResolvedHandler, "service" | "handler">): HandlerMessages | undefined {
     const { service, handler } = target;
     // A call that was accepted earlier may have a handler that the latest revision lacks.
@@ -191,7 +205,10 @@ export class SchemaSnapshot implements SchemaView {
     return this.contracts?.get(service)?.messagesOf(handler, handlers());
   }
 
-  /** A handler that a running release adds must not be a way around the rules of its service. */
+  /**
+   * Resolves a handler that only a running release has. It gets the flow control, privacy and scope
+   * requirement of the old revision, so that it cannot bypass the rules of its service.
+   */
   #resolveAdded(service: string, handler: string): ResolvedHandler | undefined {
     const own = this.#candidates.get(service)?.[0].handler(handler);
     const old = this.#inForce(this.#extended.get(service)?.handler(handler));
@@ -233,7 +250,9 @@ export class SchemaSnapshot implements SchemaView {
     return this.#deployments.get(id)?.stored;
   }
 
-  /** Made when the first attempt after a change asks for it. */
+  /**
+   * The view for calls that were accepted earlier. It is created on first use after each change.
+   */
   get forAcceptedCalls(): SchemaView {
     this.#forAcceptedCalls ??= new AcceptedCalls(this, this.#withRemoved());
     return this.#forAcceptedCalls;
@@ -248,7 +267,7 @@ export class SchemaSnapshot implements SchemaView {
     return new SchemaSnapshot(all, this.version, this.defaults, facts);
   }
 
-  /** The deployment with everything that was registered. */
+  /** Returns a deployment with all its registered data. Built-in deployments are not included. */
   storedDeployment(id: string): StoredDeployment | undefined {
     const stored = this.#deployments.get(id)?.stored;
     return stored?.isBuiltIn === true ? undefined : stored;

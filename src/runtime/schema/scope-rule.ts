@@ -1,4 +1,4 @@
-/** What a service says in its metadata about scopes. */
+/** Parses and checks the scope rule that a service declares in its metadata. */
 import { ServerError } from "#core/errors/index";
 import type { ScopeRule } from "#core/model/calling-handler";
 import type { StoredService } from "./schema-document.ts";
@@ -8,7 +8,10 @@ export const SCOPE_METADATA = "stet.scope";
 
 const WORDS = ["confined", "inherit", "required"];
 
-/** Earlier builds stored any metadata, so a value that is wrong has no effect here. */
+/**
+ * Returns the scope rule in a service's metadata. Earlier versions stored metadata without checking
+ * it, so an invalid value is ignored.
+ */
 export function declaredScopeRule({ metadata }: StoredService): ScopeRule | undefined {
   const words = metadata?.[SCOPE_METADATA]?.split(",").map((word) => word.trim());
   if (!words?.every((word) => WORDS.includes(word))) return undefined;
@@ -20,7 +23,10 @@ export function declaredScopeRule({ metadata }: StoredService): ScopeRule | unde
   };
 }
 
-/** @throws ServerError `UPGRADE_UNFINISHED`, since earlier builds would ignore the value */
+/**
+ * @throws ServerError `UPGRADE_UNFINISHED` if a service is confined, since earlier versions would
+ *   ignore that
+ */
 export function refuseEarlyConfinement(services: readonly StoredService[]): void {
   const confined = services.find((service) => declaredScopeRule(service)?.isConfined);
   if (confined === undefined) return;
@@ -28,7 +34,7 @@ export function refuseEarlyConfinement(services: readonly StoredService[]): void
   throw new ServerError("UPGRADE_UNFINISHED", `${use} after "stet cluster finish-upgrade"`);
 }
 
-/** For each place where the metadata is wrong, a sentence with the reason. */
+/** Returns a sentence for each invalid or misplaced `stet.scope` in a service. */
 export function findScopeProblems(service: StoredService): readonly string[] {
   const { name, metadata, handlers } = service;
   const misplaced = handlers
@@ -39,14 +45,17 @@ export function findScopeProblems(service: StoredService): readonly string[] {
   return [`${SCOPE_METADATA} of the service ${name} is wrong: ${advice}`, ...misplaced];
 }
 
-/** The rule of the latest revision. None applies while nodes of earlier builds may take calls. */
+/**
+ * Returns the scope rule of a service's latest revision. No rule applies while nodes of earlier
+ * versions may take calls.
+ */
 export function scopeRuleOf(schema: SchemaView, service: string): ScopeRule | undefined {
   const [handler = ""] = schema.handlerNames(service);
   const rule = schema.resolveHandler(service, handler)?.scopeRule;
   return rule && schema.allowsFlow?.() !== false ? rule : undefined;
 }
 
-/** Whether the service refuses what has this scope. */
+/** Whether the scope is missing although the service requires one. */
 export function lacksScope(
   schema: SchemaView,
   { service, scope }: { readonly service: string; readonly scope: string | undefined },
@@ -54,7 +63,7 @@ export function lacksScope(
   return scope === undefined && scopeRuleOf(schema, service)?.isRequired === true;
 }
 
-/** Why something without a scope is refused. */
+/** Returns the reason for refusing a request without a scope. */
 export function describeMissingScope(service: string): string {
   return `the service ${service} requires a scope (${SCOPE_METADATA})`;
 }

@@ -10,14 +10,14 @@ import {
 } from "./schema-document.ts";
 import { findFlowProblems } from "./service-flow.ts";
 
-/** Options of a service that an operator may set. Undefined: leave as it is. */
+/** The options of a service that an operator may set. An undefined option is left unchanged. */
 export type ServiceModification = SetOptions;
 
 /**
- * Sets options of the latest revision of a service, and of that of a running release. The revision
- * numbers stay.
+ * Sets options on the latest revision of a service, and on its revision in a running release. The
+ * revision numbers do not change.
  *
- * @param withdrawn settings of an operator that end, so that the metadata holds again
+ * @param withdrawn operator settings to remove, so that the metadata applies again
  * @throws ServerError `SERVICE_NOT_FOUND`, `INVALID_ARGUMENT`
  */
 export function modifyService(
@@ -64,7 +64,7 @@ function modify(
         ? service.isTimeKept
         : undefined,
   };
-  // Wrong metadata that an earlier build has stored must not stand in the way of other changes.
+  // Invalid metadata that an earlier version stored must not block other changes.
   const known = findFlowProblems(service);
   const problem = findFlowProblems(modified).find((each) => !known.includes(each));
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);

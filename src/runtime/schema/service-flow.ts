@@ -20,7 +20,10 @@ import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { findScopeProblems, SCOPE_METADATA } from "./scope-rule.ts";
 
-/** Earlier builds stored any metadata, so a field that is wrong has no effect here. */
+/**
+ * Compiles the flow control settings of a handler. Earlier versions stored metadata without
+ * checking it, so an invalid field is ignored.
+ */
 export function handlerFlowOf(
   service: StoredService,
   handler: StoredHandler,
@@ -28,12 +31,15 @@ export function handlerFlowOf(
   return compileFlow(placeOf(service), placeOfHandler(service, handler));
 }
 
-/** What the service says, and then what each of its handlers says. */
+/** Returns the flow control declarations of the service, followed by those of each handler. */
 export function flowPlacesOf(service: StoredService): readonly FlowPlace[] {
   return [placeOf(service), ...service.handlers.map((handler) => placeOfHandler(service, handler))];
 }
 
-/** What an operator has set replaces the metadata, and an empty text removes it. */
+/**
+ * Returns the service's own declaration. An operator's value overrides the metadata, and an empty
+ * value removes the setting.
+ */
 function placeOf({ name, metadata, options }: StoredService): FlowPlace {
   const texts = declaredTexts(metadata, options);
   for (const field of FLOW_METADATA) {
@@ -42,7 +48,10 @@ function placeOf({ name, metadata, options }: StoredService): FlowPlace {
   return { name, texts };
 }
 
-/** An operator's way to combine calls replaces any other way that the metadata names. */
+/**
+ * If an operator sets a policy for combining calls (debounce, batch or singleton), it replaces all
+ * such policies in the metadata.
+ */
 function declaredTexts(metadata: StoredHandler["metadata"], options: StoredService["options"]) {
   const texts = { ...flowTextsOf(metadata) };
   if (POLICY_FIELDS.some((field) => options[field])) {
@@ -51,7 +60,10 @@ function declaredTexts(metadata: StoredHandler["metadata"], options: StoredServi
   return texts;
 }
 
-/** A handler keeps its own concurrency and rate beside those that an operator gives its service. */
+/**
+ * Returns a handler's declaration, without the fields that an operator overrides on its service.
+ * The handler keeps its own concurrency and rate unless the operator's value is empty.
+ */
 function placeOfHandler(
   { options }: StoredService,
   { name, metadata, type }: StoredHandler,
@@ -67,8 +79,8 @@ function placeOfHandler(
 }
 
 /**
- * The rules that `stet.concurrency` and `stet.rate` stand for: `Service` for those of a service,
- * and `Service/handler` for those of a handler, whose calls count against both.
+ * Returns the rules that `stet.concurrency` and `stet.rate` imply. The pattern is `Service` for a
+ * service's metadata, and `Service/handler` for a handler's. A handler's calls count against both.
  */
 export function impliedRules(services: readonly StoredService[]): LimitRule[] {
   return services.flatMap((service) => {
@@ -85,7 +97,10 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
   });
 }
 
-/** The handlers whose limit reads nothing from a call, such as that of a short form. */
+/**
+ * Returns the handlers whose limit reads nothing from the call, such as a limit that
+ * `stet.concurrency` implies.
+ */
 export function fixedLimits(services: readonly StoredService[]): HandlerLimit[] {
   return services.flatMap((service) =>
     service.handlers.flatMap((handler) => {
@@ -97,7 +112,7 @@ export function fixedLimits(services: readonly StoredService[]): HandlerLimit[] 
   );
 }
 
-/** For each field that is wrong, a sentence with its place and the reason. */
+/** Returns a sentence for each invalid field, which says where it is declared and what is wrong. */
 export function findFlowProblems(service: StoredService): readonly string[] {
   const general = placeOf(service);
   const own = service.handlers.map((handler) => placeOfHandler(service, handler));
@@ -112,7 +127,10 @@ export function findFlowProblems(service: StoredService): readonly string[] {
   return [...found];
 }
 
-/** @throws ServerError `UPGRADE_UNFINISHED`, since nodes of earlier builds would not keep limits */
+/**
+ * @throws ServerError `UPGRADE_UNFINISHED` if a service uses such metadata, since nodes of earlier
+ *   versions would not enforce limits
+ */
 export function refuseEarlyFlow(services: readonly StoredService[]): void {
   for (const service of services) {
     const declared = [service, ...service.handlers].map(({ metadata }) => flowTextsOf(metadata));

@@ -1,4 +1,7 @@
-/** What registrations, `stet services describe`, the console and notices say about metadata. */
+/**
+ * Builds the reports on service metadata that registrations, `stet services describe`, the console
+ * and notices show.
+ */
 import type { ServiceReport } from "#core/api-types/registry";
 import { findContractMismatches, type ServiceContract } from "./contract-templates.ts";
 import { describeInForce } from "./in-force.ts";
@@ -11,18 +14,24 @@ import { findFlowProblems } from "./service-flow.ts";
 import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";
 
 const WARNINGS_MAX = 50;
-/** A request may write thousands of rules, and gets the warnings of each. */
+/**
+ * The limit per rule is low, since one request may write thousands of rules and gets the warnings
+ * for each.
+ */
 const RULE_WARNINGS_MAX = 5;
 
-/** The reports of the services of one registry under one rule book. It reads both only once. */
+/**
+ * Reports on the services of one registry snapshot under one list of rules. It compares the two
+ * only once, in the constructor.
+ */
 export class ServiceReports {
   readonly #snapshot: SchemaSnapshot;
   readonly #rules: LimitRules | undefined;
   readonly unmatched: readonly UnmatchedLimit[];
 
   /**
-   * @param rules undefined for a client that may not see them
-   * @param planned revisions to judge as if they were the latest, such as those of a new release
+   * @param rules undefined if the client may not see the rules
+   * @param planned revisions to treat as the latest, such as those of a new release
    */
   constructor(
     snapshot: SchemaSnapshot,
@@ -36,7 +45,10 @@ export class ServiceReports {
     this.unmatched = this.#rules ? findUnmatchedLimits(services, this.#rules) : [];
   }
 
-  /** Leaves out empty lists, so that a service without `stet.*` metadata reads as in Restate. */
+  /**
+   * Returns the report for a revision. Omits empty lists, so that a service without `stet.*`
+   * metadata looks the same as in Restate.
+   */
   of(revision: ServiceRevision): ServiceReport {
     const { service } = revision;
     const isInForce = this.#snapshot.allowsFlow?.() !== false;
@@ -71,7 +83,10 @@ export class ServiceReports {
 
 const lastReports = new WeakMap<SchemaSnapshot, readonly [RuleBook, ServiceReports]>();
 
-/** Pages ask for the reports regularly, and a full rule book takes a while to compare. */
+/**
+ * Returns the reports, cached per snapshot and rule document. Pages poll for them, and comparing
+ * thousands of rules is slow.
+ */
 export function currentReports(snapshot: SchemaSnapshot, book: RuleBook): ServiceReports {
   const [lastBook, last] = lastReports.get(snapshot) ?? [];
   const reports = last && lastBook === book ? last : new ServiceReports(snapshot, book.rules);
@@ -84,7 +99,10 @@ export function servingRevisions(snapshot: SchemaSnapshot): readonly ServiceRevi
   return [...snapshot.latestRevisions(), ...newestOf(candidatesOf(snapshot.document)).values()];
 }
 
-/** The templates of a service that do not fit this contract, in the revisions that take calls. */
+/**
+ * Returns a warning for each template of a service that does not fit `contract`, in the revisions
+ * that take calls.
+ */
 export function checkContract(
   snapshot: SchemaSnapshot,
   name: string,

@@ -1,4 +1,4 @@
-/** Which side of a running release takes an invocation. */
+/** Assigns invocations to the old or the new side of a running release. */
 import type { CallingHandler } from "#core/model/calling-handler";
 import {
   type DeploymentId,
@@ -9,7 +9,9 @@ import {
 } from "#core/model/index";
 import { type Release, releaseNameOf } from "./release.ts";
 
-/** Each side counts its calls in this many groups. All calls of a key are in one of them. */
+/**
+ * Each side counts its calls in this many groups. All calls of one key fall into the same group.
+ */
 export const GROUP_COUNT = 64;
 
 /** A handler that both sides of a running release have. */
@@ -18,18 +20,24 @@ export interface Split {
   readonly oldId: DeploymentId;
 }
 
-/** Where the draw has put an invocation, or the first of its callers. */
+/**
+ * The side and group that the hash has assigned to an invocation, or to the first caller in its
+ * chain.
+ */
 export interface Placement {
   readonly deploymentId: DeploymentId;
-  /** The change in the history of the release whose share applies; -1 if there was no draw. */
+  /**
+   * Index of the change in the release's history whose share applies, or -1 if no draw was made.
+   */
   readonly step: number;
   readonly group: number;
 }
 
 /**
- * Every node draws the same, so nothing is stored. A key has one number for the whole release: a
- * larger share only moves keys to the new side. The share is the one of the time when the
- * invocation first ran, so that its retries stay where it began.
+ * Draws the side of an invocation from a hash of its key, or of its id if it has no key. Every node
+ * computes the same result, so nothing is stored. A key keeps its hash for the whole release, so a
+ * larger share only moves keys to the new side. The draw uses the share at the time when the
+ * invocation first ran, so that its retries stay on the same side.
  */
 export function placeOf(
   { release, oldId }: Split,
@@ -45,14 +53,18 @@ export function placeOf(
   return { deploymentId: isNew ? release.deploymentId : oldId, step, group };
 }
 
-/** Where a call runs that stays on the side of its caller. It counts with that caller's draw. */
+/**
+ * Returns the assignment of a call that stays on its caller's side. The call is counted under the
+ * caller's draw.
+ */
 export function placeOn({ release, oldId }: Split, { isNew, draw }: ReleaseSide): Placement {
   return { deploymentId: isNew ? release.deploymentId : oldId, step: -1, group: 0, ...draw };
 }
 
 /**
- * The side that a handler passes on to a plain service of this release; undefined if the handler's
- * own service is no part of it. Any other deployment than the new one is on the old side.
+ * Returns the side that a handler passes on to a plain service of this release, or undefined if the
+ * handler's own service is not part of the release. Every deployment except the new one counts as
+ * the old side.
  */
 export function sideOfCaller({ release }: Split, caller: CallingHandler): ReleaseSide | undefined {
   if (!release.services.includes(caller.target.service)) return undefined;

@@ -9,12 +9,14 @@ export interface RetryPolicy {
   readonly initialIntervalMs: number;
   readonly factor: number;
   readonly maxIntervalMs: number;
-  /** Attempts in total, the first included; undefined is unlimited. */
+  /** The total number of attempts, including the first. Undefined means unlimited. */
   readonly maxAttempts: number | undefined;
   readonly onMaxAttempts: "pause" | "kill";
 }
 
-/** One input rule of a handler, tried in order: one has to pass. */
+/**
+ * One input rule of a handler. The rules are tried in order, and a request must pass one of them.
+ */
 export type InputRule =
   | { readonly kind: "nothing" }
   | {
@@ -31,9 +33,12 @@ export interface OutputRule {
 
 /** Options of a handler with service values and server defaults applied. */
 export interface HandlerOptions extends ServiceOptions {
-  /** Keys of the state that go with Start; undefined: the whole state. */
+  /** The state keys that the Start message carries. If undefined, it carries the whole state. */
   readonly preloadedStateKeys?: readonly string[] | undefined;
-  /** Without a stream, `inactivityTimeoutMs` is 0; steps still get what the service has set. */
+  /**
+   * The timeout that the handler or service has set. In request-response mode,
+   * `inactivityTimeoutMs` is 0, but steps still get this timeout.
+   */
   readonly ownInactivityTimeoutMs?: number | undefined;
   readonly retryPolicy: RetryPolicy;
 }
@@ -49,40 +54,46 @@ export interface ResolvedHandler {
   readonly options: HandlerOptions;
   readonly inputRules: readonly InputRule[];
   readonly output: OutputRule;
-  /** Undefined unless it or its service says something about flow control. */
+  /** Undefined unless the handler or its service declares flow control. */
   readonly flow?: HandlerFlow | undefined;
-  /** Undefined unless its service has `stet.scope`. It applies only where flow control does. */
+  /**
+   * Undefined unless the service has `stet.scope`. The rule applies only if the cluster allows flow
+   * control.
+   */
   readonly scopeRule?: ScopeRule | undefined;
 }
 
-/** How a Lambda function is called. */
+/** The settings for invoking a Lambda function. */
 export interface LambdaSettings {
-  /** The role that nodes assume for the call; without it, they call as themselves. */
+  /** The role that nodes assume for the call. If omitted, they use their own credentials. */
   readonly assumeRoleArn?: Secret | undefined;
-  /** What its SDK can read, as discovery has said. */
+  /** The compression that the function's SDK supports, according to discovery. */
   readonly compression?: "zstd" | undefined;
 }
 
-/** Where and how a deployment is reached. */
+/** The address and protocol settings of a deployment. */
 export interface ResolvedDeployment {
   readonly id: DeploymentId;
   /** Absolute URI, with `***` for its query; or the ARN of a Lambda function. */
   readonly uri: string;
-  /** The whole URI, if `uri` hides a part of it. Requests take `revealUri`. */
+  /** The full URI, if `uri` masks a part of it. Use `revealUri` to get the URI for a request. */
   readonly secretUri?: Secret | undefined;
-  /** Present if it is a Lambda function. */
+  /** Set if the deployment is a Lambda function. */
   readonly lambda?: LambdaSettings | undefined;
-  /** The node serves it itself, and no connection leads to the URI. Never stored. */
+  /**
+   * Set if the node serves the deployment itself, without connecting to the URI. It is never
+   * stored.
+   */
   readonly isBuiltIn?: true;
   readonly httpVersion: "http1" | "h2";
   readonly protocolMode: "bidi-stream" | "request-response";
   readonly minProtocolVersion: number;
   readonly maxProtocolVersion: number;
-  /** Names in lower case. */
+  /** The header names are in lower case. */
   readonly additionalHeaders: readonly SecretHeader[];
 }
 
-/** A template in the metadata of a handler has found no value in a call or its result. */
+/** Reports that a template in a handler's metadata found no value in a call or its result. */
 export interface UnreadableValue {
   readonly service: string;
   readonly handler: string;
@@ -92,8 +103,8 @@ export interface UnreadableValue {
 }
 
 /**
- * Read side of the registry: immutable between changes, answers at once.
- * Ingress and invoker read it on every call.
+ * The read side of the registry. It is immutable and synchronous. The ingress and the invoker read
+ * it on every call.
  */
 export interface SchemaView {
   /** Handler on the latest revision of the service. */
@@ -107,22 +118,33 @@ export interface SchemaView {
   /** Type of the latest revision; undefined if the service is unknown. */
   serviceType(service: string): "service" | "virtual-object" | "workflow" | undefined;
   serviceNames(): readonly string[];
-  /** Handlers on the latest revision of the service; none if it is unknown. */
+  /**
+   * Returns the handler names of the service's latest revision, or an empty list if the service is
+   * unknown.
+   */
   handlerNames(service: string): readonly string[];
   deployment(id: DeploymentId): ResolvedDeployment | undefined;
-  /** The running release that shares the calls of a handler. Absent while none is running. */
+  /**
+   * Returns the running release that splits the calls of a handler. The function is undefined while
+   * no release is running.
+   */
   readonly splitOf?: ((service: string, handler: string) => Split | undefined) | undefined;
-  /** Whether all nodes can read what flow control stores; absent where they always can. */
+  /**
+   * Whether all nodes can read the data that flow control stores. If omitted, they are assumed to.
+   */
   readonly allowsFlow?: (() => boolean) | undefined;
-  /** The same for the feature `waits`. */
+  /** Whether all nodes support the feature `waits`. If omitted, they are assumed to. */
   readonly allowsWaits?: (() => boolean) | undefined;
-  /** It comes with the templates, so that no way in can read them without reporting. */
+  /**
+   * Reports a template that found no value. It is part of the view, so that every entry point that
+   * evaluates templates can report.
+   */
   readonly onUnreadable?: ((value: UnreadableValue) => void) | undefined;
   /** Changes with every change of the registry; caches key on it. */
   readonly version: number;
   /**
-   * What calls see that were accepted before a deployment was removed, or a handler dropped: they
-   * still find it. Absent where nothing was; then this view is theirs too.
+   * The view for calls that were accepted before a deployment was removed or a handler was dropped.
+   * These calls still find their handler there. If omitted, they use this view.
    */
   readonly forAcceptedCalls?: SchemaView | undefined;
 }

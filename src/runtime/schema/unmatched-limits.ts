@@ -1,10 +1,10 @@
 /**
- * Finds the units and limits that only one side names: the rules, or the metadata of handlers.
+ * Finds units and limits that appear only in the rules, or only in the metadata of handlers.
  *
- * Three things reach a rule: the limit of a handler, the scope of a call, and a permit. Metadata
- * shows only the first. So a rule that no handler names by its first part may be one for a scope,
- * which any handler's cost counts against; and an operator marks a rule for permits in its
- * description.
+ * A rule can apply through a handler's limit, a call's scope, or a permit, and metadata shows only
+ * the first of these. So if no handler's limit starts with a rule's first component, the rule may
+ * be meant for a scope, and any handler's cost may count against it. An operator marks a rule for
+ * permits with that word in its description.
  */
 import type { HandlerFlow } from "#core/model/flow-metadata";
 import { findValueProblem } from "#core/model/scope-name";
@@ -22,18 +22,18 @@ import type { StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
 
 export interface UnmatchedLimit {
-  /** Says what has no effect, what was probably meant, and what to do. */
+  /** The warning: what has no effect, what was probably meant, and what to do. */
   readonly text: string;
-  /** The names of the services that it concerns; none if it concerns only a rule. */
+  /** The names of the affected services. The list is empty if the warning concerns only a rule. */
   readonly services: readonly string[];
-  /** The rules that it concerns. */
+  /** The affected rules. */
   readonly rules: readonly KnownRule[];
 }
 
 /** The handlers of one service that have the same limit and units. */
 interface Use {
   readonly service: string;
-  /** `Jobs/fetch, Jobs/mail` */
+  /** The handlers' names for display, such as `Jobs/fetch, Jobs/mail`. */
   readonly name: string;
   readonly limit: HandlerFlow["limit"];
   readonly cost: readonly string[];
@@ -43,18 +43,21 @@ interface Use {
 
 /** The handlers whose costs may count against a rule. */
 interface Reach {
-  /** Some handler's limit has the first part of the rule as a fixed text. */
+  /** Whether some handler's limit has the rule's first component as a fixed text. */
   readonly isNamed: boolean;
   readonly uses: readonly Use[];
   readonly units: readonly string[];
 }
 
-/** People write these for the unit that every start costs. */
+/** Words that users may write as a unit when they mean calls. */
 const WORDS_FOR_CALLS = "r rq req request call invocation start run job hit op time x"
   .split(" ")
   .flatMap((word) => [word, `${word}s`]);
 const FACTORS: Readonly<Record<string, string>> = { k: "000", m: "000000", b: "000000000" };
-/** Finding a similar name compares it with each of these. */
+/**
+ * Bounds the search for a similar name, which compares the name with each first component of a
+ * rule.
+ */
 const COMPARED_ROOTS_MAX = 500;
 const FOR_PERMITS = /permit/i;
 const PERMITS_ADVICE = 'If permits use the rule, put the word "permits" into its description';
@@ -72,7 +75,8 @@ export function findUnmatchedLimits(
     [...byLevel.keys()].flatMap((level) => level.rules.map((rule) => ({ rule, level }))),
     ({ rule }) => rule,
   );
-  // Thousands of rules for tenants are on the same levels, and so have the same reach.
+  // Cache by levels: thousands of tenant rules may be on the same levels, and so reach the same
+  // handlers.
   const reaches = new Map<string, Reach>();
   function reachOf(rule: KnownRule): Reach {
     const levels = byRule.get(rule)?.map(({ level }) => level) ?? [];
@@ -129,7 +133,10 @@ function unitsOf({ cost, used }: Use): readonly string[] {
   return [...cost, ...used];
 }
 
-/** Neither a scope nor a limit key can be a text that needs a hash. */
+/**
+ * Warns about a rule with a component that needs a hash. Only a template can produce such a value,
+ * and no scope or limit key can.
+ */
 function checkPattern(rule: KnownRule): UnmatchedLimit | undefined {
   const text = rule.parts.find((part) => part !== "*" && findValueProblem(part));
   if (text === undefined) return undefined;
@@ -179,7 +186,10 @@ function adviseOn(unit: string, text: string, costed: readonly string[]) {
   return { advice: `${others}Add stet.cost = "${unit}=1", or write ${respell("")} to count calls` };
 }
 
-/** Two typing mistakes would turn any short name into any other. */
+/**
+ * Finds a similar name. A short name must match by prefix or case, since two typos would turn any
+ * short name into any other.
+ */
 function findSimilar(name: string, known: readonly string[]): string | undefined {
   const isShort = (each: string) => Math.min(each.length, name.length) <= 3;
   const begins = (each: string) => each.startsWith(name) || name.startsWith(each);
@@ -191,7 +201,11 @@ function findSimilar(name: string, known: readonly string[]): string | undefined
   );
 }
 
-/** @param unused the rules that no handler's limit has, by their first part */
+/**
+ * Warns about a limit that no rule matches.
+ *
+ * @param unused the rules that match no handler's limit, by their first component
+ */
 function checkLimit(
   { limit, levels, name, service }: Use,
   unused: ReadonlyMap<string, readonly KnownRule[]>,
@@ -219,12 +233,15 @@ function rulesCounting({ levels }: Use, unit: string | undefined): readonly Know
   return levels.flatMap(({ counting }) => counting.get(unit ?? "") ?? []);
 }
 
-/** Other handlers may cost a rule's unit, while this one misspells it and passes. */
+/**
+ * Warns about a cost in a unit that no rule counts. Other handlers may use the rule's unit, while
+ * this handler misspells it and escapes the rule.
+ */
 function checkCost(use: Use, reported: ReadonlySet<KnownRule>): readonly UnmatchedLimit[] {
   const counted = use.levels.flatMap(({ counting }) => [...counting.keys()]);
   const lacking = counted.filter((unit) => !use.cost.includes(unit));
   return use.cost.flatMap((unit) => {
-    // A handler that pays in none of the units of its rules passes them all.
+    // A handler whose cost has none of its rules' units escapes all of those rules.
     const [any] = counted.some((each) => unitsOf(use).includes(each)) ? [] : lacking;
     const meant = counted.includes(unit) ? undefined : (findSimilar(unit, lacking) ?? any);
     const rules = rulesCounting(use, meant).filter((rule) => !reported.has(rule));

@@ -1,4 +1,4 @@
-/** Finds the metadata that an earlier release has stored, and that waits for `finish-upgrade`. */
+/** Finds metadata that an earlier version stored, and that takes effect with `finish-upgrade`. */
 import type { InForce } from "#core/api-types/registry";
 import type { UpgradedService } from "#core/api-types/server";
 import { withoutInput } from "#core/model/flow-metadata";
@@ -24,7 +24,7 @@ export function findUpgradeEffects(snapshot: SchemaSnapshot, format: number): Up
 function effectsOf(service: StoredService, format: number): readonly InForce[] {
   if (!allows(format, "flow-control")) return describeInForce(service, undefined);
   const rule = declaredScopeRule(service);
-  // With the word "confined", format 5 ignores the other words too.
+  // If `stet.scope` contains "confined", format 5 ignores its other words too.
   const isEarly = rule?.isConfined === true && !allows(format, "confined-scopes");
   return [
     ...(isEarly ? describeScope(rule).map((text) => ({ subject: service.name, text })) : []),

@@ -1,4 +1,4 @@
-/** The offsets of a time zone, which the rule of a budget carries to the partitions. */
+/** Computes the UTC offsets of a time zone, which a rule with a budget sends to the partitions. */
 import type { ZoneOffset } from "#core/model/index";
 
 const YEARS_BEFORE = 1;
@@ -8,13 +8,14 @@ const MINUTE_MS = 60_000;
 const STEP_MS = 7 * 24 * 60 * MINUTE_MS;
 const OFFSET = /GMT([+-])(\d\d):(\d\d)/;
 
-/** By name in lower case, so there are no more entries than zones. */
+/** Caches offsets by lower-case zone name, so that there are no more entries than zones. */
 const known = new Map<string, { readonly year: number; readonly offsets: readonly ZoneOffset[] }>();
 
 /**
- * From the start of last year to the end of the tenth year from now; empty for UTC.
+ * Returns the offsets of a zone from the start of last year to the end of the tenth year from now.
+ * The list is empty for UTC.
  *
- * @returns undefined if this node does not know the zone
+ * @returns undefined if this node does not recognize the zone
  */
 export function zoneOffsets(zone: string, nowMs: number): readonly ZoneOffset[] | undefined {
   const year = new Date(nowMs).getUTCFullYear();

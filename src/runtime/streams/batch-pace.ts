@@ -1,6 +1,6 @@
 import type { Clock, Scheduler } from "#base/clock";
 
-/** A node is busy once its lanes begin so many batches within the window. */
+/** A node is busy once its write queues start this many batches within one window. */
 const BUSY_BATCHES = 10;
 const WINDOW_MS = 10;
 const GATHER_MS = 4;
@@ -12,8 +12,8 @@ export interface BatchPaceOptions {
 }
 
 /**
- * Says when the lanes of a node send their batches. A write of the log costs more than several
- * appends, so on a busy node all lanes wait a moment, and then share one.
+ * Returns a function that schedules the batches of a node's write queues. A log write costs more
+ * than several appends, so on a busy node all queues wait briefly and then share one log write.
  */
 export function batchPace({
   clock,

@@ -1,4 +1,4 @@
-/** Turns calls of `stet.streams` and `stet.links` into what the state machine applies. */
+/** Converts calls to `stet.streams` and `stet.links` into requests for the state machine. */
 import type { Clock } from "#base/clock";
 import { encodeJson } from "#base/json-bytes";
 import { type BuiltInRequest, LINKS_SERVICE, type StreamBounds } from "#core/model/index";
@@ -15,10 +15,10 @@ export interface BuiltInCallsOptions {
   readonly bounds: StreamBounds;
   readonly appendBytesMax: number;
   readonly clock: Clock;
-  /** A handler of this service runs in a scope, and uses a stream outside it. */
+  /** Called when a handler of this service runs in a scope and uses a stream outside that scope. */
   onOutsideScope(service: string): void;
   format(): number;
-  /** Without it, a link may name any workflow. */
+  /** If omitted, a link may name any workflow. */
   readonly isWorkflow?: (name: string) => boolean;
   readonly scopeRuleOf?: LinkCallContext["scopeRuleOf"];
   signingKeys(): Pick<SigningKeys, "sign"> | undefined;

@@ -1,7 +1,10 @@
 import type { StreamAddress } from "#core/model/index";
 import { allows } from "#core/records/formats";
 
-/** Nodes of earlier builds could neither read nor delete a stream like `@acme/@beta/ada`. */
+/**
+ * Refuses stream names that begin with `@` until the upgrade is finished. Nodes of earlier versions
+ * could neither read nor delete a stream like `@acme/@beta/ada`.
+ */
 export function findEarlyNameProblem({ name }: StreamAddress, format: number): string | undefined {
   if (!name.startsWith("@") || allows(format, "confined-scopes")) return undefined;
   return 'The name of a stream can begin with "@" after "stet cluster finish-upgrade"';

@@ -1,4 +1,4 @@
-/** Reads what a handler asks of the built-in object `stet.streams`. */
+/** Parses the calls that handlers make to the built-in object `stet.streams`. */
 import type { CallingHandler } from "#core/model/calling-handler";
 import {
   type InvocationId,
@@ -27,14 +27,17 @@ export interface HandlerCallContext {
   sign(grant: Grant): string;
 }
 
-/** A problem is a text. It is stored in the clear, so it quotes no value. */
+/**
+ * A successfully parsed call. Parsers return a problem as a string instead, which is stored
+ * unencrypted and so must not quote any value.
+ */
 type Read = Pick<StreamRequest, "action"> & { readonly answer?: object };
 type Context = HandlerCallContext & { readonly address: StreamAddress };
 
 interface Handler {
-  /** Shows the parameter; its members are the only ones allowed. */
+  /** An example of the parameter. Only its members are allowed. */
   readonly example: Members;
-  /** A send would get no answer, without which the call is useless. */
+  /** Set if the call is useless without its response, so that a one-way send is refused. */
   readonly needsAnswer?: true;
   read(members: Members, context: Context): Read | string;
 }
@@ -67,7 +70,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   share: { example: { access: "read", expires_in: "1h" }, needsAnswer: true, read: readShare },
 };
 
-/** @returns what is wrong with the call otherwise */
+/** Parses a call to `stet.streams`. Returns the request, or a string that says what is wrong. */
 export function readStreamCall(
   request: CallRequest,
   isSend: boolean,
@@ -121,11 +124,11 @@ function readCreate(members: Members, { bounds }: Context): Read | string {
   return { action: { kind: "configure", ttlMs, expiresAtMs, keptBytes, closesWithCaller } };
 }
 
-/** A time of RFC 3339, which has its offset; undefined for anything else. */
+/** Parses an RFC 3339 time, which includes its UTC offset. Returns undefined for anything else. */
 export function parseStreamTime(text: unknown): number | undefined {
   const form = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
   if (typeof text !== "string" || !form.test(text)) return undefined;
-  // JavaScript would take 30 February for a day in March.
+  // JavaScript would parse 30 February as a day in March.
   const isDay = new Date(text.slice(0, 10)).getUTCDate() === Number(text.slice(8, 10));
   const timeMs = Date.parse(text);
   return isDay && timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : undefined;

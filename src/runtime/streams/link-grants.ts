@@ -1,4 +1,4 @@
-/** Turns what a handler or an operator asks for into the grant of a signed link. */
+/** Builds the grant of a signed link from the request of a handler or an operator. */
 
 import { assert } from "#base/assert";
 import { layOutJson, splitObject } from "#base/json-text";
@@ -36,9 +36,9 @@ export interface LinkCallContext extends LinkContext {
   readonly scopeRuleOf?: ((workflow: string) => ScopeRule | undefined) | undefined;
 }
 
-/** How large the body of a POST may be, unless the link says otherwise, and at most. */
+/** The default and the maximum for a link's limit on the size of a POST body. */
 const BODY_BYTES = { usual: 64 * 1024, max: 1024 * 1024 } as const;
-/** The link contains these texts, and has to fit into a mail. */
+/** The link contains these texts, and must stay short enough for an email. */
 const TEXT_BYTES_MAX = { value: 512, reason: 512, title: 200, button: 40 } as const;
 const GRANT_BYTES_MAX = 2_000;
 
@@ -47,14 +47,16 @@ const OF_COMPLETION = {
   ...{ awakeable: "sign_1…", ...OF_WORKFLOW, promise: "approval" },
   ...{ from_body: true, max_bytes: 1000, title: "Ship order 7?", button: "OK", expires_in: "7d" },
 };
-/** The members of an example are the only ones allowed. */
+/** An example parameter for each action. Only the members of the example are allowed. */
 const EXAMPLES: Readonly<Record<LinkAction, Members>> = {
   resolve: { ...OF_COMPLETION, value: "approved" },
   reject: { ...OF_COMPLETION, reason: "declined" },
   result: { invocation: "inv_1…", ...OF_WORKFLOW, expires_in: "7d" },
 };
 
-/** Reads a call of `stet.links`. A problem is a text that quotes no value. */
+/**
+ * Parses a call to `stet.links`. Returns the grant, or a problem as a string that quotes no value.
+ */
 export function readLinkCall(
   request: CallRequest,
   isSend: boolean,
@@ -84,7 +86,7 @@ export function readLinkCall(
   if (isScoped && (read["scope"] ?? scope) !== scope) {
     return wrong('"scope" names another scope than the call has');
   }
-  // Long numbers would not survive parsing.
+  // Take `value` from the raw text, since parsing would round long numbers.
   const written = splitObject(Buffer.from(parameter).toString());
   const value = written.findLast(([name]) => name === "value")?.[1];
   const grant = readLink(action, { ...read, ...(isScoped && { scope }), value }, context);
@@ -94,9 +96,13 @@ export function readLinkCall(
 }
 
 /**
- * An id has the partition key of its scope, so the handler hears of most wrong ids at once. That
- * is no proof: an object without a scope has the same partition key if its key is the name of the
- * scope. The invocation may not exist yet, so the ingress compares the scopes at each use.
+ * Confines a link that names its target by id to the caller's scope. Returns undefined if the id is
+ * of another scope.
+ *
+ * An id contains the partition key of its scope, so most wrong ids are refused here. A matching key
+ * is no proof, though: an object without a scope has the same partition key if its key equals the
+ * scope's name. The invocation may not exist yet, so the ingress compares the scopes each time the
+ * link is used.
  */
 function confineById(grant: LinkGrant, scope: string | undefined): LinkGrant | undefined {
   const { invocationId } = subjectOfLink(grant.target);
@@ -105,7 +111,11 @@ function confineById(grant: LinkGrant, scope: string | undefined): LinkGrant | u
   return isForeign ? undefined : { ...grant, within: scope ?? "" };
 }
 
-/** @param members has `value` as JSON text; those that are undefined count as missing */
+/**
+ * Builds the grant of a link, or returns a problem as a string.
+ *
+ * @param members has `value` as JSON text. Undefined members count as missing.
+ */
 export function readLink(
   action: LinkAction,
   members: Members,
@@ -158,7 +168,7 @@ function readTarget(action: LinkAction, members: Members): LinkTarget | string {
     : problem;
 }
 
-/** The signals below are those of the protocol, such as the one that cancels. */
+/** Lower signal indexes are reserved for the protocol, for example for cancellation. */
 const AWAKEABLE_INDEX_MIN = 17;
 
 type Content = Pick<LinkGrant, "fixed" | "body" | "bytesMax" | "title" | "button">;
@@ -201,7 +211,7 @@ function readContent(action: LinkAction, members: Members): Content | string {
   return { body: fromBody === true && action === "resolve" ? "json" : "bytes", bytesMax: bound };
 }
 
-/** What the partition calls the target of a link. */
+/** Converts the target of a link to the form that the partition uses. */
 export function subjectOfLink(target: LinkTarget): LinkSubject {
   if ("invocationId" in target) {
     const { invocationId, signal, promise } = target;
@@ -221,14 +231,14 @@ export function subjectOfLink(target: LinkTarget): LinkSubject {
   return { invocationId: parsed.value, signal: undefined, promise: undefined };
 }
 
-/** The grant as it is signed: in the short form, once all nodes read that. */
+/** Returns the grant to sign. It has the short form once all nodes can read that form. */
 export function shortenLink(grant: LinkGrant, format: number): LinkGrant {
   if (!allows(format, "short-links")) return grant;
   const isWorkflow = "workflow" in grant.target || undefined;
   return { ...grant, target: { ...subjectOfLink(grant.target), isWorkflow } };
 }
 
-/** Names the target in the audit log. */
+/** Returns the name of a link's target for the audit log. */
 export function nameOfLink(target: LinkTarget): string {
   if ("invocationId" in target) {
     const { invocationId: id, signal, promise } = target;
@@ -241,7 +251,10 @@ export function nameOfLink(target: LinkTarget): string {
   return parts.filter((part) => part !== undefined).join("/");
 }
 
-/** What the maker of a link gets. The path ends in a word, which no mail program cuts off. */
+/**
+ * Returns the response for the creator of a link. The path ends in a word, so that email programs
+ * do not cut off its end.
+ */
 export function printLink({ action, expiresAtMs }: LinkGrant, token: string) {
   const path = `/${LINKS_SERVICE}/${token}/${action}`;
   return { path, expires_at: new Date(expiresAtMs).toISOString() };

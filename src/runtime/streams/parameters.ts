@@ -1,4 +1,7 @@
-/** Reads the parameters of built-in handlers. A problem is a text that quotes no value. */
+/**
+ * Parses the parameters of built-in handlers. A problem is returned as a string that quotes no
+ * value.
+ */
 import { formatDuration } from "#base/duration";
 import { parseWholeMs } from "#core/model/rate-text";
 import { GRANT_MS } from "#security/signing/grant";
@@ -6,11 +9,14 @@ import { GRANT_MS } from "#security/signing/grant";
 export type Members = Readonly<Record<string, unknown>>;
 
 const PARAMETER_BYTES_MAX = 8 * 1024;
-/** Expiries stay times that can be printed. */
+/** The longest TTL, about 100 years. It keeps expiry times within the printable range. */
 export const TTL_MS_MAX = 100 * 366 * 24 * 60 * 60_000;
 const decoder = new TextDecoder();
 
-/** Reads an object with some members of the example. `null` counts as missing, also as a whole. */
+/**
+ * Parses a JSON object that may have only the members of `example`. A null member counts as
+ * missing, and a null parameter as an empty object.
+ */
 export function readMembers(parameter: Uint8Array, example: Members): Members | string {
   if (parameter.length > PARAMETER_BYTES_MAX) {
     return `its parameter can have at most ${PARAMETER_BYTES_MAX} bytes`;
@@ -37,7 +43,7 @@ export function readDuration(member: string, text: unknown, msMax = TTL_MS_MAX):
   return `"${member}" must be a duration like "90m" or "7d", of at most ${formatDuration(msMax)}`;
 }
 
-/** How long a signed token lasts. */
+/** Parses `expires_in`, the lifetime of a signed token. */
 export function readGrantMs(text: unknown): number | string {
   return text === undefined ? GRANT_MS.usual : readDuration("expires_in", text, GRANT_MS.max);
 }

@@ -41,30 +41,36 @@ export interface StreamRead {
   readonly address: StreamAddress;
   readonly from: StreamOffset | "start" | "now";
   readonly view: StreamView;
-  /** The page ends with the append that reaches it. */
+  /** The page ends with the append that reaches this size. */
   readonly bytesMax: number;
-  /** How long the answer may wait if there is nothing to read. */
+  /** The longest time to wait for data if there is nothing to read. */
   readonly waitMs: number;
   /**
-   * From the page before, for a reader that follows the stream. This node's own replica may then
-   * answer, which can be a moment behind the leader.
+   * The `born` of the previous page, for a reader that follows the stream. If it is set, this
+   * node's replica may serve the read, although it can lag behind the leader.
    */
   readonly born?: number | undefined;
-  /** A look at the stream that does not extend its TTL. */
+  /** If true, the read does not extend the stream's TTL. */
   readonly isQuiet?: boolean | undefined;
 }
 
-/** One append, or a reset, as readers get it. */
+/** An append or a reset, in the form that readers receive. */
 export interface ReadAppend extends StreamMessages {
-  /** The hash of the offset after it. In the view `all`, positions count on from `from`. */
+  /**
+   * The hash of the offset after this append. In the view `all`, positions count up from the page's
+   * `from`.
+   */
   readonly after: number;
-  /** Only of a reset: the messages that readers forget. */
+  /** Set only for a reset: the number of messages that readers must discard. */
   readonly drop?: number | undefined;
 }
 
 export interface StreamPage extends Omit<ChunkPage, "chunks">, StreamFacts {
   readonly chunks: readonly ReadAppend[];
-  /** If a text begins in the middle of a character: the bytes of it in earlier appends. */
+  /**
+   * If a text page starts in the middle of a character, the bytes of that character from earlier
+   * appends.
+   */
   readonly lead?: Uint8Array | undefined;
 }
 
@@ -77,19 +83,23 @@ export interface StreamServiceOptions {
   defer(run: () => void): void;
   format(): number;
   encryption(): Encryption | undefined;
-  /** Whether the cluster is paused and no service is released, whose steps would have to write. */
+  /**
+   * Whether the cluster is paused and no service has been resumed. Writes are allowed once a
+   * service is resumed, since its steps may have to write.
+   */
   isHeld?(): boolean;
 }
 
-/** Writes that wait on one node, or are under way. */
+/** The most writes that may be queued or in flight on one node. */
 const WAITING_WRITES_MAX = 50_000;
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const IDS_MAX = 20_000;
 
 /**
- * Writes and reads streams from any node. What the stream refuses is an answer. Both reject with
- * `ServerError` if there is no leader or the node is overloaded; a write also in a paused cluster,
- * and a read if the key of the scope is destroyed.
+ * Writes and reads streams from any node. If the stream itself refuses a request, the refusal is
+ * returned as a result. Writes and reads reject with `ServerError` if there is no leader or the
+ * node is overloaded. A write also rejects in a paused cluster, and a read if the scope's key is
+ * destroyed.
  */
 export class StreamService {
   readonly #options: StreamServiceOptions;
@@ -104,7 +114,7 @@ export class StreamService {
     this.#options = options;
   }
 
-  /** Answers when the write is durable. Writes through one node keep their order. */
+  /** Resolves when the write is durable. Writes through the same node keep their order. */
   async write(address: StreamAddress, write: StreamWrite): Promise<StreamOutcome> {
     this.#requireFormat();
     const problem = findEarlyNameProblem(address, this.#options.format());
@@ -129,7 +139,7 @@ export class StreamService {
     }
   }
 
-  /** Also rejects with `REQUEST_ABORTED` if the signal ends a wait. */
+  /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */
   async read(request: StreamRead, signal?: AbortSignal): Promise<StreamPage | StreamRefusal> {
     this.#requireFormat();
     const { address, from, view, bytesMax, waitMs, born } = request;
@@ -149,7 +159,10 @@ export class StreamService {
     return isSplit ? { ...clear, lead: await this.#findLead(stored, page) } : clear;
   }
 
-  /** Reads backwards, to the append in which the first character of a page begins. */
+  /**
+   * Reads backwards to the append in which a page's first character begins, and returns the
+   * character's earlier bytes.
+   */
   async #findLead(read: StoredRead, { from, born }: StoredPage): Promise<Uint8Array> {
     const parts: Uint8Array[] = [];
     const first = Math.max(0, from.position - UNFINISHED_BYTES_MAX);
@@ -181,12 +194,16 @@ export class StreamService {
     } catch (error) {
       if (!hasCode(error, "PARTITION_NOT_LEADER")) throw error;
     }
-    // The replica may be behind, cut off or gone: only the leader can say that there is nothing.
+    // The replica may be stale, disconnected or gone, so only the leader can confirm that there is
+    // nothing to read.
     const waitMs = Math.max(0, Math.floor(read.waitMs - (clock.monotonicMs() - startedAtMs)));
     return host.ask(STREAM, { partitionId, ...read, waitMs }, signal);
   }
 
-  /** The reader gets its page also if the log has no room for the note. */
+  /**
+   * Extends the stream's TTL. Errors are ignored, so that the reader gets its page even if the log
+   * cannot take the write.
+   */
   #touch(id: InvocationId, address: StreamAddress): Promise<unknown> {
     const forget = () => this.#touching.delete(id);
     const touching =
@@ -215,7 +232,10 @@ export class StreamService {
     return reply.kind === "streams-written" ? reply.outcomes : [];
   }
 
-  /** Computing an id costs as much as the rest of an append. */
+  /**
+   * Returns the id of a stream. Ids are cached, since computing one costs as much as the rest of an
+   * append.
+   */
   #idOf(address: StreamAddress): InvocationId {
     const name = `${address.scope ?? ""}/${address.name}`;
     let id = this.#ids.get(name);

@@ -1,7 +1,7 @@
 import { hasCode, ServerError } from "#core/errors/index";
 import { type AddressedWrite, type StreamOutcome, streamBytesOf } from "#core/model/index";
 
-/** One record has at most so many writes and bytes, unless a single append is larger. */
+/** The most writes and bytes in one log record. A single append may exceed the byte limit. */
 const BATCH_WRITES_MAX = 512;
 const BATCH_BYTES_MAX = 256 * 1024;
 
@@ -12,15 +12,16 @@ interface Waiting {
 }
 
 export interface WriteLaneOptions {
-  /** Runs after the event loop has read what has arrived. */
+  /** Runs the callback after the event loop has processed pending input. */
   defer(run: () => void): void;
-  /** Has the leader apply a batch. Batches are numbered from 1. */
+  /** Sends a batch to the leader to be applied. Batches are numbered from 1. */
   send(number: number, writes: readonly AddressedWrite[]): Promise<readonly StreamOutcome[]>;
 }
 
 /**
- * The writes of one node to one partition. One batch is under way at a time, and the next collects
- * what comes meanwhile. So writes keep their order, and a busy partition gets few records.
+ * Batches the stream writes from one node to one partition. Only one batch is in flight at a time,
+ * and writes that arrive meanwhile form the next batch. This keeps the writes in order, and a busy
+ * partition gets few log records.
  */
 export class WriteLane {
   readonly #options: WriteLaneOptions;
@@ -55,7 +56,8 @@ export class WriteLane {
         else reject(new ServerError("INTERNAL", "A leader has left a write to a stream out"));
       }
     } catch (error) {
-      // Each further batch would wait as long again.
+      // If the partition is unavailable, fail the queued writes too, since each batch would wait
+      // for the same timeout.
       const others = hasCode(error, "PARTITION_UNAVAILABLE") ? this.#waiting.splice(0) : [];
       for (const { reject } of [...batch, ...others]) reject(error);
     }

@@ -1,4 +1,7 @@
-/** The one way in for a call: from both ports, from streams of records, and from the admin API. */
+/**
+ * The single entry point for calls, whether they come from either port, from record streams or from
+ * the admin API.
+ */
 
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
@@ -27,13 +30,13 @@ export interface Entrance {
   readonly random: Random;
   readonly clock: Clock;
   readonly features: FlowFeatures;
-  /** Of the token that calls; undefined if everything may be called. */
+  /** The restrictions of the calling token, or undefined if it may call everything. */
   readonly limits?: TokenRestrictions | undefined;
-  /** Told of calls outside of these limits. */
+  /** Called when a call is refused for being outside `limits`. */
   readonly onOutside?: (() => void) | undefined;
   /** Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
-  /** Why a scope takes no calls any more; undefined if it does. */
+  /** Returns the reason why a scope no longer accepts calls, or undefined if it accepts them. */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
 }
 
@@ -42,43 +45,49 @@ export interface CallAddress {
   readonly key: string | undefined;
   readonly scope: string | undefined;
   readonly idempotencyKey: string | undefined;
-  /** An operator has chosen the service, as the sink of a subscription. */
+  /** Allows a private service, because an operator chose it as the target of a subscription. */
   readonly mayBePrivate?: boolean;
 }
 
-/** A call that this caller may make, as far as its address tells. */
+/** A call whose address has passed the checks for this caller. */
 export interface AdmittedCall extends CallAddress {
   readonly target: InvocationTarget;
 }
 
-/** What the call says besides its address. */
+/** The parts of a call other than its address. */
 export interface CallContent {
   readonly wayIn: WayIn;
   readonly mode: "call" | "send";
   readonly limitKey: string | undefined;
   readonly payload: Uint8Array;
-  /** That of the payload; undefined if the caller names none. */
+  /** The content type of the payload, or undefined if the caller gave none. */
   readonly contentType: string | undefined;
-  /** What the handler gets to see; throws IngressError if it cannot. */
+  /** Returns the headers for the handler. Throws `IngressError` if a header is invalid. */
   headers(): readonly Header[];
-  /** When the handler is to run; undefined: at once. Throws IngressError if that is unclear. */
+  /**
+   * Returns the time at which the handler should run, or undefined to run it immediately. Throws
+   * `IngressError` if the time is invalid.
+   */
   startMs(): number | undefined;
   readonly traceParent: string | undefined;
   /** IP address of the client, for traces. */
   readonly clientAddress?: string | undefined;
-  /** Waits for the result, and may leave before. */
+  /** The caller that waits for the result. It may disconnect earlier. */
   readonly caller: Caller | undefined;
 }
 
 export type CallCommand = Extract<PartitionRequest, { readonly kind: "append-invocation" }>;
 
-/** What the partition answers to a call or send. A send that a limit refuses gets a failure. */
+/**
+ * The partition's reply to a call or send. If a limit refuses a send, the reply is a failure
+ * result.
+ */
 export type CallReply = Extract<PartitionReply, { readonly kind: "result" | "submitted" }>;
 
 /**
- * Checks the address of a call, before anything else of it is read.
+ * Checks the address of a call, before the rest of the call is read.
  *
- * @param keyPlace where the caller names a key, for people
+ * @param keyHint tells the user where to put a key, in the error message
  * @throws IngressError if the call is refused
  */
 export function admitCall(
@@ -109,15 +118,15 @@ export function admitCall(
     const text = `${describeMissingScope(target.service)}, and the call has none`;
     throw new IngressError("SCOPE_REQUIRED", text);
   }
-  // Its partition would refuse it, too, but only after records behind it were handed over.
+  // The partition would refuse the call too, but only after later records have been submitted.
   const problem = problemOfScope?.(scope);
   if (problem !== undefined) throw new IngressError(problem.code, problem.message);
   return { entry, key, scope, idempotencyKey, target };
 }
 
 /**
- * Checks the rest of a call. What is returned submits it, and resolves with the result, or for a
- * send when it is accepted; it rejects with `IngressError`.
+ * Checks the rest of a call, and returns a function that submits it. That function resolves with
+ * the result, or for a send when it is accepted, and rejects with `IngressError`.
  *
  * @throws IngressError if the call is refused
  */
@@ -130,7 +139,7 @@ export function prepareCall(
   return () => submitCall(command, entrance, content.caller);
 }
 
-/** The second half of `prepareCall`. */
+/** Submits a command from `buildCommand` to its partition. */
 export function submitCall(
   command: CallCommand,
   { partitions }: Entrance,
@@ -139,14 +148,17 @@ export function submitCall(
   return partitions.request(command.request.id, command, caller).then(expectReply, refuse);
 }
 
-/** The first half of `prepareCall`, for records, which pass a gate in between. */
+/**
+ * Checks the content of a call and builds its command. Records use this instead of `prepareCall`,
+ * since they pass the `RecordGate` before `submitCall`.
+ */
 export function buildCommand(
   { entry, target, idempotencyKey: givenKey }: AdmittedCall,
   content: CallContent,
   entrance: Entrance,
 ): CallCommand {
   const { wayIn, mode, payload, contentType, clientAddress } = content;
-  // Clients read the first complaint, and the original has this order.
+  // Clients see only the first error, so the checks run in the same order as in Restate.
   validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty: payload.length === 0 });
   const startMs = content.startMs();
   const limitKey = accept(checkLimitKey(content.limitKey, target.scope));
@@ -188,7 +200,7 @@ export function buildCommand(
 }
 
 /**
- * The answer to a send, for those who cannot pass on a failure.
+ * Checks that a send was accepted, for callers that cannot return a failure result.
  *
  * @throws IngressError if a limit has refused the call
  */

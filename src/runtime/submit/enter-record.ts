@@ -1,4 +1,4 @@
-/** How a record of any numbered source becomes a call, or is refused. */
+/** Helpers for turning a record from a numbered source into a call, or refusing it. */
 
 import type { ErrorCode } from "#core/errors/index";
 import type { RecordProgress, RecordStream } from "#runtime/calls/record-stream";
@@ -6,31 +6,40 @@ import type { CallAddress } from "./enter-call.ts";
 import { IngressError } from "./ingress-error.ts";
 import { shuttingDown } from "./routing-failure.ts";
 
-/** Longest text of a refusal: it may repeat what the record says, and answers hold many. */
+/**
+ * The maximum length of a refusal's message. A message may quote the record, and one response holds
+ * many refusals.
+ */
 const MESSAGE_CHARACTERS_MAX = 1_000;
 
-/** A record that will have no effect. */
+/** A record that was refused, and so has no effect. */
 export interface RefusedRecord {
   readonly offset: number;
   readonly code: ErrorCode;
   readonly message: string;
 }
 
-/** A refusal as the producer hears of it. */
+/** Converts an error into the refusal that the producer receives. */
 export function refusedRecord(offset: number, { code, message }: IngressError): RefusedRecord {
   return { offset, code, message: message.slice(0, MESSAGE_CHARACTERS_MAX) };
 }
 
-/** Stet refuses these for the record's own sake. Sent again, it would hold up all others. */
+/** Errors that the record itself causes. Retrying such a record would block all later records. */
 const FINAL_CODES: readonly ErrorCode[] = ["KEY_DESTROYED", "INVALID_ARGUMENT", "LIMIT_EXCEEDED"];
 
-/** Undefined for an error that ends the stream, whose sender then repeats the record. */
+/**
+ * Returns the refusal for a final error. Returns undefined for any other error, which ends the
+ * stream so that the sender retries the record.
+ */
 export function finalRefusalOf(offset: number, error: unknown): RefusedRecord | undefined {
   const isFinal = error instanceof IngressError && FINAL_CODES.includes(error.code);
   return isFinal ? refusedRecord(offset, error) : undefined;
 }
 
-/** What becomes of the records; when the node is about to stop, no more are taken. */
+/**
+ * Yields the outcomes of a stream's records. Stops accepting records when the node begins to shut
+ * down.
+ */
 export async function* progressOf(
   stream: RecordStream<RefusedRecord>,
   stopping: AbortSignal,
@@ -45,7 +54,7 @@ export async function* progressOf(
   }
 }
 
-/** What keeps the order of its calls; plain services have none. */
+/** Returns the key within which calls must keep their order, or undefined for a plain service. */
 export function orderKeyOf({ entry, key, scope = "" }: CallAddress): string | undefined {
   const { service, serviceType } = entry.plainTarget;
   return serviceType === "service" ? undefined : JSON.stringify([service, scope, key]);

@@ -10,9 +10,9 @@ import { IngressError, invalidArgument } from "./ingress-error.ts";
 const TOO_MANY_CALLS = 429;
 
 /**
- * Unwraps what passed its checks.
+ * Returns the value if its checks passed.
  *
- * @throws IngressError with what is wrong
+ * @throws IngressError that describes the problem otherwise
  */
 export function accept<T>(checked: Checked<T>): T {
   if (checked.ok) return checked.value;
@@ -38,23 +38,31 @@ function describe(problem: FlowProblem): string {
   }
 }
 
-/** @throws IngressError if the call does not say its cost, or its priority or list is wrong */
+/**
+ * @throws IngressError if the call does not state its cost, or if its priority or list is invalid
+ */
 export function acceptCall(entry: HandlerEntry, call: NewCall, sources: IdSources): BuiltCall {
   const built = buildCall(entry, call, sources);
   if (built.problem !== undefined) throw invalidArgument(built.problem);
   return built;
 }
 
-/** The failure with which a limit has answered a send. Unless it is 429, trying again is no use. */
+/**
+ * Converts the failure with which a limit refused a send into an error. Only a 429 is worth
+ * retrying.
+ */
 export function refusalOfLimit(failure: Failure, code: ErrorCode = "LIMIT_EXCEEDED"): IngressError {
   if (failure.code !== TOO_MANY_CALLS) return invalidArgument(failure.message);
   return new IngressError(code, failure.message, retryAfterHeader(failure));
 }
 
-/** Name and value of the header that says when to try again, if the failure knows that. */
+/**
+ * Returns the name and value of the `retry-after` header, or an empty list if the failure has no
+ * retry time.
+ */
 export function retryAfterHeader({ code, metadata }: Failure): readonly string[] {
   if (code !== TOO_MANY_CALLS) return [];
   const seconds = metadata?.find(([name]) => name === RETRY_AFTER)?.[1] ?? "";
-  // Handlers can write such a failure too, and their text must not become a header.
+  // Handlers can produce such a failure too, so arbitrary text must not become a header.
   return /^\d{1,10}$/.test(seconds) ? [RETRY_AFTER, seconds] : [];
 }

@@ -23,16 +23,23 @@ export function findAsciiHeader(headers: readonly string[], name: string): strin
   return value;
 }
 
-/** What handlers trust to come from the server, which a caller could claim to be. */
+/**
+ * Handlers trust headers with this prefix to come from the server, so callers must not be able to
+ * set them.
+ */
 const RESERVED_PREFIX = "x-restate-";
 
-/** Headers with one value, which the server itself reads: handlers see the same as it does. */
+/**
+ * Single-valued headers that the server itself reads. Only the first value is kept, so that
+ * handlers see the same value as the server.
+ */
 const SINGLE = new Set(["content-length", "content-type", "traceparent"]);
 
 /**
- * The headers a handler gets to see: a synthetic first entry with path and query, then the request
- * headers in order, but for those of the server and its credentials. Lines of the same name become
- * one, as a proxy that adds its own line behind the client's relies on (RFC 9110, section 5.2).
+ * Returns the headers that a handler receives: first a synthetic header with the path and query,
+ * then the request headers in order. Headers that are reserved for the server or contain its
+ * credentials are removed. Lines with the same name are joined, which a proxy relies on when it
+ * adds a line after the client's (RFC 9110, section 5.2).
  *
  * @throws IngressError naming the first header outside visible ASCII
  */
@@ -45,14 +52,15 @@ export function recordHeaders(
   const recorded: Header[] = [["x-restate-ingress-path", hideSignedTokens(ingressPath)]];
   for (let i = 0; i + 1 < headers.length; i += 2) {
     const name = headers[i] as string;
-    // A page that was opened with a token names it in `referer`, and proxies copy paths.
+    // A page that was opened with a token sends it in `referer`, and proxies copy paths into
+    // headers.
     const value = hideSignedTokens(headers[i + 1] as string);
     switch (name) {
       case "connection":
       case "host":
       case "idempotency-key":
       case "idempotency-expires":
-      // Set for calls of schedules.
+      // Stet sets these two headers on the calls of schedules.
       case "stet-schedule":
       case "stet-due":
         continue;
@@ -66,8 +74,8 @@ export function recordHeaders(
   return recorded;
 }
 
-// Requests carry some ten headers; a scan of so few beats building a map. The transports bound the
-// number of headers, so the square stays small.
+// Requests have about ten headers, so a linear scan is faster than building a map. The transports
+// limit the number of headers, which bounds the quadratic cost.
 function indexOf(recorded: readonly Header[], name: string): number {
   for (let i = 0; i < recorded.length; i++) {
     if ((recorded[i] as Header)[0] === name) return i;
@@ -75,7 +83,7 @@ function indexOf(recorded: readonly Header[], name: string): number {
   return -1;
 }
 
-/** Cookies have a separator of their own (RFC 9113, section 8.2.3). */
+/** Cookies use a different separator (RFC 9113, section 8.2.3). */
 function join([name, first]: Header, next: string): string {
   return `${first}${name === "cookie" ? "; " : ", "}${next}`;
 }

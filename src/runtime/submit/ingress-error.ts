@@ -2,17 +2,17 @@ import { ERRORS, type ErrorCode } from "#core/errors/index";
 import { hideSignedTokens } from "#core/model/index";
 
 /**
- * A refusal by the ingress itself, answered as JSON with source `ingress`. The texts are part of
- * the wire contract: clients match on them.
+ * An error from the ingress itself, which is sent as JSON with the source `ingress`. The messages
+ * are part of the wire contract, since clients match on them.
  */
 export class IngressError extends Error {
   override readonly name = "IngressError";
   readonly code: ErrorCode;
-  /** Of the answer; names in lower case, alternating with values. */
+  /** Response headers, as a flat list of lower-case names and values. */
   readonly headers: readonly string[];
 
   constructor(code: ErrorCode, message: string, headers: readonly string[] = []) {
-    // A message may quote a path or a header, and those may have a signed token.
+    // A message may quote a path or a header, which may contain a signed token.
     super(hideSignedTokens(message));
     this.code = code;
     this.headers = headers;
@@ -29,27 +29,32 @@ export class IngressError extends Error {
   }
 }
 
-/** Path without a meaning under a reserved prefix. */
+/** The error for an unknown path under a reserved prefix. */
 export function notFound(): IngressError {
   return new IngressError("NOT_FOUND", "not found");
 }
 
-/** Known path, other method; `allowed` are those that it takes, with commas between them. */
+/**
+ * The error for a known path with the wrong method. `allowed` is a comma-separated list of methods.
+ */
 export function methodNotAllowed(allowed: string): IngressError {
   return new IngressError("METHOD_NOT_ALLOWED", "method not allowed", ["allow", allowed]);
 }
 
-/** Path with a number of segments that no route has. */
+/** The error for a path whose number of segments matches no route. */
 export function badPath(path: string): IngressError {
   return new IngressError("INVALID_PATH", `bad path: ${path}`);
 }
 
-/** Path of a family whose shape is wrong; `expected` lists the shapes of the family. */
+/**
+ * The error for a path that belongs to a family of routes but has the wrong shape. `expected` lists
+ * the valid shapes.
+ */
 export function badPathShape(expected: string): IngressError {
   return new IngressError("INVALID_PATH", `bad path, expected ${expected}`);
 }
 
-/** Header value outside visible ASCII. */
+/** The error for a header value outside visible ASCII. */
 export function badHeader(name: string): IngressError {
   return new IngressError("INVALID_ARGUMENT", `bad header ${name}: ToStrError { _priv: () }`);
 }
@@ -69,7 +74,7 @@ export function handlerNotFound(service: string, handler: string): IngressError 
   );
 }
 
-/** Body that could not be read or understood; 500 as the original answers. */
+/** The error for a body that could not be read or parsed. Its status is 500, as in Restate. */
 export function unreadableBody(reason: string): IngressError {
   return new IngressError("BODY_UNREADABLE", `cannot read body: ${reason}`);
 }

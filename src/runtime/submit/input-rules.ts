@@ -10,9 +10,9 @@ export interface HandlerInput {
 }
 
 /**
- * Applies the input rules of a handler: one must pass.
+ * Checks the input against a handler's input rules, of which one must pass.
  *
- * @throws IngressError with the complaint of the last rule
+ * @throws IngressError with the error message of the last rule
  */
 export function validateInput(rules: readonly InputRule[], input: HandlerInput): void {
   const { contentType } = input;
@@ -20,7 +20,7 @@ export function validateInput(rules: readonly InputRule[], input: HandlerInput):
     throw badHeader("content-type");
   }
   let complaint: string | undefined;
-  // The last rule usually passes, and wording the complaints of the others would be wasted.
+  // Go backwards: the last rule usually passes, which saves building messages for the other rules.
   for (let i = rules.length - 1; i >= 0; i--) {
     const found = complaintOf(rules[i] as InputRule, input);
     if (found === undefined) return;

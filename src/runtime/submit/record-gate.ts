@@ -1,4 +1,6 @@
-/** The step between a numbered record and its partition, for `Ingest` and for subscriptions. */
+/**
+ * Checks a numbered record before it is sent to its partition. `Ingest` and subscriptions use it.
+ */
 import type { Clock } from "#base/clock";
 import { hashOfText } from "#core/model/call-template";
 import {
@@ -19,16 +21,16 @@ import type { Inspector, PartitionInspection } from "#runtime/partition/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
-/** The partitions as the gate needs them; `PartitionHost` is one. */
+/** The access to partitions that the gate needs. `PartitionHost` implements it. */
 export interface GatePartitions extends Pick<PartitionInspection, "inspect" | "partitionOf"> {
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 }
 
-/** A leader's answer about the id of an invocation or of a group. */
+/** A leader's response to a query about the id of an invocation or a group. */
 interface IdStatus {
-  /** An invocation has this id, so a record with it is a repeat. */
+  /** Whether an invocation has this id, which makes a record with the same id a duplicate. */
   readonly isTaken: boolean;
-  /** That invocation, or the runner of that group, unless it has ended. */
+  /** The id of that invocation or of the group's runner, unless it has ended. */
   readonly unfinishedId?: InvocationId | undefined;
 }
 
@@ -40,7 +42,10 @@ interface Admitted {
 }
 
 const INSPECTOR = "records.id-status";
-/** The gate remembers the last record of so many groups, for half as long as their homes do. */
+/**
+ * The gate remembers the last record of at most this many groups, for half the time that a group's
+ * coordinator waits for a previous record.
+ */
 const RECENT_MAX = 20_000;
 const RECENT_MS = RECORD_ORDER.waitMs / 2;
 
@@ -56,11 +61,13 @@ export const GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
 };
 
 /**
- * Once a record is durable, it waits for its limits and its group, since its sender has moved on.
- * So the gate refuses beforehand what waiting cannot help: a cost that can never fit, and a call
- * of a `refuse` singleton that is busy. It also gives each record its position in its group.
+ * Refuses records that waiting cannot help, before they become durable.
  *
- * One gate serves one sender. It does nothing until the cluster has format 6.
+ * A durable record waits for its limits and its group instead of being refused, since its sender
+ * has moved on. So the gate refuses two cases in advance: a cost that can never fit, and a call to
+ * a busy `refuse` singleton. It also gives each record its position in its group.
+ *
+ * Each sender has its own gate. The gate does nothing until the cluster has format 6.
  */
 export class RecordGate {
   readonly #partitions: GatePartitions;
@@ -79,22 +86,25 @@ export class RecordGate {
     return refusingGroupOf(request) !== undefined || this.#findExcess(request) !== undefined;
   }
 
-  /** Whether `findRefusal` depends on a record that this gate has admitted a moment ago. */
+  /** Whether `findRefusal` depends on a record that this gate admitted recently. */
   followsRecent(request: InvocationRequest): boolean {
     return this.#recentOf(refusingGroupOf(request)) !== undefined;
   }
 
-  /** The records that were admitted before must be durable. A repeat is never refused. */
+  /**
+   * Returns the reason to refuse a record, if any. All records admitted before it must already be
+   * durable. A duplicate is never refused.
+   */
   async findRefusal(request: InvocationRequest): Promise<IngressError | undefined> {
     const refusal = this.#findExcess(request) ?? (await this.#findBusySingleton(request));
     return refusal && !(await this.#statusOf(request.id)).isTaken ? refusal : undefined;
   }
 
   /**
-   * Notes that a record will be handed over, and returns its position if its group needs one. Call
-   * this once for each record, in their order.
+   * Notes that a record will be submitted, and returns its position if its group needs one. Call
+   * this once for each record, in order.
    *
-   * @param source names the sequence in which the offsets rise
+   * @param source the name of the sequence within which the offsets increase
    */
   admit(request: InvocationRequest, source: string, offset: number): RecordPosition | undefined {
     const group = dueGroupOf(request);
@@ -149,11 +159,14 @@ export class RecordGate {
     this.#recent.delete(key);
     this.#recent.set(key, admitted);
     if (this.#recent.size <= RECENT_MAX) return;
-    // Removing a tenth at a time keeps the search for the oldest entry short.
+    // Evict a tenth at a time, which keeps the search for the oldest entry short.
     for (const oldest of this.#recent.keys().take(RECENT_MAX / 10)) this.#recent.delete(oldest);
   }
 
-  /** A name may be a user's text of any length, and the partitions store it unencrypted. */
+  /**
+   * Hashes a source's name, which may be user text of any length and which the partitions would
+   * store unencrypted.
+   */
   #hashOf(name: string): string {
     if (this.#source?.name !== name) this.#source = { name, hash: hashOfText(name).slice(0, 16) };
     return this.#source.hash;
@@ -173,7 +186,10 @@ export function refusingGroupOf(request: InvocationRequest): InvocationId | unde
   return group?.mode === "refuse" ? group.id : undefined;
 }
 
-/** A delayed record enters its group when it is due, in no order and unchecked. */
+/**
+ * Returns the group of a record that is due now. A delayed record enters its group later, without
+ * ordering or checks.
+ */
 function dueGroupOf({ flow, executionTimeMs }: InvocationRequest): CallGroup | undefined {
   return flow?.refusable !== undefined && executionTimeMs === undefined ? flow.group : undefined;
 }

@@ -1,7 +1,7 @@
 import { ServerError } from "#core/errors/index";
 import { IngressError } from "./ingress-error.ts";
 
-/** What a caller may do when it is not known whether its request was carried out. */
+/** Retry advice for a caller whose request may or may not have been carried out. */
 const ADVICE = {
   invoke:
     "If the request has an 'idempotency-key', it can be safely retried, " +
@@ -10,11 +10,12 @@ const ADVICE = {
   complete: "Submitting the request again may result in executing the operation twice.",
 } as const;
 
-/** What a request does to a partition, as far as the advice for a retry goes. */
+/** The kind of a request to a partition, which determines the retry advice. */
 export type PartitionOperation = keyof typeof ADVICE;
 
 /**
- * Turns a rejection of the partition client into a refusal; anything else passes.
+ * Rethrows an error from the partition client as an `IngressError`. Other errors are rethrown
+ * unchanged.
  *
  * @throws always
  */
@@ -25,7 +26,7 @@ export function refuseRoutingFailure(error: unknown, operation: PartitionOperati
     case "PARTITION_OVERLOADED":
       throw overloaded(code);
     case "STORAGE_FULL":
-      // Nothing was accepted, so that the request can be sent again, whatever it does.
+      // Nothing was accepted, so any kind of request is safe to retry.
       throw new IngressError(code, `${message}. You may safely retry the request.`);
     case "CLUSTER_PAUSED":
     case "ROLE_INSUFFICIENT":
@@ -42,12 +43,15 @@ export function refuseRoutingFailure(error: unknown, operation: PartitionOperati
   }
 }
 
-/** Refusal of what is still under way when the server stops; accepted invocations go on later. */
+/**
+ * The error for requests that are in flight when the server stops. Accepted invocations continue
+ * later.
+ */
 export function shuttingDown(): IngressError {
   return new IngressError("SHUTTING_DOWN", `the server is shutting down. ${ADVICE.invoke}`);
 }
 
-/** Refusal when too much is in flight. */
+/** The error for a request that arrives while too much work is in flight. */
 export function overloaded(
   code: "TOO_MANY_REQUESTS" | "PARTITION_OVERLOADED" = "TOO_MANY_REQUESTS",
 ): IngressError {

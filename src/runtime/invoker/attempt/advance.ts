@@ -13,7 +13,7 @@ import { advanceHead } from "./head.ts";
 import { advanceCommand, advanceMessage } from "./message.ts";
 import { fail, halfClose, NOTHING } from "./transitions.ts";
 
-/** Applies one event; returns what to do, in order. The list must not be changed. */
+/** Applies one event, and returns the actions to carry out in order. Do not modify the list. */
 export function advance(attempt: Attempt, event: AttemptInputEvent): readonly AttemptAction[] {
   if (attempt.phase === "over") return NOTHING;
   switch (event.kind) {
@@ -34,7 +34,7 @@ export function advance(attempt: Attempt, event: AttemptInputEvent): readonly At
     case "out-of-memory":
       return fail(attempt, causeOf("RT0001", "the invoker is out of memory"), { isReset: true });
     case "notification":
-      // Whatever the handler waits for is over for it.
+      // A cancellation ends whatever the handler was waiting for.
       if (isCancellation(event.entry)) attempt.awaitingOn = undefined;
       return push(attempt, event.entryIndex, () => encodeFrames([event.entry]));
     case "command-durable":
@@ -52,19 +52,19 @@ function isCancellation({ type, body }: JournalEntry): boolean {
   return id.kind === "signal" && id.signal === CANCEL_SIGNAL;
 }
 
-/** Sends what stands for a journal entry, once and in order. */
+/** Sends the message for a journal entry, at most once and in order. */
 function push(
   attempt: Attempt,
   entryIndex: number,
   encode: () => readonly Uint8Array[],
 ): readonly AttemptAction[] {
-  // Part of the replay, or sent already.
+  // The entry was part of the replay, or was already sent.
   if (entryIndex <= attempt.lastEntryIndex) return NOTHING;
   attempt.lastEntryIndex = entryIndex;
   return write(attempt, encode);
 }
 
-/** After the half-close nothing can be sent; the next attempt replays it. */
+/** Sends a message, unless the request is half-closed. The next attempt then replays the entry. */
 function write(attempt: Attempt, encode: () => readonly Uint8Array[]): readonly AttemptAction[] {
   if (attempt.phase !== "live") return NOTHING;
   attempt.isAwaiting = false;

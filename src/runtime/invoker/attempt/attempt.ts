@@ -30,18 +30,18 @@ import type {
 } from "#core/service-protocol/index";
 import type { RelatedCommand } from "./failure-cause.ts";
 
-/** What is known when the stream opens. */
+/** The inputs of an attempt that are fixed when its stream opens. */
 export interface AttemptFacts extends CallingHandler {
   readonly target: InvocationTarget;
   readonly deploymentId: DeploymentId;
   readonly version: ProtocolVersion;
-  /** The invocation was bound to deployment and version before. */
+  /** True if the invocation was already bound to a deployment and protocol version. */
   readonly isPinned: boolean;
   /** Journal messages that are replayed. */
   readonly knownEntries: number;
-  /** Commands among them. */
+  /** Number of commands among the replayed messages. */
   readonly commandCount: number;
-  /** An Output is among them. */
+  /** True if the replay contains an Output command. */
   readonly hasOutput: boolean;
   /** The request is ended right after the replay. */
   readonly isRequestResponse: boolean;
@@ -49,14 +49,14 @@ export interface AttemptFacts extends CallingHandler {
   readonly bodyBytesMax: number;
   readonly futureDepthMax: number;
   readonly resolveCommand: ResolveCommand;
-  /** Reads from its result what it has used. */
+  /** Reads from the invocation's result how many units it used. */
   readonly used?: ((result: Uint8Array) => Units) | undefined;
 }
 
-/** Why a command cannot be carried out. */
+/** The reason why a command cannot be carried out. */
 export type CommandRefusal =
   | {
-      /** The world is not as the handler thinks; a retry may find it changed. */
+      /** A precondition of the command does not hold. It may hold at a retry. */
       readonly kind: "precondition";
       readonly documentedCode: string;
       readonly reason: string;
@@ -67,14 +67,17 @@ export type ResolvedCommand =
   | { readonly ok: true; readonly command: JournalCommand }
   | { readonly ok: false; readonly refusal: CommandRefusal };
 
-/** A command whose answer has to be looked up first, such as a list of objects. */
+/** A command whose result has to be looked up first, such as a list of objects. */
 export interface LateCommand {
   readonly ok?: undefined;
-  /** Calls back once, and never before it has returned. */
+  /** Calls `onResolved` exactly once, and never synchronously. */
   lookUp(onResolved: (resolved: ResolvedCommand) => void): void;
 }
 
-/** Turns ids and names of a decoded command into what the partition needs; answers at once. */
+/**
+ * Turns the ids and names of a decoded command into the form that the partition stores.
+ * Synchronous.
+ */
 export type ResolveCommand = (
   command: WireCommand,
   caller: CallingHandler,
@@ -85,7 +88,7 @@ export type AttemptInputEvent =
       readonly kind: "head";
       readonly status: number;
       readonly contentType: string | undefined;
-      /** Delay that the response asks for, already clamped. */
+      /** The delay that the response requests, already clamped. */
       readonly retryAfterMs: number | undefined;
     }
   | { readonly kind: "message"; readonly frame: Frame | OversizeFrame }
@@ -99,12 +102,12 @@ export type AttemptInputEvent =
   | { readonly kind: "command-durable"; readonly commandIndex: number }
   | { readonly kind: "run-durable"; readonly entryIndex: number; readonly completionId: number };
 
-/** What the shell must do, in order. */
+/** An action that the state machine returns for `AttemptStream` to carry out. */
 export type AttemptAction =
   | { readonly kind: "report"; readonly event: AttemptEvent }
   | { readonly kind: "write"; readonly buffers: readonly Uint8Array[] }
   | { readonly kind: "half-close" }
-  /** No further message may come before the event `looked-up`. */
+  /** No further message may be passed to `advance` before the event `looked-up`. */
   | { readonly kind: "look-up"; readonly frame: Frame; readonly late: LateCommand }
   | { readonly kind: "finish"; readonly outcome: AttemptOutcome };
 
@@ -116,9 +119,9 @@ export type AttemptOutcome =
   | {
       readonly kind: "failed";
       readonly cause: AttemptFailure;
-      /** Delay asked for by the deployment; undefined leaves it to the retry policy. */
+      /** The delay that the deployment requested. If undefined, the retry policy decides. */
       readonly retryDelayMs: number | undefined;
-      /** The stream is cut; otherwise the rest of the response is drained. */
+      /** True if the stream is reset. Otherwise the rest of the response is drained. */
       readonly isReset: boolean;
     };
 
@@ -135,9 +138,9 @@ export interface Attempt {
   lastEntryIndex: number;
   /** The attempt stored a command or a proposal. */
   hasProgress: boolean;
-  /** What the handler says that it awaits (v7). */
+  /** The future that the handler reports it is waiting for (protocol 7). */
   awaitingOn: Future | undefined;
-  /** It said so last, and nothing that it could go on with was sent to it since. */
+  /** True if the handler's last message said that it waits, and nothing was sent to it since. */
   isAwaiting: boolean;
   /** Steps that were announced and have no result, by completion id; undefined before the first. */
   unfinishedSteps: Map<number, RelatedCommand> | undefined;

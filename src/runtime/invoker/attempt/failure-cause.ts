@@ -1,4 +1,4 @@
-/** Builds what is remembered of a failed attempt. */
+/** Builds the `AttemptFailure` that is recorded for a failed attempt. */
 import { WireFormatError } from "#base/byte-reader";
 import {
   type AttemptFailure,
@@ -54,7 +54,9 @@ export function causeOfCommand(
   };
 }
 
-/** The name is a courtesy: a body that cannot be read has none. */
+/**
+ * Returns the command's name, or undefined if the body is unreadable. The name is only informative.
+ */
 function readName(body: Uint8Array): string | undefined {
   try {
     return nameOfCommand(body) || undefined;
@@ -64,7 +66,7 @@ function readName(body: Uint8Array): string | undefined {
   }
 }
 
-/** The peer broke the protocol. */
+/** Returns the failure for a protocol violation by the deployment. */
 export function violation(message: string): AttemptFailure {
   return causeOf("RT0012", message);
 }

@@ -1,4 +1,4 @@
-/** What an attempt does with each message of the deployment. */
+/** Handles each message from the deployment in an attempt's state machine. */
 import { WireFormatError } from "#base/byte-reader";
 import {
   type AttemptEvent,
@@ -30,7 +30,7 @@ const COMMANDS_START = 0x0400;
 const CUSTOM_START = 0xfc00;
 const CUT = { isReset: true } as const;
 
-/** Applies one message, or the finding that it is too large to be read. */
+/** Applies one message, or fails the attempt if the message is too large to read. */
 export function advanceMessage(
   attempt: Attempt,
   frame: Frame | OversizeFrame,
@@ -55,7 +55,7 @@ export function advanceMessage(
 }
 
 function malformed(type: number, reason: string): string {
-  // The reason stands alone where the original's text is known.
+  // Such reasons match Restate's message text, so they get no prefix.
   if (reason.startsWith("malformed ")) return reason;
   return `cannot decode message ${printedType(type)}: ${reason}`;
 }
@@ -84,7 +84,10 @@ function advanceControl(attempt: Attempt, frame: Frame): readonly AttemptAction[
   }
 }
 
-/** Start, acknowledgements, notifications, Input: only the server sends those. */
+/**
+ * Fails on an unknown message, or one that only the server sends: Start, Input, acknowledgements,
+ * notifications.
+ */
 function unexpected(attempt: Attempt, type: number): readonly AttemptAction[] {
   const isKnown = controlTypeName(type) !== undefined || !entryTypeName(type).startsWith("Unknown");
   const message = isKnown
@@ -117,7 +120,7 @@ function advanceEntry(attempt: Attempt, frame: Frame): readonly AttemptAction[] 
   return advanceCommand(attempt, frame, resolved);
 }
 
-/** Stores a command, or fails the attempt for it. */
+/** Stores a resolved command, or fails the attempt if the command was refused. */
 export function advanceCommand(
   attempt: Attempt,
   frame: Frame,
@@ -155,7 +158,7 @@ function decodeEntry(type: number, body: Uint8Array): WireCommand | CommandRefus
   }
 }
 
-/** The first event that stores anything also fixes deployment and protocol version. */
+/** Reports an event for storing. The first such event also pins deployment and protocol version. */
 function store(attempt: Attempt, event: AttemptEvent): readonly AttemptAction[] {
   attempt.hasProgress = true;
   if (attempt.isPinned) return [{ kind: "report", event }];

@@ -1,6 +1,6 @@
 /**
- * Steps that a handler has announced and that have no result yet. No other source brings it: the
- * next attempt has to run them.
+ * Tracks steps that a handler has announced and that have no result yet. Only the handler can
+ * produce their results, so the next attempt has to run them.
  */
 import {
   CANCEL_SIGNAL,
@@ -54,13 +54,13 @@ export function findAwaitedStep(future: Future, steps: OwnSteps): RelatedCommand
 }
 
 /**
- * What is left to wait for: the part of a future that others can bring. The handler's own steps are
- * as good as there, since the next attempt runs them.
+ * Returns the part of a future that others can complete. The handler's own steps count as
+ * available, since the next attempt runs them.
  *
- * Where they are an alternative to something else, that is waited for: `step or awakeable` becomes
- * `awakeable`. Where both are needed, the step is run when the other is there.
- *
- * @returns undefined if there is nothing but a cancellation
+ * If a step is an alternative to something else, the invocation waits for the latter: `step or
+ * awakeable` becomes `awakeable`. If both are needed, the step runs once the other part is
+ * complete.
+ * @returns undefined if only the cancellation signal remains
  */
 export function awaitedOfOthers(future: Future, steps: OwnSteps): Future | undefined {
   const { rest } = withoutSteps(future, steps);

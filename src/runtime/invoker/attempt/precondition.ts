@@ -1,7 +1,9 @@
 import { traitsOf } from "#core/journal/index";
 import { canWriteState, type InvocationTarget } from "#core/model/index";
 
-/** Why a handler of this kind must not send this command; undefined if it may. */
+/**
+ * Returns the reason why this type of handler must not send this command, or undefined if it may.
+ */
 export function findFailedPrecondition(
   type: number,
   { serviceType, handlerType }: InvocationTarget,

@@ -18,7 +18,10 @@ import { awaitedOfOthers, findAwaitedStep } from "./own-steps.ts";
 import { fail, finish } from "./transitions.ts";
 
 const TREE_VERSION_MIN = 7;
-/** What a failed attempt says is for people to read, and written to the log with every attempt. */
+/**
+ * Error texts are truncated to this length. They are only for people, and every failed attempt
+ * writes them to the log.
+ */
 const TEXT_LENGTH_MAX = 64 * 1024;
 const JOURNAL_MISMATCH = 570;
 const PROTOCOL_VIOLATION = 571;
@@ -39,7 +42,7 @@ export function advanceSuspension(attempt: Attempt, body: Uint8Array): readonly 
   }
 }
 
-/** What only the handler itself can bring is nothing to wait for. */
+/** Suspends on the awaited future, without the steps that only the handler itself can complete. */
 function suspend(attempt: Attempt, awaited: Future): readonly AttemptAction[] {
   const recordEvent = attempt.facts.version >= TREE_VERSION_MIN;
   const { unfinishedSteps: steps } = attempt;
@@ -63,7 +66,7 @@ export function advanceEnd(attempt: Attempt): readonly AttemptAction[] {
   return finish(attempt, { kind: "ended" });
 }
 
-/** Fails the attempt as the SDK asks for. */
+/** Retries, pauses or fails the invocation, as the SDK's Error message requests. */
 export function advanceErrorMessage(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
   const error = decodeErrorMessage(body);
   const cause = causeOfErrorMessage(error);
@@ -78,7 +81,8 @@ export function advanceErrorMessage(attempt: Attempt, body: Uint8Array): readonl
 }
 
 function causeOfErrorMessage(error: ErrorMessage): AttemptFailure {
-  // The error of a failed request often quotes its address, and all roles see errors.
+  // Hide signed tokens: the error of a failed request often quotes its URL, and all roles can see
+  // errors.
   const shown = (text: string) => hideSignedTokens(shortenText(text, TEXT_LENGTH_MAX));
   const failure: Failure = {
     code: error.code === 0 ? 500 : error.code,

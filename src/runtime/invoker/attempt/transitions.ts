@@ -1,18 +1,20 @@
 import type { AttemptFailure } from "#core/model/index";
 import type { Attempt, AttemptAction, AttemptOutcome } from "./attempt.ts";
 
-/** No action; shared, since most events of a busy stream cause none. */
+/** The empty list of actions. It is shared, since most events of a busy stream cause no action. */
 export const NOTHING: readonly AttemptAction[] = [];
 const HALF_CLOSE: AttemptAction = { kind: "half-close" };
 
-/** Ends the request side: a wish that the handler suspends. */
+/** Ends the request side of the stream, which asks the handler to suspend. */
 export function halfClose(attempt: Attempt): readonly AttemptAction[] {
   if (attempt.phase !== "live") return NOTHING;
   attempt.phase = "half-closed";
   return [HALF_CLOSE];
 }
 
-/** Ends the attempt with what the handler decided; the rest of the response is drained. */
+/**
+ * Ends the attempt with the outcome that the handler chose. The rest of the response is drained.
+ */
 export function finish(attempt: Attempt, outcome: AttemptOutcome): readonly AttemptAction[] {
   const wasLive = attempt.phase === "live";
   attempt.phase = "over";
@@ -22,8 +24,7 @@ export function finish(attempt: Attempt, outcome: AttemptOutcome): readonly Atte
 
 /**
  * Ends the attempt with a failure that may be retried.
- *
- * @param options `isReset` cuts the stream, for when the peer must stop what it is doing
+ * @param options `isReset` resets the stream, for cases in which the peer must stop its work
  */
 export function fail(
   attempt: Attempt,

@@ -1,4 +1,7 @@
-/** Deployments that no node can reach: their handlers have dialled in, and take requests here. */
+/**
+ * Serves deployments that nodes cannot connect to. Their handlers dial in to a node, and receive
+ * requests over those streams.
+ */
 
 import { systemScheduler } from "#async/timers";
 import { RepeatingTransport } from "../transport/repeating-transport.ts";
@@ -16,39 +19,48 @@ import { ResponsePieces } from "./pieces.ts";
 import { TakerLine } from "./taker-line.ts";
 import { isBeat, WaitingAnswers } from "./waiting-answers.ts";
 
-/** How long a request waits for handlers: they may be about to come back. */
+/** Time that a request waits for handlers, since they may be about to reconnect. */
 const WAIT_MS = 5_000;
-/** Requests that wait for handlers of one name. */
+/** Maximum of requests that wait for the handlers of one name. */
 const WAITING_MAX = 10_000;
 
-/** Handlers that send so much over one stream do not send pieces; a proxy may bound them. */
+/**
+ * Handlers that send this much over one stream do not use pieces, so a proxy's size limit may have
+ * cut them off.
+ */
 const PROXY_BYTES_MIN = 1.1 * REQUEST_BYTES_MAX;
 
-/** The processes that have dialled in. */
+/** Identifies a stream that a handler process has opened to this node. */
 export interface DialInFacts {
-  /** Under which the deployment is registered. */
+  /** The name under which the deployment is registered. */
   readonly name: string;
-  /** Tells the processes of one name apart; they need not say it. */
+  /** Distinguishes the processes of one deployment name. Handlers may leave it empty. */
   readonly process: string;
-  /** Random name of this stream, for pieces of the response; older handlers give none. */
+  /** Random name of this stream, to which response pieces refer. Older handlers send none. */
   readonly stream?: string | undefined;
 }
 
-/** Which piece of a response comes in a request. */
+/** Identifies the piece of a response that a separate request carries. */
 export interface PieceFacts {
-  /** Name of the stream whose response it is. */
+  /** Name of the stream to whose response the piece belongs. */
   readonly stream: string;
   readonly number: number;
 }
 
-/** Those of one node, by their names. */
+/**
+ * The dialled-in handlers of one node, by deployment name. Matches the invoker's requests with the
+ * streams that those handlers have opened.
+ */
 export class DialIns {
   readonly #lines = new Map<string, TakerLine>();
-  /** By the names of their streams. */
+  /** Pending response pieces, by stream name. */
   readonly #pieces = new Map<string, ResponsePieces>();
   #isRetired = false;
 
-  /** Sends away those who wait for a request; what they have already goes on. */
+  /**
+   * Ends the streams that wait for a request, and accepts no new ones. Requests in progress
+   * continue.
+   */
   retire(): void {
     this.#isRetired = true;
     for (const line of this.#lines.values()) line.dismiss();
@@ -56,9 +68,8 @@ export class DialIns {
 
   /**
    * Carries one request over a stream that handlers have opened.
-   *
    * @param answers parts of the response, as the handlers send them
-   * @param signal aborts when they leave
+   * @param signal aborts when the handlers disconnect
    * @returns parts of the request
    */
   async *carry(
@@ -77,7 +88,7 @@ export class DialIns {
     if (stream !== undefined) this.#pieces.set(stream, pieces);
     try {
       if (!signal.aborted) yield* carryOver(exchange, { answers: waiting, pieces }, signal);
-      // They left in the same moment, and have seen nothing of it.
+      // The handlers disconnected before they saw the request, so offer it again.
       else if (!exchange.isOver) this.#offer(name, exchange);
     } finally {
       if (stream !== undefined) this.#pieces.delete(stream);
@@ -87,9 +98,8 @@ export class DialIns {
   }
 
   /**
-   * Takes a piece of a response, whose place a part on the stream tells.
-   *
-   * @returns an empty part if the stream is here; nothing if it has ended, or is at another node
+   * Receives a piece of a response. A part on the main stream says where the piece belongs.
+   * @returns an empty part if the stream is on this node; nothing if it has ended or is on another
    */
   async *takePiece(
     { stream, number }: PieceFacts,
@@ -102,7 +112,7 @@ export class DialIns {
     await isRead;
   }
 
-  /** Requests to the handlers of a name. */
+  /** Returns a transport to the handlers that dial in under a name. */
   transportTo(name: string): Transport {
     const { requests } = this.#lineOf(name);
     const offer = (exchange: DialInExchange): void => this.#offer(name, exchange);
@@ -121,7 +131,10 @@ export class DialIns {
     this.#limitWait(name, exchange);
   }
 
-  /** Handlers that are busy come back for it; the invoker sees to that (`streamsQueued`). */
+  /**
+   * Fails a request that waits too long, unless the handlers are just busy. The invoker then sees
+   * `streamsQueued`, and frees a stream.
+   */
   #limitWait(name: string, exchange: DialInExchange): void {
     const line = this.#lineOf(name);
     systemScheduler.after(WAIT_MS, () => {
@@ -133,7 +146,10 @@ export class DialIns {
     });
   }
 
-  /** Names are few: those of registered deployments, and of handlers with the secret. */
+  /**
+   * Entries are never removed, since names come only from registered deployments and from handlers
+   * that have the secret.
+   */
   #lineOf(name: string): TakerLine {
     const known = this.#lines.get(name);
     if (known !== undefined) return known;
@@ -179,11 +195,11 @@ async function takeAnswers(
     if (part.piece === undefined) await exchange.receive(part);
     else await takePiece(pieces.read(part.piece), exchange);
   }
-  // Without an end, the response is not complete.
+  // The stream closed before the part that ends the response.
   if (!exchange.isOver) throw new Error("The handlers have left");
 }
 
-/** @throws Error if it is cut off */
+/** @throws Error if the piece is truncated */
 async function takePiece(
   parts: AsyncIterable<Uint8Array>,
   exchange: DialInExchange,
@@ -201,7 +217,7 @@ class DialInTransport implements Transport {
   readonly #waiting: Set<DialInExchange>;
   readonly #open = new Set<DialInExchange>();
 
-  /** @param waiting requests for the same handlers that none of them has taken yet */
+  /** @param waiting requests for the same deployment name that no handler has taken yet */
   constructor(offer: (exchange: DialInExchange) => void, waiting: Set<DialInExchange>) {
     this.#offer = offer;
     this.#waiting = waiting;

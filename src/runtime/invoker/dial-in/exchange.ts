@@ -8,7 +8,9 @@ import {
 import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
 import { fromHeaders, type Part, RECEIPT_HEADER, RECEIVED, toHeaders } from "./part.ts";
 
-/** Waits for a stream of the handlers, then travels over it. */
+/**
+ * One request and its response. It waits for a stream from the handlers, and is then sent over it.
+ */
 export class DialInExchange implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #onOver: () => void;
@@ -18,12 +20,12 @@ export class DialInExchange implements RequestStream {
   #needsDrain = false;
   #isPaused = false;
   #hasBegun = false;
-  /** The response has ended, well or not: no more is passed on or sent. */
+  /** True once the response has ended or failed. Nothing more is delivered or sent. */
   #isOver = false;
   #wakeSender: (() => void) | undefined;
   #wakeReader: (() => void) | undefined;
 
-  /** @param onOver called once, when no part is wanted any more */
+  /** @param onOver called once, when the exchange has ended, failed or been reset */
   constructor(request: OpenRequest, handlers: StreamHandlers, onOver: () => void) {
     this.#handlers = handlers;
     this.#onOver = onOver;
@@ -73,7 +75,7 @@ export class DialInExchange implements RequestStream {
 
   // --- for the stream ---------------------------------------------------------------------------
 
-  /** What the handlers are sent; ends with the exchange. */
+  /** Yields the parts to send to the handlers, until the exchange ends. */
   async *outgoing(): AsyncGenerator<Part> {
     while (!this.#isOver) {
       const part = this.#waiting.shift();
@@ -89,7 +91,7 @@ export class DialInExchange implements RequestStream {
     }
   }
 
-  /** Takes what the handlers answer; resolves when the next part is wanted. */
+  /** Delivers a part of the response. Resolves when the reader is ready for the next part. */
   async receive({ head, data, isEnd }: Part): Promise<void> {
     while (this.#isPaused && !this.#isOver) {
       await new Promise<void>((resolve) => {
@@ -113,7 +115,7 @@ export class DialInExchange implements RequestStream {
     this.#handlers.onEnd();
   }
 
-  /** Sends a sign of life back, unless something else is on its way. */
+  /** Echoes a heartbeat, unless other parts are waiting to be sent. */
   echoBeat(): void {
     if (!this.#isOver && this.#waiting.length === 0) this.#send({});
   }

@@ -1,9 +1,9 @@
-/** What a node tells handlers that dial in of the nodes there are. */
+/** The list of cluster nodes that a node sends to handlers that dial in. */
 import { messageOf } from "#core/messages/message";
 
 export interface KnownNode {
   readonly nodeId: number;
-  /** URL of its ingress, as it advertises it; empty if it has told none. */
+  /** The URL that the node advertises for its ingress; empty if it has advertised none. */
   readonly ingress: string;
 }
 
@@ -11,7 +11,7 @@ export interface KnownNode {
 export interface KnownNodes {
   /** Random identity of the cluster. */
   readonly cluster: string;
-  /** The node that tells. */
+  /** The node that sends this list. */
   readonly nodeId: number;
   readonly nodes: readonly KnownNode[];
 }

@@ -1,4 +1,6 @@
-/** What travels between a node and handlers that have dialled in: one request and its response. */
+/**
+ * The messages between a node and dialled-in handlers, which carry one request and its response.
+ */
 import { messageOf } from "#core/messages/message";
 
 interface Header {
@@ -15,14 +17,14 @@ export interface PartHead {
 }
 
 /**
- * Bytes of a response that go in one request. nginx, unless it is told otherwise, lets 1 MiB
- * through, with all that frames them.
+ * Bytes of a response that handlers send in one HTTP request. By default nginx allows 1 MiB,
+ * including the framing.
  */
 export const REQUEST_BYTES_MAX = 768 * 1024;
 
 /**
- * With this header, a node asks for a head with the status `RECEIVED` when the handlers have the
- * request, before the head of their response. Earlier builds neither ask nor answer.
+ * With this header, a node requests a head with the status `RECEIVED` as soon as the handlers have
+ * the request, before the head of their response. Earlier versions neither send nor honour it.
  */
 export const RECEIPT_HEADER = "stet-wants-receipt";
 export const RECEIVED = 100;
@@ -32,18 +34,18 @@ export interface Part {
   readonly head?: PartHead;
   readonly data?: Uint8Array;
   readonly isEnd?: boolean;
-  /** Number of the request that has the next piece of the body. */
+  /** Number of the separate request that carries the next piece of the body. */
   readonly piece?: number;
 }
 
 export const partMessage = messageOf<Part>("stet.deployment.v1.Part");
 
-/** Headers as messages have them. */
+/** Converts name-value pairs to the headers of a `PartHead`. */
 export function toHeaders(pairs: Iterable<readonly [string, string]>): Header[] {
   return Array.from(pairs, ([name, value]) => ({ name, value }));
 }
 
-/** Headers as HTTP has them. */
+/** Converts the headers of a `PartHead` to name-value pairs. */
 export function fromHeaders({ headers = [] }: PartHead): [string, string][] {
   return headers.map(({ name, value }) => [name, value]);
 }

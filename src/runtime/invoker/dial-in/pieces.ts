@@ -1,4 +1,6 @@
-/** Pieces of a response that come in requests of their own, since proxies bound requests. */
+/**
+ * Pieces of a response that arrive in separate requests, since proxies limit the size of requests.
+ */
 
 type Parts = AsyncIterator<Uint8Array>;
 
@@ -7,10 +9,13 @@ interface WaitingPiece {
   readonly end: () => void;
 }
 
-/** Handlers have one under way; others are of tries whose answer was lost. */
+/**
+ * Maximum of pending pieces. Handlers send one at a time, so the others are from tries whose
+ * response was lost.
+ */
 const WAITING_MAX = 4;
 
-/** Those of one response. Nothing is read of a piece before its turn has come. */
+/** The pending pieces of one response. A piece is not read until the main stream refers to it. */
 export class ResponsePieces {
   readonly #waiting = new Map<number, WaitingPiece>();
 
@@ -26,7 +31,10 @@ export class ResponsePieces {
     });
   }
 
-  /** Reads the piece that the response goes on with. @throws Error if it is not complete */
+  /**
+   * Reads the piece with which the response continues.
+   * @throws Error if the piece is missing or incomplete
+   */
   async *read(number: number): AsyncGenerator<Uint8Array> {
     const piece = this.#waiting.get(number);
     if (piece === undefined) throw new Error("A piece of the response is missing");
@@ -39,7 +47,7 @@ export class ResponsePieces {
     }
   }
 
-  /** Lets go of all: the response has ended. */
+  /** Discards all pending pieces, when the response has ended. */
   close(): void {
     for (const { end } of this.#waiting.values()) end();
     this.#waiting.clear();

@@ -1,4 +1,4 @@
-/** Processes with handlers of one name, and the requests that wait for them or are theirs. */
+/** Distributes requests among the processes that have dialled in under one deployment name. */
 import type { DialInExchange } from "./exchange.ts";
 
 type Taker = (exchange: DialInExchange | undefined) => void;
@@ -6,13 +6,13 @@ type Taker = (exchange: DialInExchange | undefined) => void;
 /** A process that has dialled in, with all its streams. */
 interface Place {
   readonly takers: Set<Taker>;
-  /** Requests that it has. */
+  /** Number of requests that the process is serving. */
   takenCount: number;
-  /** When it was last given one, by count; 0: never. */
+  /** Sequence number of the last request given to the process, or 0 if it has had none. */
   lastTurn: number;
 }
 
-/** Shares requests out; requests and takers never wait at the same time. */
+/** Matches requests with idle streams. Requests and streams never both wait at the same time. */
 export class TakerLine {
   readonly requests = new Set<DialInExchange>();
   readonly #places = new Map<string, Place>();
@@ -24,8 +24,8 @@ export class TakerLine {
   }
 
   /**
-   * The next request for a stream of a process; undefined once `signal` ends the wait. The
-   * caller has to `release` it.
+   * Resolves with the next request for a stream of a process, or with undefined if `signal` aborts
+   * first. After a request, the caller must call `release`.
    */
   take(process: string, signal: AbortSignal): Promise<DialInExchange | undefined> {
     if (signal.aborted) return Promise.resolve(undefined);
@@ -51,7 +51,7 @@ export class TakerLine {
     });
   }
 
-  /** Ends what `take` has begun. */
+  /** Records that a process has finished a request that it got from `take`. */
   release(process: string): void {
     const place = this.#places.get(process);
     if (place === undefined) return;
@@ -60,10 +60,9 @@ export class TakerLine {
   }
 
   /**
-   * Gives a request to the process that has fewest, or of several to the one whose last turn is
-   * longest ago: one that has refused a request is asked last when it comes again.
-   *
-   * @returns false if no process waits for one
+   * Gives a request to the process with the fewest requests. Ties go to the least recently used, so
+   * a process that has refused a request is tried last when the request is resent.
+   * @returns false if no process has an idle stream
    */
   give(exchange: DialInExchange): boolean {
     let chosen: Place | undefined;
@@ -80,7 +79,7 @@ export class TakerLine {
     return true;
   }
 
-  /** Sends away those who wait for a request. */
+  /** Ends the wait of all idle streams, without a request. */
   dismiss(): void {
     for (const [process, { takers }] of this.#places) {
       for (const take of takers) take(undefined);

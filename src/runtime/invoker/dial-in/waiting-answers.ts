@@ -1,8 +1,8 @@
-/** What handlers send over a stream before the node has a request for them. */
+/** Handles the parts that handlers send on a stream before the node has a request for them. */
 
 /**
- * An empty part: a sign of life. Proxies cut off streams on which nothing moves, usually after a
- * minute, so handlers send one now and then, and the node sends each of them back.
+ * An empty part is a heartbeat. Proxies close idle streams, usually after a minute, so handlers
+ * send heartbeats periodically, and the node echoes each.
  */
 const BEAT = new Uint8Array(0);
 
@@ -10,10 +10,12 @@ export function isBeat(part: Uint8Array): boolean {
   return part.length === 0;
 }
 
-/** Answers beats while the stream waits, and keeps whatever else comes for the request. */
+/**
+ * Echoes heartbeats while the stream is idle, and keeps any other part for the response's reader.
+ */
 export class WaitingAnswers {
   readonly #answers: AsyncIterator<Uint8Array>;
-  /** What has arrived of all answers. */
+  /** Total bytes that `next` has returned. */
   receivedBytes = 0;
   #next: Promise<IteratorResult<Uint8Array>> | undefined;
 
@@ -37,7 +39,7 @@ export class WaitingAnswers {
     return next;
   }
 
-  /** The reader of the answer gets the failure. */
+  /** Ignores errors, since the caller of `next` gets them. */
   async #isBeatNext(): Promise<boolean> {
     this.#next ??= this.#answers.next();
     const next = await this.#next.catch(() => undefined);

@@ -9,7 +9,10 @@ import type { DeploymentTarget } from "./deployment-target.ts";
 import { type Transport, TransportError } from "./transport.ts";
 import type { TransportOptions } from "./transport-options.ts";
 
-/** The refusal of a target whose name need not be looked up here, or cannot be. */
+/**
+ * Returns an error if the target's address is forbidden. Checks only IP addresses and proxied
+ * targets, since other names are checked when they are resolved.
+ */
 export function refusalOf(
   target: DeploymentTarget,
   { addresses, proxies }: Pick<TransportOptions, "addresses" | "proxies">,
@@ -18,7 +21,10 @@ export function refusalOf(
   return isLookedUp || addresses.permits(target.host) ? undefined : forbidden(target.host);
 }
 
-/** For `connect`: looks up names for each connection, since they can change what they mean. */
+/**
+ * Returns a `lookup` option for `connect` that checks the addresses of every connection, since DNS
+ * records can change.
+ */
 export function guardedLookup(addresses: AddressRules): { readonly lookup?: LookupFunction } {
   if (!addresses.areStrict) return {};
   return {
@@ -41,7 +47,7 @@ function forbidden(host: string, found: readonly LookupAddress[] = []): Transpor
   return new TransportError("ADDRESS_FORBIDDEN", message);
 }
 
-/** A deployment that may not be called: every request fails with the reason. */
+/** Returns a transport for a forbidden deployment, on which every request fails with `reason`. */
 export function refusingTransport(reason: TransportError): Transport {
   const nothing = { connections: 0, connecting: 0, streamsActive: 0, streamsQueued: 0 };
   return {

@@ -1,9 +1,9 @@
 /**
- * Chooses between HTTP/2 and HTTP/1.1 for an https deployment by what ALPN answers.
+ * Chooses between HTTP/2 and HTTP/1.1 for an https deployment by ALPN.
  *
- * The first request opens one TLS connection to ask, and waits; the answer is kept until an HTTP/2
- * connection finds that it no longer holds. Prior knowledge needs no question, so http deployments
- * never come here.
+ * The first request waits for a probe, which opens one TLS connection. The result is cached until
+ * an HTTP/2 connection finds that it no longer holds. Plain http deployments use prior knowledge,
+ * and do not need this transport.
  */
 
 import { systemScheduler } from "#async/timers";

@@ -1,16 +1,22 @@
-/** Finds the status of an HTTP/1.1 answer whose head is too large or malformed for Node. */
+/** Finds the status of an HTTP/1.1 response whose head is too large or malformed for Node. */
 import type { ClientRequest } from "node:http";
 
-/** What is kept of an answer; the status line follows interim answers, such as 103. */
+/**
+ * Bytes kept from the start of a response. The status line may follow interim responses, such as
+ * 103.
+ */
 const KEPT_BYTES_MAX = 64 * 1024;
 
 export interface BrokenHead {
   readonly status: number;
-  /** Those among the kept bytes. */
+  /** The headers that are within the kept bytes. */
   readonly headers: Map<string, string>;
 }
 
-/** Calls back before the other listeners hear of the parser's error, if there is a final status. */
+/**
+ * Calls `onHead` if the parser fails on a head with a final status, before other listeners get the
+ * error.
+ */
 export function watchForBrokenHead(
   request: ClientRequest,
   onHead: (head: BrokenHead) => void,

@@ -1,6 +1,6 @@
 import type { Counter, Summary } from "#base/metric";
 
-/** Where transports count connections and streams. Durations are in seconds. */
+/** The metrics of a transport's connections and streams. Durations are in seconds. */
 export interface ConnectionMetrics {
   readonly connectionsOpened: Counter;
   readonly connectionsClosed: Counter;
@@ -20,7 +20,7 @@ export interface ConnectionMetrics {
 const NO_COUNTER: Counter = { add: () => {} };
 const NO_SUMMARY: Summary = { observe: () => {} };
 
-/** Metrics that go nowhere. */
+/** Metrics that discard all values. */
 export const NO_CONNECTION_METRICS: ConnectionMetrics = {
   connectionsOpened: NO_COUNTER,
   connectionsClosed: NO_COUNTER,

@@ -1,20 +1,23 @@
 import type { IncomingMessage } from "node:http";
 
-/** A peer that seems to fail on the header gets none for this long. */
+/** If a peer seems to fail on the `Expect` header, the header is omitted for this long. */
 const PAUSE_MS = 600_000;
 export const EXPECTATION_FAILED = 417;
-/** These servers run handlers in their own process. Those of Node.js and Go send no name. */
+/**
+ * `Server` headers of servers that run handlers in their own process. Node.js and Go send no such
+ * header.
+ */
 const HANDLER_SERVER = /^(hypercorn|uvicorn|daphne|granian|jetty)/i;
 
 /**
  * Decides whether requests to one deployment may carry `Expect: 100-continue`.
  *
- * Servers answer or ignore that header. Proxies such as nginx answer it themselves, also while the
- * handlers stand still, which would later start all at once. So the transport leaves it out while
- * responses show a proxy.
+ * Servers honour or ignore that header. Proxies such as nginx respond to it themselves, even while
+ * the handlers are stalled, and those handlers would later all start together. So the transport
+ * omits the header while responses show a proxy.
  *
- * Other proxies refuse it, and not all of them with 417. So until one such request has succeeded,
- * any error status pauses the header. If the next request fails without it too, the pause ends.
+ * Other proxies reject it, not always with 417. So until one such request has succeeded, any error
+ * status pauses the header. If the next request also fails without it, the pause ends.
  */
 export class ContinueSupport {
   #hasWorked = false;

@@ -1,4 +1,6 @@
-/** Chooses the transport for a deployment that has a host; the only place that knows them all. */
+/**
+ * Chooses the transport for a deployment with a host name. Only this file imports all transports.
+ */
 
 import { refusalOf, refusingTransport } from "./address-guard.ts";
 import { AlpnTransport } from "./alpn-transport.ts";
@@ -11,7 +13,7 @@ import { RepeatingTransport } from "./repeating-transport.ts";
 import type { DeploymentAddress, Transport } from "./transport.ts";
 import { TRANSPORT_DEFAULTS, type TransportOptions } from "./transport-options.ts";
 
-/** Servers of gRPC hang up on clients that ping more often than every 5 minutes. */
+/** gRPC servers disconnect clients that ping more often than every 5 minutes. */
 const GRPC_PING_PAUSE_MS = 310_000;
 
 /**

@@ -36,7 +36,7 @@ export class DeferredStream implements RequestStream {
     return this.#inner?.bufferedBytes ?? this.#waitingBytes;
   }
 
-  /** True once it was reset or has failed before a transport was chosen. */
+  /** True if the stream was reset or has failed before a transport was chosen. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -54,7 +54,7 @@ export class DeferredStream implements RequestStream {
     if (this.#needsDrain && isFlowing) this.#handlers.onDrain?.();
   }
 
-  /** No transport could be chosen. */
+  /** Fails the stream, if no transport could be chosen. */
   fail(error: TransportError): void {
     if (this.#isOver || this.#inner !== undefined) return;
     this.#isOver = true;

@@ -1,9 +1,9 @@
-/** What transports need of a deployment's address. */
+/** Parses a deployment's address into the parts that transports need. */
 
 import { parseDeploymentAddress, type UrlAddress } from "#runtime/schema/index";
 import { TransportError } from "./transport.ts";
 
-/** Where to connect. */
+/** The parsed URL to which a transport connects. */
 export type DeploymentTarget = UrlAddress;
 
 /** @throws TransportError INVALID_REQUEST if the address names no host */

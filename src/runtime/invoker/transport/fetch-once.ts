@@ -1,4 +1,6 @@
-/** One request with its whole response, as a promise: discovery, and calls of Lambda. */
+/**
+ * Sends one request and collects the whole response. Used for discovery and for calls of Lambda.
+ */
 
 import { systemScheduler } from "#async/timers";
 import { ByteGatherer } from "#base/byte-gatherer";
@@ -20,13 +22,15 @@ export interface FetchedResponse {
 /** A request with the bounds of its response. */
 export interface FetchRequest extends OpenRequest {
   readonly body?: Uint8Array;
-  /** From the call to the end of the response; beyond, TIMEOUT. */
+  /** Time from the call to the end of the response. Beyond it, the request fails with TIMEOUT. */
   readonly timeoutMs: number;
-  /** Beyond, BODY_TOO_LARGE; a response that is no success is cut off there. */
+  /**
+   * A larger body fails with BODY_TOO_LARGE, except that of an error response, which is truncated.
+   */
   readonly bodyBytesMax: number;
-  /** Whose time it is; that of the system if missing. */
+  /** The scheduler for the timeout. Defaults to the system's. */
   readonly scheduler?: Scheduler;
-  /** Abandons the request: TRANSPORT_CLOSED. */
+  /** Aborts the request, which then fails with TRANSPORT_CLOSED. */
   readonly signal?: AbortSignal;
 }
 
@@ -53,7 +57,8 @@ export function fetchOnce(transport: Transport, request: FetchRequest): Promise<
     onData: (chunk) => {
       if (body.byteCount + chunk.length <= request.bodyBytesMax) body.add(Buffer.from(chunk));
       else if (status > 299) {
-        // Only shown to people, who need its status and its beginning.
+        // Truncate an error body: it is only shown to people, who need the status and the
+        // beginning.
         timer.cancel();
         stream.reset();
         resolve({ status, headers, body: body.take() });

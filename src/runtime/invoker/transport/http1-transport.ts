@@ -1,9 +1,9 @@
 /**
- * The transport for deployments that speak HTTP/1.1 only: one connection per request in progress,
- * kept alive between requests, bodies in chunks both ways.
+ * The transport for deployments that speak only HTTP/1.1: one connection per request in progress,
+ * kept alive between requests, with chunked bodies in both directions.
  *
- * Both directions may flow at once as far as the peer allows; many answer only after the end of
- * the request, which is why such deployments usually announce request/response mode.
+ * Both directions may flow concurrently if the peer allows it. Many peers respond only after the
+ * request has ended, which is why such deployments usually announce request/response mode.
  */
 
 import {
@@ -38,14 +38,16 @@ import {
 import { type TransportOptions, WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
 
 /**
- * Idle time after which a kept connection is not used again, however long it may stay open: this
- * protocol has no way to ask whether it was forgotten on the way.
+ * Idle time after which a keep-alive connection is not reused, whatever the settings. HTTP/1.1 has
+ * no ping to detect that a middlebox has dropped the connection.
  */
 const KEPT_IDLE_MS_MAX = 10_000;
-/** A kept connection that closes so soon after a request was closing already. */
+/** If a reused connection closes within this time of a request, it was already closing. */
 const CLOSING_MS_MAX = 1000;
 
-/** One connection per stream: beyond, what the process may open would be used up. */
+/**
+ * Each stream needs a connection, and more than this could exhaust the process's file descriptors.
+ */
 export const CONNECTIONS_MAX = 1024;
 
 function socketsMax(options: TransportOptions): number {
@@ -142,7 +144,7 @@ export class Http1Transport implements Transport {
   }
 
   #send(request: OpenRequest, expectsContinue: boolean): ClientRequest {
-    // The body does not wait for the answer, so a peer that ignores the header delays nothing.
+    // The body does not wait for 100 Continue, so a peer that ignores the header causes no delay.
     const headers: Record<string, string> = expectsContinue ? { expect: "100-continue" } : {};
     for (const [name, value] of request.staticHeaders ?? []) headers[name] = value;
     for (const [name, value] of request.headers) headers[name] = value;
@@ -275,7 +277,7 @@ class Http1Stream implements RequestStream {
       const message = `Request body waits with more than ${this.#sendQueueBytesMax} bytes`;
       process.nextTick(() => this.fail(new TransportError("SEND_QUEUE_FULL", message)));
     }
-    // Node's own mark is lower than ours; below ours the caller need not wait for a drain.
+    // Node's high-water mark is lower than ours. Below ours, the caller need not wait for a drain.
     return isFlowing || request.writableLength <= WRITE_HIGH_WATER_BYTES;
   }
 
@@ -349,7 +351,7 @@ class Http1Stream implements RequestStream {
     if (!this.#isEnded) this.#request?.destroy();
   }
 
-  /** True if the peer closed a kept connection while the request was on its way. */
+  /** True if the peer closed a reused connection while the request was in flight. */
   #metClosingConnection(): boolean {
     const startedAtMs = this.#startedAtMs ?? Number.NEGATIVE_INFINITY;
     const isUnanswered = this.#response === undefined && !this.#isReceived;

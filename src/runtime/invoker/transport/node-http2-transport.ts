@@ -1,6 +1,6 @@
 /**
- * The stock HTTP/2 client, to switch back to: same interface as `OwnHttp2Transport` at about ten
- * times the CPU per stream. Kept simple: windows and framing are Node's.
+ * A fallback transport on Node's HTTP/2 client. It has the interface of `OwnHttp2Transport`, at
+ * about ten times the CPU per stream, and leaves windows and framing to Node.
  */
 
 import {
@@ -157,8 +157,8 @@ export class NodeHttp2Transport implements Transport {
       metrics.streamsClosed.add();
       metrics.streamDuration.observe((performance.now() - startedAtMs) / 1_000);
       this.#streams.delete(stream);
-      // Said by a peer whose memory for this connection is used up: later streams would hear the
-      // same (see `OwnHttp2Transport`).
+      // The peer's memory for this connection is exhausted, so later streams would get the same
+      // error (see `OwnHttp2Transport`).
       if (inner.rstCode === constants.NGHTTP2_ENHANCE_YOUR_CALM) session.isDraining = true;
       if (session.isDraining && session.streamsActive === 0) session.client.close();
       this.#dispatch();
@@ -226,7 +226,7 @@ export class NodeHttp2Transport implements Transport {
     };
   }
 
-  /** Pings and idle closing, until the session ends; zero turns either off. */
+  /** Sends pings and closes the session when it is idle. A setting of zero disables either. */
   #watch(session: Session): void {
     const { client } = session;
     const idleCloseMs = orNever(this.#options.idleCloseMs);
@@ -263,7 +263,7 @@ export class NodeHttp2Transport implements Transport {
   }
 }
 
-/** One request; calls before a session is there are recorded. */
+/** One request. It buffers calls that are made before it has a session. */
 class NodeHttp2Stream implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #sendQueueBytesMax: number;

@@ -1,6 +1,6 @@
 /**
- * A connection to a deployment through an HTTP proxy, asked for with CONNECT (RFC 9110, 9.3.6).
- * What is written before the proxy has agreed is held back, so that TLS can start at once.
+ * A connection to a deployment through an HTTP proxy, opened with CONNECT (RFC 9110, 9.3.6). Writes
+ * are buffered until the proxy accepts, so that TLS can start without waiting.
  */
 
 import { connect as connectTcp, type Socket } from "node:net";
@@ -18,15 +18,15 @@ const DEFAULT_PORTS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /**
- * Proxies that refused CONNECT to an http deployment. Some of them (Envoy, service meshes) pass on
- * HTTP/2 requests instead, as the original sends them: they are spoken to as if they were the
- * deployment from then on.
+ * Proxies that refused CONNECT to an http deployment. Some of them (Envoy, service meshes) forward
+ * HTTP/2 requests instead, which is how Restate sends them. After a refusal, the transport talks to
+ * the proxy as if it were the deployment.
  */
 const refusedAtMs = new Map<string, number>();
-/** How long a refusal counts: its configuration may change. */
+/** Time for which a refusal is remembered, since the proxy's configuration may change. */
 const REFUSAL_MS = 5 * 60 * 1000;
 
-/** True if a proxy is to be spoken to as if it were the deployment. */
+/** Returns true if the transport should talk to the proxy as if it were the deployment. */
 export function isForwarding(proxy: URL): boolean {
   return performance.now() - (refusedAtMs.get(proxy.host) ?? Number.NEGATIVE_INFINITY) < REFUSAL_MS;
 }
@@ -127,7 +127,10 @@ export class ProxyTunnel extends Duplex {
   }
 }
 
-/** A refusal of the method; not one of the credentials (407), and no trouble behind the proxy. */
+/**
+ * True if the status rejects the CONNECT method, rather than the credentials (407) or an upstream
+ * failure.
+ */
 function isAboutConnect(status: number): boolean {
   return (status >= 400 && status < 500 && status !== 407) || status === 501;
 }

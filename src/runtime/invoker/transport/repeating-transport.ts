@@ -1,9 +1,9 @@
 /**
- * Sends a request again when the peer has certainly not looked at it: refused streams, a GOAWAY
- * that leaves it out, a kept connection that closed under it. Callers see none of that.
+ * Resends a request that the peer has certainly not processed: a refused stream, a GOAWAY that
+ * excludes it, or a reused connection that was closing. This is invisible to callers.
  *
- * Servers refuse streams because they are full for a moment or about to stop. Nothing ran, so it
- * must not cost an attempt. To be able to, a stream keeps what was written until the peer answers.
+ * Servers refuse streams when they are briefly full or about to stop. Nothing ran, so that must not
+ * cost an attempt. To allow resending, a stream keeps the written data until the peer responds.
  */
 
 import { backoffMs } from "#async/backoff";
@@ -23,11 +23,14 @@ import { WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
 
 /** Bytes kept by all streams; a request that would exceed this is sent once only. */
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
-/** The first repetition is immediate; later ones wait longer and longer, some 14 s in all. */
+/** The first resend is immediate. Later ones back off, for about 14 s in total. */
 const REPETITIONS_MAX = 20;
 const BACKOFF = { firstMs: 10, maxMs: 1000 };
 
-/** A server was there and did not take the request; the others mean that none was. */
+/**
+ * Errors from a server that was reached but did not take the request. Other errors mean that none
+ * was reached.
+ */
 const REFUSALS: ReadonlySet<TransportErrorCode> = new Set([
   "ALPN_MISMATCH",
   "CONNECTION_LOST",
@@ -91,7 +94,7 @@ class RepeatableStream implements RequestStream, StreamHandlers {
   readonly #handlers: StreamHandlers;
   /** The stream in use; undefined during a pause. */
   #inner: RequestStream | undefined;
-  /** All that was written; undefined once it is not needed any more, or was too much. */
+  /** All written data, for resending. Undefined once it is no longer needed or was too large. */
   #kept: Uint8Array[] | undefined = [];
   #keptBytes = 0;
   #repetitions = 0;
@@ -172,7 +175,7 @@ class RepeatableStream implements RequestStream, StreamHandlers {
     this.#pause = systemScheduler.after(pauseMs, () => this.#repeat());
   }
 
-  /** No stream will be tried any more. */
+  /** Fails the request without resending it. */
   fail(error: TransportError): void {
     this.#endPause();
     this.#forget();
@@ -207,7 +210,7 @@ class RepeatableStream implements RequestStream, StreamHandlers {
       return;
     }
     this.#forget();
-    // During a pause there is no other place for them.
+    // During a pause no inner stream holds the data, so the request must fail.
     if (this.#pause !== undefined) {
       const message = `Requests that wait to be sent again have more than ${KEPT_BYTES_MAX} bytes`;
       const error = new TransportError("SEND_QUEUE_FULL", message);

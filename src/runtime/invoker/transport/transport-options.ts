@@ -1,9 +1,12 @@
-/** Settings of the deployment transports, with the defaults of the service protocol, 3.1. */
+/**
+ * Settings of the transports to deployments, with the defaults from section 3.1 of the service
+ * protocol.
+ */
 
 import { AddressRules, ProxyRules } from "#platform/outbound/index";
 import { type ConnectionMetrics, NO_CONNECTION_METRICS } from "./connection-metrics.ts";
 
-/** Bounds; each says what happens when it is reached. */
+/** The bounds of a transport. Each comment says what happens when the bound is reached. */
 export interface TransportLimits {
   /** Streams on one connection; the peer may allow fewer. More open another connection. */
   readonly streamsPerConnectionMax: number;
@@ -17,32 +20,37 @@ export interface TransportLimits {
   readonly headerListBytesMax: number;
 }
 
-/** How one deployment is reached; all times in milliseconds, all windows in bytes. */
+/** The settings for connecting to one deployment. Times are in milliseconds, windows in bytes. */
 export interface TransportOptions extends TransportLimits {
   /** Covers TCP, TLS and the peer's first SETTINGS frame. */
   readonly connectTimeoutMs: number;
-  /** Silence on a connection with open streams after which a PING is sent, less up to 20%. */
+  /**
+   * Idle time, less up to 20% of jitter, after which a connection with open streams sends a PING.
+   */
   readonly keepAliveIntervalMs: number;
-  /** How long the answer to a PING may take before the connection counts as lost. */
+  /** Time to wait for a PING's acknowledgement before the connection counts as lost. */
   readonly keepAliveTimeoutMs: number;
-  /** Two pings are always allowed, later ones after so long, until the peer has data; 0: any. */
+  /**
+   * Minimum interval between pings, or 0 for none. Two early pings are allowed, and again whenever
+   * the peer sends on a stream.
+   */
   readonly pingPauseMs: number;
   /** Idle time after which a connection is closed. */
   readonly idleCloseMs: number;
   readonly streamWindowBytes: number;
   readonly connectionWindowBytes: number;
-  /** Both windows grow up to this where delay times bandwidth needs it. */
+  /** Both windows grow up to this size if the bandwidth-delay product requires it. */
   readonly windowBytesMax: number;
   /** Trust anchors beside the system's, and whether certificates are verified at all. */
   readonly tls: {
     readonly certificateAuthorities?: readonly string[];
     readonly rejectUnauthorized?: boolean;
   };
-  /** Where deployments may be. */
+  /** The addresses to which connections are allowed. */
   readonly addresses: AddressRules;
-  /** Which deployments are reached through a proxy. */
+  /** The rules for which deployments are reached through a proxy. */
   readonly proxies: ProxyRules;
-  /** Called before the first use of TLS: loads what the system trusts. */
+  /** Loads the system's trusted certificates. Called before the first use of TLS. */
   readonly trustSystem: () => void;
   /** "own": our HTTP/2 framing; "node": the stock client of node:http2. */
   readonly http2Client: "own" | "node";
@@ -56,7 +64,7 @@ const SECOND_MS = 1000;
 /** The defaults; a window or limit that is not stated by the protocol is our choice. */
 export const TRANSPORT_DEFAULTS: TransportOptions = {
   streamsPerConnectionMax: 128,
-  // Together more than the attempts that a node runs by default.
+  // With 128 streams each, these carry more attempts than a node runs by default.
   connectionsMax: 256,
   queuedStreamsMax: 32_768,
   sendQueueBytesMax: 128 * MEBIBYTE,

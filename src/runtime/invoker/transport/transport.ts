@@ -1,14 +1,14 @@
 /**
- * How the invoker talks to handler deployments: one interface, several wire implementations.
+ * The interface through which the invoker talks to deployments. Each wire protocol implements it.
  *
- * Everything is callback-based, since a promise per event would cost more than the event itself.
- * Callbacks run on the event loop turn in which the bytes arrived and must not throw: an exception
- * out of a handler is a defect and takes the whole connection down with it.
+ * It uses callbacks, since a promise per event would cost more than the event itself. Callbacks run
+ * in the event loop tick in which the bytes arrived, and must not throw: an exception from a
+ * callback is a bug, and closes the whole connection.
  */
 
 import { errorMessage } from "#base/error-message";
 
-/** Where a deployment listens, as registered: `http://host:port/prefix?query`. */
+/** The address of a deployment, as registered: `http://host:port/prefix?query`. */
 export interface DeploymentAddress {
   readonly uri: string;
   /** "h2": HTTP/2 (prior knowledge or ALPN, which may answer http/1.1); "http1": HTTP/1.1 only. */
@@ -18,7 +18,9 @@ export interface DeploymentAddress {
 /** Header fields of a response, by lower-case name; repeated fields are joined with ", ". */
 export type ResponseHeaders = ReadonlyMap<string, string>;
 
-/** Why a stream ended without a complete response. Match on the code, not on the message. */
+/**
+ * The reason why a stream ended without a complete response. Match on the code, not the message.
+ */
 export type TransportErrorCode =
   | "ADDRESS_FORBIDDEN"
   | "ALPN_MISMATCH"
@@ -66,8 +68,8 @@ export class TransportError extends Error {
 }
 
 /**
- * True if no handler can have run. That a kept connection has closed under a request is likely
- * enough to send it again, but no proof.
+ * True if no handler can have run. A reused connection that closed under a request is enough reason
+ * to resend it, but does not prove that nothing ran.
  */
 export function hasRunNothing({ code, retrySafe }: TransportError): boolean {
   return (retrySafe && code !== "CONNECTION_LOST") || UNSENT_CODES.has(code);
@@ -80,12 +82,12 @@ const UNSENT_CODES: ReadonlySet<TransportErrorCode> = new Set([
   "QUEUE_FULL",
 ]);
 
-/** SDKs, proxies and the Lambda API answer with these only in place of running a handler. */
+/** SDKs, proxies and the Lambda API return these statuses only if they have not run a handler. */
 export const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 415, 429]);
 
 /**
- * True if the handler may go on after its stream has failed: the connection broke, or we gave up.
- * A peer that closes its end, or the stream, has ended the handler.
+ * True if the handler may keep running after its stream has failed, because the connection broke or
+ * this side gave up. A peer that closes the connection or the stream has ended the handler.
  */
 export function mayOutlive({ code, cause }: TransportError): boolean {
   if (code === "CONNECTION_LOST") return cause !== undefined;
@@ -97,7 +99,10 @@ export function mayOutlive({ code, cause }: TransportError): boolean {
   );
 }
 
-/** An aggregate (several addresses tried) has its messages inside. */
+/**
+ * Returns an error's message. An `AggregateError`, from trying several addresses, has its messages
+ * inside.
+ */
 export function describeCause(error: Error): string {
   if (error instanceof AggregateError && error.errors.length > 0) {
     return error.errors.map(errorMessage).join(", ");
@@ -115,7 +120,7 @@ export interface StreamHandlers {
   onHead(status: number, headers: ResponseHeaders): void;
   /** `chunk` is a slice of the receive buffer: valid only during the call, copy it to keep it. */
   onData(chunk: Uint8Array): void;
-  /** Fields behind the body, before `onEnd`; where there are any. */
+  /** Delivers the trailers, if there are any, before `onEnd`. */
   onTrailers?(headers: ResponseHeaders): void;
   /**
    * Clean end of the response. The request side is closed as well after this returns; later calls
@@ -143,9 +148,9 @@ export interface RequestStream {
   /** Body bytes accepted and not yet handed to the connection. */
   readonly bufferedBytes: number;
   /**
-   * True while the deployment has the request and will not answer before its handler is done, so
-   * that a step may be running although nothing was heard of it. The transport has to limit this
-   * time, since the abort timeout waits for it.
+   * True while the deployment has the request and will not respond before its handler is done, so
+   * that a step may be running unannounced. The transport must bound this time, since the abort
+   * timeout does not run meanwhile.
    */
   readonly hidesSteps?: boolean;
   /** Stops `onData` and `onEnd`; the peer is held back by the flow-control window. */
@@ -167,22 +172,24 @@ export interface OpenRequest {
   readonly headers: readonly (readonly [name: string, value: string])[];
   /** HTTP/1.1: a head that is too large or malformed still gets `onHead`, before `onError`. */
   readonly takesBrokenHead?: boolean;
-  /** HTTP/2: the request has waited for a connection, or for the ping of one, and is sent now. */
+  /** HTTP/2 only: called when a request that waited for a connection, or for its ping, is sent. */
   readonly onDequeued?: () => void;
   /**
-   * HTTP/1.1: asks the peer to confirm that it has the request, and is called if it does. Many
-   * servers hold back the head of a response until its first bytes.
+   * HTTP/1.1 only: if set, the peer is asked to confirm that it has the request, and this is called
+   * when it does. Many servers hold back the head of a response until its first body bytes.
    */
   readonly onReceived?: (() => void) | undefined;
 }
 
-/** Counters of one transport; gauges are of now, totals since creation. */
+/** Statistics of one transport: current gauges, and totals since its creation. */
 export interface TransportStats {
   readonly connections: number;
   readonly connecting: number;
   readonly streamsActive: number;
   readonly streamsQueued: number;
-  /** Queued streams then wait for the answer to a ping, or for a connection that is less busy. */
+  /**
+   * If true, queued streams wait only for a ping's acknowledgement or for a less busy connection.
+   */
   readonly hasFreeSlots?: boolean;
   readonly connectionsOpenedTotal: number;
 }
@@ -191,7 +198,7 @@ export interface TransportStats {
 export interface Transport {
   /** Starts a request. Failures, even immediate ones, are reported through `onError`. */
   open(request: OpenRequest, handlers: StreamHandlers): RequestStream;
-  /** Fails what is open with TRANSPORT_CLOSED and resolves when every socket is closed. */
+  /** Fails all open streams with TRANSPORT_CLOSED, and resolves when every socket is closed. */
   close(): Promise<void>;
   stats(): TransportStats;
 }

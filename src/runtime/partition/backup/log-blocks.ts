@@ -1,4 +1,4 @@
-/** Records of a log as blocks: index, term, length and bytes of one after the other. */
+/** Encodes log records as blocks. Each record is its index, term, length and bytes. */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import type { ByteWriter } from "#base/byte-writer";
 import type { CommittedEntry } from "#cluster";
@@ -12,7 +12,11 @@ export function writeEntries(writer: ByteWriter, entries: readonly CommittedEntr
   }
 }
 
-/** @throws WireFormatError */
+/**
+ * Decodes a block of records.
+ *
+ * @throws WireFormatError
+ */
 export function readEntries({ kind, body }: Block): CommittedEntry[] {
   if (kind !== BLOCKS.records) throw new WireFormatError("A block of records is of another kind");
   const reader = new ByteReader(body);

@@ -3,19 +3,19 @@ import type { CommittedEntry } from "#cluster";
 import { BLOCKS, blockOf } from "#runtime/partition-store/index";
 import { writeEntries } from "./log-blocks.ts";
 
-/** Bytes that wait for the archive; beyond them, it reads the log. */
+/** Most bytes that are buffered for the archive. Beyond this, the archive reads the log instead. */
 const BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Keeps the newest records of a leader for the archive. Copying them on their way costs far less
- * than reading them back from the log, where the records of all partitions lie between each other.
+ * Buffers a leader's newest records for the archive. Copying records as they commit is far cheaper
+ * than reading them back from the log, where the records of all partitions are interleaved.
  */
 export class LogTap {
   readonly #writer = new ByteWriter();
-  /** Index of each record, and where it ends. */
+  /** Log index of each buffered record. `#ends` has its end offset in the buffer. */
   #indexes: number[] = [];
   #ends: number[] = [];
-  /** It has all records behind this index. */
+  /** The tap holds every record after this index. */
   #after: number | undefined;
 
   get after(): number | undefined {

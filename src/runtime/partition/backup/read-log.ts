@@ -6,15 +6,15 @@ import { LogTap } from "./log-tap.ts";
 
 export interface LogRange {
   readonly after: number;
-  /** Is applied. */
+  /** Last index of the range. It must already be applied. */
   readonly upTo: number;
-  /** The next range will begin where this one ends. */
+  /** True if the next range will begin where this range ends. */
   readonly isFollowed: boolean;
 }
 
 /**
- * The records of a range as blocks. It ends with `undefined` where the log was cut before the
- * records were read.
+ * Yields the records of a range as blocks. Ends with `undefined` if the log was compacted before
+ * the records were read.
  */
 export function* readLog(
   processor: Pick<PartitionProcessor, "log" | "tap">,
@@ -24,7 +24,8 @@ export function* readLog(
   const tap = isFollowed ? processor.tap : undefined;
   const tappedAfter = tap?.after ?? upTo;
   const tapped = tappedAfter < upTo ? tap?.take(upTo) : undefined;
-  // A tap that begins earlier was not asked for a range that another node has archived.
+  // The tap is unusable if it starts before the range, as when another node archived the previous
+  // range.
   const isUsable = tapped !== undefined && tappedAfter >= after;
   const writer = new ByteWriter();
   const end = isUsable ? tappedAfter : upTo;

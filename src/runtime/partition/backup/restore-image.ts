@@ -1,4 +1,4 @@
-/** Images that are brought forward by records: what a partition is restored from in a backup. */
+/** Restores a partition from a backup: an image, optionally rolled forward by replaying records. */
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import type { CommittedEntry } from "#cluster";
@@ -22,12 +22,12 @@ import { readEntries } from "./log-blocks.ts";
 
 type Target = Pick<PartitionStoreOptions, "engine" | "partitionId" | "isLocal">;
 
-/** Records whose rows are loaded together. */
+/** Number of records whose rows are loaded together. */
 const BATCH_RECORDS = 256;
-/** Bytes of records after which the tables are written. */
+/** The tables are flushed after this many bytes of records. */
 const FLUSH_BYTES = 2 * 1024 * 1024;
 
-/** What comes before the image of an index, if blocks of records follow that image. */
+/** Returns the block that precedes an image at `index` if blocks of records follow that image. */
 export function baseBlock(index: number): Uint8Array {
   const writer = new ByteWriter();
   writer.writeVarint(index);
@@ -35,10 +35,11 @@ export function baseBlock(index: number): Uint8Array {
 }
 
 /**
- * Replaces the tables of a partition by the state at an index, durably. The chunks are an image of
- * that index, or `baseBlock`, an earlier image and records. Those may overlap, and go on further.
+ * Durably replaces the tables of a partition with the state at `index`. The chunks hold either an
+ * image of that index, or a `baseBlock`, an earlier image and records. The records may overlap and
+ * may extend past `index`.
  *
- * @throws WireFormatError when they are damaged
+ * @throws WireFormatError if the chunks are damaged
  */
 export async function restoreImage(
   target: Target,
@@ -86,7 +87,7 @@ async function replay(target: Target, blocks: AsyncIterable<Block>, upTo: number
   await target.engine.flush();
 }
 
-/** Effects are dropped: the first leader derives them from the tables. */
+/** Applies entries and drops their effects, which the first leader derives from the tables. */
 async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[]): Promise<void> {
   const records = entries.map((entry) => ({ ...entry, record: decodeRecord(entry.data) }));
   await loadNamedRows(records, store);
@@ -99,9 +100,9 @@ async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[
 }
 
 /**
- * Applies a record outside of a replica, and loads the rows that it needs.
+ * Applies a record outside a replica, loading the rows that it needs.
  *
- * @param index what the store has applied afterwards
+ * @param index the store's applied index after this record
  */
 export async function applyRecord(
   store: PartitionStore,

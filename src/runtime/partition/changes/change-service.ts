@@ -1,4 +1,4 @@
-/** Tells other nodes which invocations change in the partitions that this node leads. */
+/** Reports to other nodes which invocations change in the partitions that this node leads. */
 import {
   bool,
   type Codec,
@@ -16,16 +16,16 @@ import type { ChangeReader, Changes, InvocationNotifier } from "./invocation-not
 
 export const CHANGES_SERVICE = "partition.changes";
 
-/** Asks for what has changed since the last answer; the answer comes when something has. */
+/** Long-polls for the changes since the last reply. The reply is sent when there is a change. */
 export interface ChangesRequest {
-  /** `session` of the last answer; empty at first. */
+  /** `session` of the last reply; empty in the first request. */
   readonly session: string;
 }
 
 export interface ChangesReply {
   readonly session: string;
   readonly ids: readonly InvocationId[];
-  /** There is more than these: read again whatever is of interest. */
+  /** True if the list is incomplete. The caller must then reread everything that it needs. */
   readonly isPartial: boolean;
 }
 
@@ -38,26 +38,27 @@ export const changesReplyCodec: Codec<ChangesReply> = message<ChangesReply>({
   isPartial: field(3, bool),
 });
 
-/** Ids of one answer; a page shows no more. */
+/** Most ids in one reply. A console page shows no more than this. */
 const IDS_MAX = 1_000;
-/** A node that has not asked for so long begins anew. */
+/** A node's session expires if the node has not polled for this long. */
 const UNUSED_MS = 60_000;
 
-/** What one node hears. */
+/** The subscription of one other node. */
 interface Session {
   readonly name: string;
   readonly reader: ChangeReader;
-  /** What came between two questions. */
+  /** Pending read of the changes since the previous poll. */
   news: Promise<Changes | undefined> | undefined;
   unusedTimer: NodeJS.Timeout | undefined;
 }
 
+/** Serves the long polls of other nodes' `ClusterChanges`, with one session per node. */
 export class ChangeService {
   readonly #feed: InvocationNotifier;
   readonly #sessions = new Map<number, Session>();
   #lastNumber: number;
 
-  /** @param startMs time: no session of an earlier process has the same name */
+  /** @param startMs current time; seeds session names, so they differ from an earlier process's */
   constructor(feed: InvocationNotifier, startMs: number) {
     this.#feed = feed;
     this.#lastNumber = Math.floor(startMs);
@@ -66,7 +67,7 @@ export class ChangeService {
   register(calls: NodeCalls): void {
     calls.register(CHANGES_SERVICE, async (payload, node, call) => {
       const request = decode(changesRequestCodec, payload);
-      // The caller has gone and may have missed the answer: end its session.
+      // The caller has gone and may have missed the reply: end its session.
       call.onAbandoned(() => this.#end(node));
       return encode(changesReplyCodec, await this.#answer(node, request));
     });
@@ -84,7 +85,7 @@ export class ChangeService {
     return { session: name, ids: isLong ? [] : ids, isPartial: isLong };
   }
 
-  /** What changed before is not known. */
+  /** Starts a session. Its first reply is partial, because earlier changes are unknown. */
   #begin(node: number): ChangesReply {
     this.#end(node);
     const name = `${++this.#lastNumber}`;

@@ -19,18 +19,21 @@ export interface ClusterChangesOptions {
   nodeIds(): readonly number[];
 }
 
-/** Least time between two questions to a node. */
+/** Minimum time between two polls of a node. */
 const PACE_MS = 200;
-/** The pause before retrying a node that has not answered. */
+/** Delay before retrying a node after a failed poll. */
 const RETRY_MS = 1_000;
-/** After one lost answer, the next one says that anything may have changed. */
+/**
+ * Readers are notified after this many failed polls in a row. After a single failure, the next
+ * reply already says that anything may have changed.
+ */
 const FAILURES_TOLD = 2;
-/** How often to check for nodes that have joined or left. */
+/** Interval between checks for nodes that have joined or left. */
 const NODES_MS = 2_000;
 
 /**
- * Tells which invocations of the whole cluster change, as their leaders do. Other nodes are asked
- * as long as a reader here wants to know, once for all of them.
+ * Reports which invocations change anywhere in the cluster, as seen by the partition leaders. It
+ * polls the other nodes only while it has readers, and all readers share those polls.
  */
 export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
   readonly #options: ClusterChangesOptions;
@@ -56,7 +59,7 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
     };
   }
 
-  /** Hears of nothing more, until the next reader subscribes. */
+  /** Stops listening for changes until the next reader subscribes. */
   close(): void {
     this.#listening?.abort();
     this.#listening = undefined;
@@ -114,11 +117,12 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
         if (isPartial) this.#feed.tellUnknown();
         else this.#feed.tell(ids, true);
       } catch (error) {
-        // Readers learn of these changes when the node answers again, or from the next leader.
+        // Readers learn of missed changes when the node responds again, or from the next leader.
         session = "";
         pauseMs = RETRY_MS;
         const isEarlier = error instanceof ClusterError && error.code === "SERVICE_UNKNOWN";
-        // Readers look once when a node stays away, and so learn that what they show may be old.
+        // If a node stays unreachable, readers reread once and so find out that their data may be
+        // stale.
         if (isEarlier || ++failures === FAILURES_TOLD) this.#feed.tellUnknown();
       }
       await sleep(scheduler, pauseMs, signal);

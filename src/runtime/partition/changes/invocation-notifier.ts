@@ -1,36 +1,39 @@
 import type { InvocationId } from "#core/model/index";
 
-/** What has changed since the last look. */
+/** The invocations that have changed since a reader's last read. */
 export interface Changes {
-  /** Each once, in no particular order. */
+  /** Changed invocations, without duplicates and in no particular order. */
   readonly ids: readonly InvocationId[];
-  /** There is more than is listed here: read again whatever is of interest. */
+  /** True if the list is incomplete. The reader must then reread everything that it needs. */
   readonly isPartial: boolean;
 }
 
-/** Hears of changes from the moment on in which it is opened. */
+/** Receives the changes that happen after it was opened. */
 export interface ChangeReader {
   /**
-   * What has changed since the last call, at once or as soon as something does; undefined when the
-   * reader is closed. One call at a time.
+   * Returns the changes since the last call, waiting until there is one. Returns undefined once the
+   * reader is closed. Only one call may be pending at a time.
    */
   next(): Promise<Changes | undefined>;
-  /** The next call has something to tell at once. */
+  /** True if `next` would return changes without waiting. */
   readonly hasNews: boolean;
-  /** Has to be called when the last reader has stopped. */
+  /** Ends the subscription. Must be called when the reader is no longer used. */
   close(): void;
 }
 
-/** Where others hear which invocations change. */
+/** Lets other modules subscribe to the ids of changed invocations. */
 export interface InvocationChanges {
   /** Reads the changes of one invocation, or of all in partitions with a replica on this node. */
   subscribe(invocationId?: InvocationId): ChangeReader;
 }
 
-/** Ids that wait for a reader; beyond, it has to read everything again. */
+/** Most ids buffered for one reader. Beyond this, the reader has to reread everything. */
 const IDS_MAX = 10_000;
 
-/** Passes on which invocations change; costs a comparison per batch of records without readers. */
+/**
+ * Passes the ids of changed invocations to subscribed readers. Without readers, it costs one
+ * comparison per batch of records.
+ */
 export class InvocationNotifier implements InvocationChanges {
   readonly #readersOfAll = new Set<Reader>();
   readonly #readersOfLed = new Set<Reader>();
@@ -54,7 +57,7 @@ export class InvocationNotifier implements InvocationChanges {
     return reader;
   }
 
-  /** Reads the changes in partitions that are led here, and when these are others. */
+  /** Subscribes to changes in the partitions that this node leads, and to changes of leadership. */
   subscribeToLed(): ChangeReader {
     const reader = new Reader(() => this.#readersOfLed.delete(reader));
     this.#readersOfLed.add(reader);
@@ -67,7 +70,10 @@ export class InvocationNotifier implements InvocationChanges {
     return readers;
   }
 
-  /** Tells readers that these have changed, in a partition that is led here or elsewhere. */
+  /**
+   * Notifies readers that these invocations have changed. Readers from `subscribeToLed` are
+   * notified only if `isLed` is true.
+   */
   tell(ids: Iterable<InvocationId>, isLed: boolean): void {
     for (const id of ids) {
       for (const reader of this.#readersOfAll) reader.add(id);
@@ -76,7 +82,10 @@ export class InvocationNotifier implements InvocationChanges {
     }
   }
 
-  /** Tells readers that any invocation may have changed: whole tables came from elsewhere. */
+  /**
+   * Notifies readers that any invocation may have changed, for example after a leader change or
+   * after a snapshot replaced the tables.
+   */
   tellUnknown(): void {
     for (const reader of this.#readersOfAll) reader.addUnknown();
     for (const reader of this.#readersOfLed) reader.addUnknown();

@@ -1,18 +1,18 @@
-/** What replicas say of their state at one index. */
+/** The digests that replicas reported for their state at one log index. */
 export interface DigestVotes {
-  /** By node; undefined for those that had no answer. */
+  /** Digest by node id; undefined for a node that reported none. */
   readonly digests: ReadonlyMap<number, string | undefined>;
 }
 
 export type DigestVerdict =
-  /** All that answered agree. */
+  /** All replicas that reported a digest agree. */
   | { readonly kind: "equal"; readonly count: number }
-  /** More than half of those that answered agree, and these do not. */
+  /** More than half of the replicas that reported a digest agree. `nodes` lists the rest. */
   | { readonly kind: "diverged"; readonly nodes: readonly number[] }
   /** Replicas differ, and it is unknown which are right. */
   | { readonly kind: "undecided"; readonly nodes: readonly number[] };
 
-/** Compares digests: the majority of those that answered is right. */
+/** Compares digests. The majority of the replicas that reported one is taken to be right. */
 export function compareDigests({ digests }: DigestVotes): DigestVerdict {
   const nodesByDigest = new Map<string, number[]>();
   let count = 0;

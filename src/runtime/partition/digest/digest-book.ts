@@ -1,6 +1,6 @@
-/** Digests of one replica that are kept for comparison. */
+/** Number of digests that a replica keeps for comparison. */
 const KEPT_MAX = 4;
-/** Comparisons that may wait for a state that this replica has not reached. */
+/** Most comparisons that may wait for an index that this replica has not reached. */
 const WAITING_MAX = 8;
 
 interface Waiting {
@@ -15,7 +15,7 @@ export class DigestBook {
   #passedIndex = 0;
 
   /**
-   * Takes note of a state whose digest is computed, or was skipped.
+   * Records the digest at an index. It may still be computing, or may have been skipped.
    *
    * @param digest never rejects; undefined if it could not be computed
    */
@@ -31,7 +31,10 @@ export class DigestBook {
     for (const waiting of due) waiting.resolve(this.#find(waiting.index));
   }
 
-  /** The digest at an index, when this replica gets there; undefined if it has none. */
+  /**
+   * Resolves with the digest at an index once this replica reaches it, or with undefined if there
+   * is no digest.
+   */
   find(index: number): Promise<string | undefined> {
     if (index <= this.#passedIndex) return Promise.resolve(this.#find(index));
     return new Promise((resolve) => {
@@ -40,7 +43,7 @@ export class DigestBook {
     });
   }
 
-  /** Nothing is noted any more: no comparison has to wait. */
+  /** Resolves all waiting comparisons with undefined, and lets no later comparison wait. */
   close(): void {
     for (const { resolve } of this.#waiting) resolve(undefined);
     this.#waiting = [];

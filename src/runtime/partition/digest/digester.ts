@@ -10,7 +10,7 @@ export interface DigesterOptions {
   readonly logger: Logger;
 }
 
-/** Pause after some hundred rows: keeps the work of a digest at about a tenth of a core. */
+/** Pause after every few hundred rows, so computing a digest uses about a tenth of a core. */
 const PAUSE_MS = 20;
 
 /** Computes digests of the partitions of a node, one at a time, in the background. */
@@ -24,8 +24,8 @@ export class Digester {
   }
 
   /**
-   * Computes the digest of what the engine holds of a partition at the moment of the call. Never
-   * rejects; undefined if it failed or the node stops.
+   * Computes the digest of a partition as the engine holds it at the time of the call. Never
+   * rejects: resolves with undefined if it fails or the node stops.
    */
   compute(partitionId: number): Promise<string | undefined> {
     if (this.#isClosed) return Promise.resolve(undefined);
@@ -44,7 +44,7 @@ export class Digester {
     return computed;
   }
 
-  /** Breaks off what is under way; resolves when the engine is not read any more. */
+  /** Aborts the running computation, and resolves when the engine is no longer being read. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#last;

@@ -3,22 +3,22 @@ import type { NodeCalls } from "#cluster";
 import type { Verified, VerifiedPartition } from "#core/api-types/operators";
 import type { DigestVerdict } from "./compare-digests.ts";
 
-/** What answering takes. */
 export interface VerifyOptions {
   readonly calls: NodeCalls;
   /** Partitions that this node leads. */
   ledPartitions(): readonly number[];
-  /** Compares the replicas of one of them; undefined if that is not possible. */
+  /** Compares the replicas of a partition. Returns undefined if that is not possible. */
   check(partitionId: number): Promise<DigestVerdict | undefined>;
 }
 
 const VERIFY_SERVICE = "partitions.verify";
 
 /**
- * Registers `partitions.verify`: compares the replicas of the partitions that are led here, one
- * after the other, as leaders do by themselves now and then. JSON in both directions:
- * `partitionIds` if only some are asked for; `partitions` with a verdict each, without those that
- * have none.
+ * Registers the service `partitions.verify`. It compares the replicas of each partition that this
+ * node leads, one partition at a time, as leaders also do periodically.
+ *
+ * Request and response are JSON. The request may select `partitionIds`. The response lists
+ * `partitions` with their verdicts, and omits partitions without a verdict.
  */
 export function registerVerify({ calls, ledPartitions, check }: VerifyOptions): void {
   calls.register(VERIFY_SERVICE, async (payload) => {

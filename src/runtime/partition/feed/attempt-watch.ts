@@ -1,27 +1,27 @@
 import type { InvocationId } from "#core/model/index";
 import type { InvokerStatus, KnownAttempt } from "#runtime/invoker/index";
 
-/** What the invoker knows of an invocation; no status if it has let go of it. */
+/** The invoker's status of an invocation. `status` is undefined if the invoker no longer has it. */
 export interface AttemptChange {
   readonly invocationId: InvocationId;
   readonly partitionId: number;
   readonly status: InvokerStatus | undefined;
 }
 
-/** A source of known attempts. */
+/** Lists the attempts that an invoker is tracking. */
 export interface AttemptSource {
-  /** Those of one partition, or all. */
+  /** Returns the attempts of one partition, or of all partitions. */
   attempts(partitionId?: number): Iterable<KnownAttempt>;
 }
 
-/** Attempts that are looked at before the event loop serves others. */
+/** Number of attempts examined before yielding to the event loop. */
 const ATTEMPTS_AT_ONCE = 500;
 
-/** Finds the attempts that have changed since it looked last. */
+/** Finds the attempts whose status has changed since its previous scan. */
 export class AttemptWatch {
   readonly #source: AttemptSource;
   #known = new Map<InvocationId, AttemptChange>();
-  /** Attempts of the previous look that the present one has not come to. */
+  /** Attempts from the previous scan that the current scan has not reached yet. */
   #unvisited = new Map<InvocationId, AttemptChange>();
   #forgotten = new Set<InvocationId>();
 
@@ -29,20 +29,21 @@ export class AttemptWatch {
     this.#source = source;
   }
 
-  /** The next look finds this attempt, if there is one, whether it has changed or not. */
+  /** Makes the next scan report this invocation's attempt, if any, even if it is unchanged. */
   forget(id: InvocationId): void {
-    // Others are found anyway. The next look may be days away, so their ids must not gather.
+    // Unknown attempts are reported anyway. Their ids must not pile up, since the next scan may be
+    // days away.
     if (this.#known.has(id) || this.#unvisited.has(id)) this.#forgotten.add(id);
   }
 
-  /** The invocation has ended, so no look has to report that its attempt is gone. */
+  /** Stops tracking an invocation that has ended, so no scan reports that its attempt is gone. */
   drop(id: InvocationId): void {
     this.#known.delete(id);
     this.#unvisited.delete(id);
     this.#forgotten.delete(id);
   }
 
-  /** As `forget`, for all attempts of a partition. */
+  /** Makes the next scan report all attempts of a partition, even those that are unchanged. */
   forgetAll(partitionId: number): void {
     for (const attempts of [this.#known, this.#unvisited]) {
       for (const [id, attempt] of attempts) {
@@ -51,7 +52,9 @@ export class AttemptWatch {
     }
   }
 
-  /** In pages, between which the event loop does other work. */
+  /**
+   * Scans the attempts and yields the changed ones in pages, freeing the event loop between pages.
+   */
   async *changes(): AsyncGenerator<readonly AttemptChange[]> {
     const known = this.#known;
     const forgotten = this.#forgotten;
@@ -68,7 +71,7 @@ export class AttemptWatch {
       });
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
-    // If one still counts as invoked, no node runs it any more.
+    // These attempts are gone. Even if an invocation is still stored as invoked, no node runs it.
     const gone = known
       .values()
       .map((attempt) => ({ ...attempt, status: undefined }))
@@ -78,7 +81,7 @@ export class AttemptWatch {
   }
 }
 
-/** The next attempts, as they are now. */
+/** Returns the next page of attempts, with their current status. */
 function nextPage(attempts: Iterator<KnownAttempt>): AttemptChange[] {
   const page: AttemptChange[] = [];
   for (let next = attempts.next(); next.done !== true; next = attempts.next()) {

@@ -1,4 +1,7 @@
-/** The SQL index keeps what an invocation waits for as bits, so lists tell timers from calls. */
+/**
+ * The SQL index stores what an invocation waits for as bits, so that lists can distinguish timers
+ * from calls.
+ */
 import { traitsOf } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
@@ -9,7 +12,9 @@ import {
   peekNotification,
 } from "#core/model/index";
 
-/** A step is a timer, a call, a promise, or something else that is over soon. */
+/**
+ * `step` is set for any awaited command: a timer, a call, a promise, or something that ends soon.
+ */
 export const AWAITED = {
   step: 1,
   timer: 2,
@@ -19,12 +24,15 @@ export const AWAITED = {
   namedSignal: 32,
 } as const;
 
-/** Entries that are looked at; a step that lies further back counts as a step alone. */
+/** Most journal entries to search. A command further back sets only the `step` bit. */
 const ENTRIES_MAX = 2_000;
-/** Looking at more for each result that comes would be felt. */
+/**
+ * A search through more entries than this is cached, since repeating it for each arriving result
+ * would be slow.
+ */
 const ENTRIES_NEAR = 100;
 
-/** Looks for the steps of a future, from the end of the journal. */
+/** Searches a journal backwards for the commands that a future waits for. */
 export class AwaitedSearch {
   readonly #completions = new Set<number>();
   readonly #signals = new Set<number | string>();
@@ -52,7 +60,7 @@ export class AwaitedSearch {
     return bits;
   }
 
-  /** Takes the entry before the last one that it took. */
+  /** Examines one entry. Entries must be added from newest to oldest. */
   add({ type, body }: JournalEntry): void {
     this.#entryCount++;
     if (isNotificationType(type)) {
@@ -76,10 +84,14 @@ export class AwaitedSearch {
   }
 }
 
-/** What was found far back; a future stays the same while its results come. */
+/** Cached results of long searches. A future stays the same object while its results arrive. */
 const found = new WeakMap<Future, number>();
 
-/** @param entries of the whole journal, or none if it is not in memory */
+/**
+ * Returns the `AWAITED` bits for a future.
+ *
+ * @param entries the whole journal, or empty if it is not in memory
+ */
 export function findAwaited(future: Future, entries: readonly JournalEntry[]): number {
   const known = found.get(future);
   if (known !== undefined) return known;

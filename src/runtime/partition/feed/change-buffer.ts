@@ -1,35 +1,39 @@
-/** Changes of invocations on their way to another thread: many in a buffer, as they are stored. */
+/** Packs invocation changes into buffers for another thread, with rows in their stored encoding. */
 
 export interface RowChange {
   /**
-   * `new`: there was none. `written`: it replaces one. `removed`: it is gone. `found`: it was read,
-   * and is older than all that was told of it. `reset`: no row of the partition that was told
-   * before counts any more. `reached`: everything up to a state was told.
+   * The kind of change:
+   * - `new`: the row did not exist before.
+   * - `written`: the row replaces an earlier row.
+   * - `removed`: the row was deleted.
+   * - `found`: a scan read the row, so any other change reported for it is newer.
+   * - `reset`: all rows reported earlier for the partition are invalid.
+   * - `reached`: all changes up to a log index have been reported.
    */
   readonly kind: (typeof KINDS)[number];
   readonly partitionId: number;
   /** The 24 bytes of the invocation's id; empty for `reset` and `reached`. */
   readonly id: Uint8Array;
   /**
-   * When the replaced row says that the invocation was created; 0 if that is not known. For
-   * `reached`, the place in the log.
+   * Creation time of the invocation according to the replaced row, or 0 if unknown. For `reached`,
+   * the log index.
    */
   readonly beforeMs: number;
-  /** What the invocation waits for in its journal: bits of `AWAITED`. */
+  /** Bits of `AWAITED` that say what the invocation waits for in its journal. */
   readonly awaits: number;
   /**
-   * The status as `told-rows.ts` has it; empty if there is none. For `reached`, the session of the
-   * state.
+   * The status in the format of `index-rows.ts`; empty if there is none. For `reached`, the session
+   * that wrote the state.
    */
   readonly status: Uint8Array;
-  /** What the invoker knows; empty if it knows nothing. */
+  /** The invoker's encoded status; empty if it has none. */
   readonly attempt: Uint8Array;
 }
 
 const KINDS = ["new", "written", "removed", "found", "reset", "reached"] as const;
 const ID_BYTES = 24;
 const ID_END = 3 + ID_BYTES;
-/** Kind, partition, id, time before, length of status and attempt, bits. */
+/** Header: kind, partition, id, `beforeMs`, lengths of status and attempt, `awaits`. */
 const HEAD_BYTES = 1 + 2 + ID_BYTES + 8 + 4 + 4 + 1;
 const INITIAL_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array(0);
@@ -60,7 +64,7 @@ export class ChangeWriter {
     this.#bytes.set(attempt, at + 17 + status.length);
   }
 
-  /** What was added since the last call; the caller owns the memory. */
+  /** Returns the changes added since the last call. The caller owns the memory. */
   take(): Uint8Array<ArrayBuffer> {
     const bytes = this.#bytes.subarray(0, this.#length);
     this.#bytes = EMPTY;
@@ -82,8 +86,8 @@ export class ChangeWriter {
 }
 
 /**
- * A change where it lies in its buffer. Tens of thousands wait at a time, and three arrays for each
- * would keep the garbage collector busy, so its arrays are views that are made when they are read.
+ * A change that is read in place from its buffer. Tens of thousands may be pending, and three
+ * arrays for each would burden the garbage collector, so the getters create views on demand.
  */
 export class BufferedChange implements RowChange {
   readonly #bytes: Uint8Array;
@@ -142,7 +146,7 @@ export class BufferedChange implements RowChange {
     return start === this.end ? EMPTY : this.#bytes.subarray(start, this.end);
   }
 
-  /** Where the next change begins. */
+  /** Offset at which the next change begins. */
   get end(): number {
     return this.#statusEnd + this.#view.getUint32(this.#start + ID_END + 12);
   }
@@ -164,7 +168,7 @@ export function readChanges(bytes: Uint8Array, onChange: (change: BufferedChange
   }
 }
 
-/** Cuts a buffer between changes, into views of about the given size. */
+/** Splits a buffer at change boundaries into views of about the given size. */
 export function splitChanges(bytes: Uint8Array, pieceBytes: number): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   let start = 0;

@@ -18,11 +18,14 @@ import { RowTeller } from "./row-teller.ts";
 import { readStoredRows } from "./stored-rows.ts";
 import type { WatchService } from "./watch-service.ts";
 
-/** A listener keeps the SQL index up to date. */
+/** Receives the feed's changes and keeps the SQL index up to date. */
 export interface FeedListener {
-  /** Changes in their order; `readChanges` reads them. The listener owns the memory. */
+  /** Receives changes in order, to be decoded with `readChanges`. The listener owns the memory. */
   onChanges(bytes: Uint8Array<ArrayBuffer>): void;
-  /** True while it has much to merge. Only what the stores write is handed over then. */
+  /**
+   * True while the listener has a large backlog to merge. The feed then sends only what the stores
+   * write.
+   */
   isBehind(): boolean;
 }
 
@@ -32,32 +35,41 @@ export interface InvocationFeedOptions {
   /** Ids of all partitions of the cluster. */
   readonly partitionIds: readonly number[];
   processor(partitionId: number): PartitionProcessor | undefined;
-  /** Tables of a partition, here or at its leader. */
+  /** Returns the tables of a partition, from the local replica or else from its leader. */
   tables(partitionId: number): PartitionTables;
   readonly askLeader: AskLeader;
-  /** Tells other nodes. */
+  /** Serves the feeds of other nodes. */
   readonly watches: WatchService;
   /** These notes let the SQL index resume after a restart. */
   readonly notes: ChangeNotes;
-  /** Writes what is applied. */
+  /** Flushes all applied records to the engine. */
   flush(): Promise<void>;
 }
 
-/** Changes that are handed over together, in bytes. */
+/** Changes go to the listener in batches of about this many bytes. */
 const HAND_OVER_BYTES = 256 * 1024;
 const IN_FLIGHT_MAX = 5_000;
-/** How long a replica may be behind its leader before the leader is read instead. */
+/**
+ * Longest time that a catch-up waits for a lagging replica. After that, the query reads from the
+ * leader.
+ */
 const BEHIND_MS_MAX = 5_000;
 const BEHIND_CHECK_MS = 3;
 const LISTENER_CHECK_MS = 20;
-/** Between two looks at partitions without a replica here: little is to wait at their leaders. */
+/**
+ * Poll interval for partitions without a local replica, so that few changes pile up at their
+ * leaders.
+ */
 const FETCH_MS = 2_000;
 const EMPTY = new Uint8Array(0);
 
 /**
- * Tells one listener of every invocation of the cluster: what the stores of this node write, what
- * invokers know, and what leaders tell of partitions that have no replica here. Costs nothing while
- * there is no listener.
+ * Feeds the changes of all invocations in the cluster to one listener, the SQL index. It costs
+ * nothing while there is no listener.
+ *
+ * The changes have three sources: the rows that this node's stores write, the attempt status in the
+ * invokers, and the rows that leaders send for partitions without a local replica. Written rows are
+ * pushed continuously. Attempt status is not stored, so `catchUp` collects it on demand.
  */
 export class InvocationFeed implements InvocationFollower {
   readonly #options: InvocationFeedOptions;
@@ -65,7 +77,7 @@ export class InvocationFeed implements InvocationFollower {
   #teller: RowTeller;
   #leaders: LeaderWatch;
   #fetchTimer: NodeJS.Timeout | undefined;
-  /** Leaders are asked in one round at a time. */
+  /** Serializes the polling of leaders: only one round runs at a time. */
   #asking: Promise<unknown> = Promise.resolve();
 
   constructor(options: InvocationFeedOptions) {
@@ -83,24 +95,25 @@ export class InvocationFeed implements InvocationFollower {
     return this.#listener !== undefined;
   }
 
-  /** Folder of the store, which holds everything that `begin` does not tell. */
+  /** Directory of the store, from which the listener reads the rows written before `begin`. */
   get directory(): string | undefined {
     return this.#options.engine.directory;
   }
 
-  /** Partitions whose rows are in the store. */
+  /** Partitions whose rows are in this node's store. */
   get storedIds(): readonly number[] {
     const { partitionIds, processor } = this.#options;
     return partitionIds.filter((partitionId) => processor(partitionId) !== undefined);
   }
 
-  /** Partitions whose rows are told. */
+  /** All partitions that the feed covers. */
   get partitionIds(): readonly number[] {
     return this.#options.partitionIds;
   }
 
   /**
-   * Tells a listener of all changes from now on; what was before is in the store on return.
+   * Starts sending all further changes to a listener. On return, all earlier changes are in the
+   * store.
    *
    * @param isResumed the listener has a saved SQL index, and reads what changed since it was saved
    */
@@ -120,13 +133,15 @@ export class InvocationFeed implements InvocationFollower {
     this.#teller = this.#newTeller();
   }
 
-  /** Call this when no saved SQL index is left that could resume. */
+  /** Deletes the change notes. Call this when no saved SQL index is left that could resume. */
   async forget(): Promise<void> {
     const { notes, partitionIds } = this.#options;
     if (notes.isNoting) await notes.end(partitionIds);
   }
 
-  /** Notes that the SQL index is saved with everything up to these positions in the logs. */
+  /**
+   * Records that the SQL index is saved up to these log indexes, and deletes older change notes.
+   */
   async noteSaved(indexes: ReadonlyMap<number, number>): Promise<void> {
     if (this.#options.notes.isNoting) await this.#options.notes.forget(indexes);
   }
@@ -142,7 +157,7 @@ export class InvocationFeed implements InvocationFollower {
     const { notes } = this.#options;
     if (!notes.isNoting && !this.hasListener) return;
     const state = notes.collect(batch, write);
-    // Only once the note that was added is on its way: none may be left.
+    // Wait until the batch with the new note is submitted, so that this note is deleted too.
     if (notes.isFull) queueMicrotask(() => void this.forget().catch(() => undefined));
     if (!this.hasListener) return;
     if (state !== undefined) this.#teller.reach(write.partitionId, state);
@@ -150,18 +165,18 @@ export class InvocationFeed implements InvocationFollower {
     this.#handOverLarge();
   }
 
-  /** The tables of a partition are others than before, or new. */
+  /** Called when the tables of a partition are new or have been replaced. */
   async open(partitionId: number): Promise<void> {
     await this.#options.notes.open(partitionId);
     this.reset(partitionId);
   }
 
-  /** To be called when its processor is there. */
+  /** Called once the partition's processor exists. */
   opened(partitionId: number): void {
     if (this.hasListener) this.#beginNotes(partitionId);
   }
 
-  /** What was told of a partition does not count any more. */
+  /** Invalidates all rows reported so far for a partition. */
   reset(partitionId: number): void {
     if (this.hasListener) this.#teller.reset(partitionId);
   }
@@ -173,9 +188,9 @@ export class InvocationFeed implements InvocationFollower {
   }
 
   /**
-   * Hands over everything that is applied when it is called, and returns false if it cannot.
+   * Sends the listener everything that was applied before the call. Returns false if it cannot.
    *
-   * @param withAttempts adds what the invokers know, which can be very much during an outage
+   * @param withAttempts also send the invokers' attempt status, which can be a lot during an outage
    */
   async catchUp(withAttempts: boolean): Promise<boolean> {
     const listener = this.#listener;
@@ -187,7 +202,7 @@ export class InvocationFeed implements InvocationFollower {
       const isThere = await this.#learn(elsewhere);
       if (!isThere) return false;
     } catch (error) {
-      // Those who read the rows instead learn what is wrong.
+      // The caller falls back to scanning the rows, and that scan reports the error.
       if (error instanceof ServerError) return false;
       throw error;
     }
@@ -205,7 +220,7 @@ export class InvocationFeed implements InvocationFollower {
     return this.#listener === listener && listener?.isBehind() === true;
   }
 
-  /** Tells all rows of a partition, for those who cannot open the store that has them. */
+  /** Sends all rows of a partition, for a listener that cannot open the store that holds them. */
   async tellAll(partitionId: number): Promise<void> {
     await this.#options.flush();
     const { writer } = this.#teller;
@@ -219,7 +234,7 @@ export class InvocationFeed implements InvocationFollower {
     this.#handOver();
   }
 
-  /** Invocations that are with the invoker, the first thousands of them. */
+  /** Returns the encoded rows of the invoker's invocations, at most `IN_FLIGHT_MAX`. */
   async readInFlight(): Promise<Uint8Array<ArrayBuffer>> {
     const teller = this.#newTeller(() => undefined);
     const attempts = Iterator.from(this.#options.invoker.attempts()).take(IN_FLIGHT_MAX);
@@ -227,7 +242,7 @@ export class InvocationFeed implements InvocationFollower {
     return teller.writer.take();
   }
 
-  /** Learns from the leaders of partitions, and waits until the replicas here are as far. */
+  /** Polls the leaders of these partitions, and waits until the local replicas have caught up. */
   async #learn(partitionIds: readonly number[]): Promise<boolean> {
     const learned = this.#asking.then(() =>
       Promise.allSettled(
@@ -239,7 +254,7 @@ export class InvocationFeed implements InvocationFollower {
       ),
     );
     this.#asking = learned;
-    // What one leader has told counts, whether the others answer or not.
+    // Each leader's update is used even if other leaders fail to respond.
     const found = await learned;
     const failed = found.find((each) => each.status === "rejected");
     if (failed !== undefined) throw failed.reason;
@@ -261,7 +276,7 @@ export class InvocationFeed implements InvocationFollower {
     const listener = this.#listener;
     for (const bytes of rows.flatMap((all) => splitChanges(all, HAND_OVER_BYTES))) {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
-      // A new listener, or a new replica, has the partition read again.
+      // Stop: a new listener or a new local replica causes the partition to be read again.
       if (this.#listener !== listener || this.#options.processor(partitionId)) return false;
       listener?.onChanges(new Uint8Array(bytes));
     }
@@ -271,7 +286,7 @@ export class InvocationFeed implements InvocationFollower {
   async #fetch(listener: FeedListener): Promise<void> {
     const { partitionIds, processor } = this.#options;
     const elsewhere = partitionIds.filter((partitionId) => processor(partitionId) === undefined);
-    // What cannot be had now is asked for again.
+    // A failed poll is retried at the next interval.
     if (elsewhere.length > 0) await this.#learn(elsewhere).catch(() => undefined);
     if (this.#listener === listener) this.#handOver();
   }

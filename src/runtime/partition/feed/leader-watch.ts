@@ -2,7 +2,7 @@ import type { InvocationId } from "#core/model/index";
 import type { InvokerStatus, KnownAttempt } from "#runtime/invoker/index";
 import type { WatchReply, WatchRequest } from "./watch-codec.ts";
 
-/** Asks the leader of a partition; undefined if that is this node by now. */
+/** Polls the leader of a partition. Resolves with undefined if this node has become the leader. */
 export type AskLeader = (request: WatchRequest) => Promise<WatchReply | undefined>;
 
 /** A partition that another node leads. */
@@ -12,18 +12,21 @@ interface Watched {
   session: string;
 }
 
-/** What was learned about a partition that another node leads. */
+/** The result of polling a partition that another node leads. */
 export interface LeaderNews {
   readonly partitionId: number;
-  /** Last record that the leader had applied. */
+  /** Index of the last record that the leader had applied. */
   readonly appliedIndex: number;
-  /** Rows that the leader told, if they were asked for. */
+  /** Rows that the leader sent, if they were requested. */
   readonly rows: readonly Uint8Array[];
-  /** Rows that were told before do not count any more. */
+  /** True if all rows received earlier are invalid. */
   readonly isNew: boolean;
 }
 
-/** Follows what other leaders know better than the replicas of this node. */
+/**
+ * Polls the leaders on other nodes for data that this node lacks: attempt status, and the rows of
+ * partitions without a local replica. `WatchService` is the server side.
+ */
 export class LeaderWatch {
   readonly #ask: AskLeader;
   readonly #watched = new Map<number, Watched>();
@@ -32,7 +35,7 @@ export class LeaderWatch {
     this.#ask = ask;
   }
 
-  /** Attempts of partitions that have a replica here, and are led elsewhere. */
+  /** Returns the attempts of partitions that have a local replica and a remote leader. */
   attempts(): readonly KnownAttempt[] {
     return [...this.#watched].flatMap(([partitionId, { attempts }]) =>
       [...attempts].map(([invocationId, status]) => ({
@@ -43,7 +46,7 @@ export class LeaderWatch {
     );
   }
 
-  /** Forgets partitions that this node leads now. */
+  /** Keeps watching only these partitions, and so drops those that this node has come to lead. */
   keep(partitionIds: readonly number[]): void {
     for (const partitionId of this.#watched.keys()) {
       if (!partitionIds.includes(partitionId)) this.#watched.delete(partitionId);
@@ -51,9 +54,9 @@ export class LeaderWatch {
   }
 
   /**
-   * Learns what has changed in a partition.
+   * Polls the leader of a partition for changes.
    *
-   * @param wantsRows where this node has no replica
+   * @param wantsRows true if this node has no replica of the partition
    */
   async learn(partitionId: number, wantsRows: boolean): Promise<LeaderNews | undefined> {
     const known = this.#watched.get(partitionId);
@@ -68,7 +71,7 @@ export class LeaderWatch {
       const { session } = watched;
       const reply = await this.#ask({ partitionId, session, wantsRows });
       if (reply === undefined) {
-        // This node leads it now, and its own invoker knows.
+        // This node leads the partition now, so its own invoker has the attempts.
         this.#watched.delete(partitionId);
         return undefined;
       }

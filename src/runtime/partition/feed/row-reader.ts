@@ -2,7 +2,7 @@ import { ByteReader } from "#base/byte-reader";
 
 const SLOTS = 1_024;
 const CACHED_LENGTH_MAX = 64;
-/** The wire type of a field with a length. */
+/** Wire type of a length-delimited field. */
 const DELIMITED = 2;
 const texts = new Array<string>(SLOTS).fill("");
 /** One array of character codes for each length. */
@@ -11,8 +11,9 @@ const codesByLength = Array.from({ length: CACHED_LENGTH_MAX + 1 }, (_, length) 
 );
 
 /**
- * Reads one of many similar rows. Names of services, handlers and deployments repeat, so it returns
- * the string that it made for an earlier row: that needs no memory, and is quick to compare.
+ * Reads one of many similar rows, and interns short strings. Names of services, handlers and
+ * deployments repeat, so reusing the string from an earlier row saves memory and speeds up
+ * comparisons.
  */
 export class RowReader extends ByteReader {
   readonly #row: Uint8Array;

@@ -25,10 +25,10 @@ import { readAwaited } from "./stored-rows.ts";
 import { encodeToldRow, WHOLE_ROW_BYTES_MAX } from "./told-rows.ts";
 
 export interface RowTellerOptions {
-  /** Attempts that are told with the rows of their invocations. */
+  /** Source of the attempt status that is encoded with the rows. */
   readonly attempts: AttemptSource;
   processor(partitionId: number): Pick<PartitionProcessor, "store"> | undefined;
-  /** What the store of this node holds of a partition. */
+  /** Returns the tables of a partition in this node's store. */
   tables(partitionId: number): PartitionTables;
   /** Called after each row of an attempt. */
   onAdded(): void;
@@ -37,7 +37,7 @@ export interface RowTellerOptions {
 const TABLE_PREFIX_BYTES = 3;
 const EMPTY = new Uint8Array(0);
 
-/** Encodes the rows that stores write, and what invokers know, for the SQL index. */
+/** Encodes the rows that stores write, and the invokers' attempt status, for the SQL index. */
 export class RowTeller {
   readonly #options: RowTellerOptions;
   readonly #watch: AttemptWatch;
@@ -50,7 +50,7 @@ export class RowTeller {
 
   onWritten(row: WrittenRow<InvocationStatus>): void {
     const { name, key, value, before, isNew } = row;
-    // The row that is told here replaces what was told of the attempt.
+    // This row replaces the attempt status sent earlier, so the next scan must send it again.
     if (value?.kind === "invoked") this.#watch.forget(name as InvocationId);
     else if (!isNew && (value === undefined || value.kind === "completed")) {
       this.#watch.drop(name as InvocationId);
@@ -68,7 +68,10 @@ export class RowTeller {
     });
   }
 
-  /** The input comes once, with the first row of an invocation: its journal is in memory then. */
+  /**
+   * Encodes a status for the SQL index. The input is sent once, with an invocation's first row,
+   * when its journal is still in memory.
+   */
   #told({ name, value, bytes, before }: WrittenRow<InvocationStatus>, partitionId: number) {
     if (value === undefined) return bytes;
     const isShort = bytes.length <= WHOLE_ROW_BYTES_MAX;
@@ -79,14 +82,14 @@ export class RowTeller {
     return isShort && input === undefined ? bytes : encodeToldRow(value, input);
   }
 
-  /** Everything that was stored up to this state was told. */
+  /** Marks that everything stored up to this state has been reported. */
   reach(partitionId: number, { index, session }: NotedState): void {
     const status = Buffer.from(session);
     const nothing = { id: EMPTY, awaits: 0, attempt: EMPTY };
     this.writer.add({ kind: "reached", partitionId, beforeMs: index, status, ...nothing });
   }
 
-  /** No row of the partition that was told before counts. */
+  /** Marks all rows reported earlier for the partition as invalid. */
   reset(partitionId: number): void {
     this.#watch.forgetAll(partitionId);
     const nothing = { id: EMPTY, beforeMs: 0, awaits: 0, status: EMPTY, attempt: EMPTY };
@@ -96,7 +99,7 @@ export class RowTeller {
   /**
    * Adds the rows of all attempts that have changed since the last call.
    *
-   * @param mayGoOn is awaited after each page; false means that this teller is no longer used
+   * @param mayGoOn awaited after each page; false means that this encoder is no longer used
    */
   async addChangedAttempts(mayGoOn?: () => Promise<boolean>): Promise<void> {
     for await (const page of this.#watch.changes()) {
@@ -112,7 +115,7 @@ export class RowTeller {
       const awaits = await this.#readAwaited(members);
       await store.invocations.preload(members.map(({ invocationId }) => invocationId));
       for (const { invocationId, status } of members) {
-        // One that the store does not have yet comes with the next look.
+        // If the row is not stored yet, the next scan reports the attempt.
         const row = store.invocations.getIfStored(invocationId);
         if (row?.kind !== "invoked") continue;
         this.writer.add({
@@ -129,7 +132,7 @@ export class RowTeller {
     }
   }
 
-  /** What those that run wait for, without an end of their attempts. */
+  /** Returns the `AWAITED` bits of running attempts that wait without having suspended. */
   async #readAwaited(
     changes: readonly AttemptChange[],
   ): Promise<ReadonlyMap<InvocationId, number>> {
@@ -137,7 +140,7 @@ export class RowTeller {
     for (const { invocationId: id, partitionId, status } of changes) {
       const future = status?.phase === "running" ? status.lastAwaitingOn : undefined;
       if (future === undefined) continue;
-      // They may have waited for long: a journal that is not used leaves memory.
+      // After a long wait, the unused journal may have been evicted from memory.
       const isLoaded = this.#journalOf(id, partitionId) !== undefined;
       const bits = isLoaded
         ? this.#awaitedBy(id, partitionId, future)
@@ -153,14 +156,14 @@ export class RowTeller {
     return findAwaited(future, this.#journalOf(id, partitionId) ?? []);
   }
 
-  /** The entries of a journal, if they are in memory. */
+  /** Returns the entries of a journal if they are in memory. */
   #journalOf(id: InvocationId, partitionId: number): readonly JournalEntry[] | undefined {
     const store = this.#options.processor(partitionId)?.store;
     return store?.journals.isLoaded(id) === true ? store.journals.view(id).entries : undefined;
   }
 }
 
-/** As times are sent. */
+/** Rounds the times in a status down to whole milliseconds, as the codec requires. */
 export function inWholeMs(status: InvokerStatus): InvokerStatus {
   const { lastStartAtMs, nextRetryAtMs, failingSinceMs } = status;
   return {

@@ -16,7 +16,7 @@ export { inputIn, readToldRow, type ToldPayloads } from "./told-rows.ts";
 export type { NotedState, StoredRow };
 export { AWAITED };
 
-/** What a stored status and an attempt say of an invocation. */
+/** Builds an invocation's introspection row from its stored status and its attempt status. */
 export function readInvocation(
   {
     id,
@@ -29,24 +29,27 @@ export function readInvocation(
   return invocationRow(invocationIdFromBytes(id), status, {
     partitionId,
     attempt: attempt.length === 0 ? undefined : decode(attemptStatusCodec, attempt),
-    // A step of its own is work.
+    // Waiting only for a plain step, such as the handler's own `ctx.run`, is not idle.
     isIdle: awaits > AWAITED.step,
   });
 }
 
-/** The invocations in a store that another process writes, as they are now, in pages. */
+/** Reads, in pages, the current invocations in a store that another process writes. */
 export interface StoredInvocations {
   of(partitionId: number): AsyncIterable<readonly StoredRow[]>;
-  /** Those of some ids that there are. */
+  /** Reads the invocations with these ids, skipping those that do not exist. */
   some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredRow[]>;
   /** Returns the state to save with a complete SQL index, or undefined if it could not resume. */
   stateOf(partitionId: number): Promise<NotedState | undefined>;
-  /** Ids of the invocations that have changed since; undefined if that is not known for certain. */
+  /**
+   * Returns the ids of the invocations changed since `state`, or undefined if they are not known
+   * for certain.
+   */
   changedSince(partitionId: number, state: NotedState): Promise<readonly Uint8Array[] | undefined>;
   close(): Promise<void>;
 }
 
-/** Opens the store in a folder a second time, to read it. */
+/** Opens a second, read-only handle on the store in a directory. */
 export async function openStoredInvocations(
   directory: string,
   wanted: Wanted,

@@ -16,21 +16,21 @@ export interface StoredRow extends Omit<StoredInvocation, "row"> {
   readonly awaits: number;
 }
 
-/** Says what the SQL index needs besides statuses. */
+/** Selects what the SQL index needs besides statuses. */
 export interface Wanted {
   readonly withInputs: boolean;
 }
 
 type Page = readonly StoredRow[];
 
-/** Rows whose journals are read at a time, unless they have these bytes before. */
+/** A page, whose journals are read together, ends at this many rows or at `PAGE_BYTES`. */
 const PAGE_ROWS = 1_000;
 const PAGE_BYTES = 1024 * 1024;
 const JOURNALS_AT_ONCE = 64;
-/** Rows that are read at a time by their ids. */
+/** Number of rows that are looked up by id at a time. */
 const SOME_ROWS = 256;
 
-/** All invocations of a partition, with what they wait for; reads a page ahead of its caller. */
+/** Yields all invocations of a partition, with what they wait for. Reads one page ahead. */
 export async function* readStoredRows(
   tables: PartitionTables,
   wanted: Wanted,
@@ -43,7 +43,7 @@ export async function* readStoredRows(
       if (page.push(stored) < PAGE_ROWS && bytes < PAGE_BYTES) continue;
       const before = await ahead;
       ahead = complete(tables, page, wanted);
-      // It is awaited in its turn, and may fail before.
+      // The promise is awaited later; an early failure must not be an unhandled rejection.
       ahead.catch(() => undefined);
       [page, bytes] = [[], 0];
       yield before;
@@ -51,12 +51,12 @@ export async function* readStoredRows(
     yield await ahead;
     yield await complete(tables, page, wanted);
   } finally {
-    // A caller that stops early closes the store.
+    // Finish the pending read, because a caller that stops early closes the store.
     await ahead.catch(() => undefined);
   }
 }
 
-/** As `readStoredRows`, those of some ids that there are. */
+/** Like `readStoredRows`, but only for these ids. Skips ids that do not exist. */
 export async function* readSomeRows(
   tables: PartitionTables,
   ids: readonly Uint8Array[],
@@ -98,7 +98,7 @@ function shortened(row: Uint8Array): Uint8Array {
   return encodeToldRow(decode(statusCodec, row), entriesIn(row)[0]);
 }
 
-/** Bits of what the invocation with these 24 bytes as its id waits for, by its stored journal. */
+/** Returns the `AWAITED` bits of an invocation, from its stored journal. `id` is its 24-byte id. */
 export async function readAwaited(
   tables: PartitionTables,
   id: Uint8Array,

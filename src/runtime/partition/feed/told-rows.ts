@@ -1,6 +1,6 @@
 /**
- * The SQL index gets an invocation in the form of an ended row: the status, and behind it the
- * beginning of the journal. Builds that do not search inputs read the status alone.
+ * The SQL index receives every invocation in the stored format of an ended one: the status,
+ * followed by the start of the journal. Versions that do not search inputs read only the status.
  */
 import { encodeShared } from "#base/wire-codec";
 import {
@@ -13,20 +13,24 @@ import { journalChunkCodec, journalEntryCodec, statusCodec } from "#core/records
 import { encodeEndedRow, keepsJournal } from "#runtime/partition-store/index";
 import { RowReader } from "./row-reader.ts";
 
-/** Of each input and each result, a search looks at so many bytes. */
+/** A search covers only this many bytes of each input and each result. */
 export const SEARCHED_BYTES_MAX = 4 * 1024;
-/** A longer row may have a result or an input that is to be cut. */
+/** A longer row may contain a result or an input that must be truncated. */
 export const WHOLE_ROW_BYTES_MAX = SEARCHED_BYTES_MAX;
 
-/** @param input the journal's first entry; undefined if the SQL index has it or there is none */
+/**
+ * Encodes an invocation for the SQL index, with its input and result truncated.
+ *
+ * @param input the journal's first entry; undefined if the SQL index has it or there is none
+ */
 export function encodeToldRow(status: InvocationStatus, input: JournalEntry | undefined) {
   const short = withShortResult(status);
-  // Whatever follows the status counts as the input, even an empty journal.
+  // Append nothing: any bytes after the status count as the input, even an empty journal.
   if (input === undefined) return encodeShared(statusCodec, short);
   return encodeEndedRow(short, [shortInput(input)]);
 }
 
-/** A stored status with its input behind it; the status is not decoded for that. */
+/** Appends the input to a stored status, without decoding the status. */
 export function withInput(status: Uint8Array, input: JournalEntry): Uint8Array {
   return Buffer.concat([status, encodeShared(journalChunkCodec, { entries: [shortInput(input)] })]);
 }
@@ -43,12 +47,12 @@ function shortInput(entry: JournalEntry): JournalEntry {
   return { ...entry, body: encodeInput([], payload.subarray(0, SEARCHED_BYTES_MAX)) };
 }
 
-/** What a told row has of its payloads. */
+/** The status and the searchable payloads of a row for the SQL index. */
 export interface ToldPayloads {
   readonly status: InvocationStatus;
-  /** Undefined if it has not succeeded. */
+  /** Undefined unless the invocation has succeeded. */
   readonly result: Uint8Array | undefined;
-  /** Undefined if the row comes without it, or if it was not asked for. */
+  /** Undefined if the row has no input, or if the input was not requested. */
   readonly input: Uint8Array | undefined;
   readonly keepsInput: boolean;
 }
@@ -65,14 +69,14 @@ export function readToldRow(row: Uint8Array, wantsInput = false): ToldPayloads {
   };
 }
 
-/** The input in a row; undefined if it is told without. */
+/** Returns the input in a row, or undefined if the row has none. */
 export function inputIn(row: Uint8Array): Uint8Array | undefined {
   const reader = new RowReader(row);
   reader.readBytes();
   return readInput(reader);
 }
 
-/** Reads only the first entry of the journal behind a status. */
+/** Reads only the first entry of the journal that follows a status. */
 function readInput(reader: RowReader): Uint8Array | undefined {
   if (reader.hasMore) reader.enter();
   if (!reader.hasMore) return undefined;

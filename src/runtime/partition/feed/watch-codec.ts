@@ -14,32 +14,32 @@ import { invocationIdCodec } from "#core/records/model-codec";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 
-/** Asks the leader of a partition for what has changed since the last answer. */
+/** Polls the leader of a partition for the changes since the last reply. */
 export interface WatchRequest {
   readonly partitionId: number;
-  /** `session` of the last answer; empty at first. */
+  /** `session` of the last reply; empty in the first request. */
   readonly session: string;
-  /** Where the caller has no replica, it needs the rows as well. */
+  /** True if the caller has no replica, and so needs rows as well as attempts. */
   readonly wantsRows: boolean;
 }
 
-/** An attempt at the leader; no status if the invoker has let go of it. */
+/** An attempt at the leader. `status` is undefined if the invoker no longer has the invocation. */
 export interface WatchedAttempt {
   readonly invocationId: InvocationId;
   readonly status: InvokerStatus | undefined;
 }
 
-/** What the leader knows better than a replica. */
+/** The leader's changes: attempt status, which replicas lack, and rows if they were requested. */
 export interface WatchReply {
   readonly session: string;
-  /** Nothing that was told before counts: the leader tells from now on. */
+  /** True if a new session has begun, which invalidates everything in earlier replies. */
   readonly isNew: boolean;
-  /** Last record that the leader had applied when this round of answers began. */
+  /** Index of the last record that the leader had applied when this series of replies began. */
   readonly appliedIndex: number;
   readonly attempts: readonly WatchedAttempt[];
-  /** As `readChanges` reads them. */
+  /** Row changes, to be decoded with `readChanges`. */
   readonly rows: Uint8Array;
-  /** Ask again at once. */
+  /** True if more is pending, and the caller should poll again immediately. */
   readonly isMore: boolean;
 }
 

@@ -6,29 +6,28 @@ import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-
 import { inWholeMs, RowTeller } from "./row-teller.ts";
 import type { WatchedAttempt, WatchReply, WatchRequest } from "./watch-codec.ts";
 
-/** What answering other nodes takes. */
 export interface WatchServiceOptions {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly invoker: AttemptSource;
   processor(partitionId: number): PartitionProcessor | undefined;
-  /** What the store of this node holds of a partition. */
+  /** Returns the tables of a partition in this node's store. */
   tables(partitionId: number): PartitionTables;
   flush(): Promise<void>;
 }
 
-/** Attempts in one answer. */
+/** Most attempts in one reply. */
 const ATTEMPTS_MAX = 2_000;
-/** Rows that wait for a node; beyond, it has to read the partition again. */
+/** Most bytes of rows buffered for a node. Beyond this, the node has to reread the partition. */
 const ROWS_BYTES_MAX = 32 * 1024 * 1024;
-/** A node that has not asked for so long begins anew. */
+/** A node's session expires if the node has not polled for this long. */
 const UNUSED_MS = 60_000;
 
-/** What one node has been told of one partition. */
+/** Tracks what one node has been sent about one partition. */
 interface Session {
   name: string;
   readonly partitionId: number;
-  /** Tells rows, to nodes without a replica; the others need the attempts alone. */
+  /** Encodes rows for a node without a replica. Undefined for a node that needs only attempts. */
   readonly rows: RowTeller | undefined;
   readonly watch: AttemptWatch;
   attempts: AttemptChange[];
@@ -36,7 +35,10 @@ interface Session {
   usedAtMs: number;
 }
 
-/** Tells other nodes what the leaders of this node know better than replicas do. */
+/**
+ * Serves other nodes' `LeaderWatch`. For the partitions that this node leads, it sends attempt
+ * status, and also rows to nodes that have no replica.
+ */
 export class WatchService implements RowFollower<InvocationStatus> {
   readonly #options: WatchServiceOptions;
   readonly #sessions = new Map<string, Session>();
@@ -46,7 +48,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
 
   constructor(options: WatchServiceOptions) {
     this.#options = options;
-    // No session of an earlier process has the same name.
+    // Seeding with the time keeps session names distinct from those of earlier processes.
     this.#lastNumber = options.clock.nowMs();
   }
 
@@ -63,11 +65,12 @@ export class WatchService implements RowFollower<InvocationStatus> {
     }
   }
 
-  /** Answers a node about a partition that is led here. */
+  /** Handles a node's poll of a partition that this node leads. */
   async answer(node: number, request: WatchRequest): Promise<WatchReply> {
     const { partitionId, wantsRows } = request;
     this.#forgetUnused();
-    // This may be the last request for days, and sessions have a copy of each attempt.
+    // Expire sessions on a timer: they hold a copy of each attempt, and the next request may be
+    // days away.
     this.#unusedTimer ??= setTimeout(() => this.#forgetUnused(), 2 * UNUSED_MS).unref();
     this.#unusedTimer.refresh();
     const key = `${node}/${partitionId}`;
@@ -78,7 +81,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
     this.#noteRows();
     if (session.attempts.length === 0) await this.#look(session);
     const attempts = session.attempts.splice(0, ATTEMPTS_MAX).map(toWatched);
-    // Its next request proves that this answer has arrived.
+    // Rename the session with each reply, so the next request proves that this reply arrived.
     session.name = this.#nextName();
     return {
       session: session.name,

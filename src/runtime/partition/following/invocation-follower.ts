@@ -2,20 +2,20 @@ import type { InvocationId } from "#core/model/index";
 import type { PartitionClient } from "../client.ts";
 import { type InvocationProgress, type KnownProgress, markOf } from "./progress.ts";
 
-/** What one who follows an invocation hears next. */
+/** The next update that an `InvocationFollower` returns. */
 export type FollowedNews =
   | {
       readonly kind: "progress";
       readonly progress: InvocationProgress;
-      /** What was known before. */
+      /** The known progress before this update. */
       readonly before: KnownProgress;
     }
-  /** There is no such invocation, or not any more. */
+  /** The invocation does not exist, or no longer exists. */
   | { readonly kind: "gone" }
-  /** Another run has taken the id: nothing of what was told is true of it. */
+  /** Another run has taken the id, so earlier updates do not apply to it. */
   | { readonly kind: "replaced" };
 
-/** Follows one invocation, and remembers what was told of it. */
+/** Follows the progress of one invocation, and remembers how much it has received. */
 export class InvocationFollower {
   readonly #partitions: PartitionClient;
   readonly #id: InvocationId;
@@ -31,10 +31,10 @@ export class InvocationFollower {
     return this.#known;
   }
 
-  /** Waits for news. Rejects with `REQUEST_ABORTED` when the signal aborts. */
+  /** Waits for the next update. Rejects with `REQUEST_ABORTED` when the signal aborts. */
   async next(signal: AbortSignal): Promise<FollowedNews> {
     const before = this.#known;
-    // The end comes right behind this status: there is nothing to wait for.
+    // A completed invocation will not change again, so clear the mark to get an immediate reply.
     const mark = before.mark === "completed" ? undefined : before.mark;
     const request = { invocationId: this.#id, known: { ...before, mark } };
     const progress = await this.#partitions.progress(request, signal);

@@ -1,4 +1,4 @@
-/** How nodes ask each other how far an invocation has come. */
+/** The query with which a node gets an invocation's progress from its partition's leader. */
 import {
   bool,
   type Codec,
@@ -56,8 +56,8 @@ const progressCodec: Codec<InvocationProgress> = message<InvocationProgress>({
 });
 
 /**
- * The progress of an invocation, if it exists. If the caller says what it knows, the answer comes
- * when there is more than that.
+ * Returns the progress of an invocation, if it exists. If the request includes `known`, the leader
+ * responds only once the progress differs from it.
  */
 export const PROGRESS: LeaderQuestion<
   Asked & ProgressRequest,
@@ -78,13 +78,16 @@ export const PROGRESS: LeaderQuestion<
   },
 };
 
-/** Rejects with `REQUEST_ABORTED` when the caller leaves. */
+/**
+ * Waits until the progress differs from `request.known`. Rejects with `REQUEST_ABORTED` when the
+ * caller leaves.
+ */
 async function awaitNews(
   request: ProgressRequest,
   place: AskedPlace,
 ): Promise<InvocationProgress | undefined> {
   const { node, signal } = place;
-  // From here on nothing is missed, whatever changes while the tables are read.
+  // Subscribe first, so that no change is missed while the tables are read.
   const reader = node.changes.subscribe(request.invocationId);
   const close = () => reader.close();
   signal.addEventListener("abort", close);

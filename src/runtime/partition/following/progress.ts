@@ -1,4 +1,4 @@
-/** How far an invocation has come, for those who follow it from outside. */
+/** The progress of an invocation, as reported to clients that follow it. */
 
 import { type OriginalStatus, originalStatusOf } from "#core/journal/index";
 import type {
@@ -12,65 +12,72 @@ import type {
 import type { PartitionState } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 
-/** What a caller knows of an invocation already. */
+/** The progress that a caller has already received. */
 export interface KnownProgress {
-  /** Run that it follows; undefined if it has seen nothing yet. */
+  /** The run that the caller follows; undefined if it has seen nothing yet. */
   readonly incarnation: number | undefined;
-  /** Journal entries that it has. */
+  /** Number of journal entries that the caller has. */
   readonly entryCount: number;
-  /** `markOf` the progress that it was told last. */
+  /** `markOf` of the last progress that the caller received. */
   readonly mark: string | undefined;
 }
 
-/** Asks how far an invocation has come. */
+/** A request for the progress of an invocation. */
 export interface ProgressRequest {
   readonly invocationId: InvocationId;
-  /** Answered when there is more than that; undefined: at once, and without journal entries. */
+  /**
+   * The leader responds once the progress differs from this. If undefined, it responds immediately
+   * and without journal entries.
+   */
   readonly known: KnownProgress | undefined;
 }
 
-/** What an invocation does; one that is ready to go on runs. */
+/** The state of an invocation. `ready` is reported as `running`. */
 export type ProgressState = Exclude<OriginalStatus, "ready">;
 
-/** How far an invocation has come. */
+/** The current state of an invocation, with the journal entries that the caller lacks. */
 export interface InvocationProgress {
   readonly target: InvocationTarget;
-  /** Log index of its acceptance, which tells it from a later run under the same id. */
+  /**
+   * Log index at which it was accepted, which distinguishes it from a later run with the same id.
+   */
   readonly incarnation: number;
   readonly createdAtMs: number;
   readonly state: ProgressState;
-  /** It has begun at some time. */
+  /** True if the invocation has ever started. */
   readonly hasStarted: boolean;
-  /** Attempts since it was last handed over to a node. */
+  /** Number of attempts since the invocation was last handed to an invoker. */
   readonly attemptCount: number;
-  /** When a scheduled one starts, or the next attempt of one that has failed. */
+  /** Start time of a scheduled invocation, or of the next retry after a failed attempt. */
   readonly nextStartAtMs: number | undefined;
-  /** What it ended with, or what the last attempt did. */
+  /** The failure with which the invocation ended, or else the failure of its last attempt. */
   readonly failure: Failure | undefined;
-  /** Why the last attempt failed, such as `RT0010`. */
+  /** Error code of the last failed attempt, such as `RT0010`. */
   readonly failureCode?: string | undefined;
-  /** The result outlives the end of the invocation. */
+  /** True if the result is retained after the invocation ends. */
   readonly isResultKept: boolean;
-  /** Its journal is kept; false only for one that has ended. */
+  /** True if the journal is available. Can be false only after the invocation has ended. */
   readonly isJournalKept: boolean;
-  /** Journal entries behind those that the caller has. */
+  /** The journal entries after those that the caller already has. */
   readonly entries: readonly JournalEntry[];
-  /** There are more of them, to be asked for next. */
+  /** True if more entries follow, which the caller should request next. */
   readonly hasMore: boolean;
-  /** Set when it has ended and all entries are told. */
+  /** Set once the invocation has ended and all entries have been returned. */
   readonly result: InvocationResult | undefined;
 }
 
-/** Entries of one answer, and bytes after which it ends. */
+/** A response ends at this many entries, or once it reaches `ENTRY_BYTES_MAX`. */
 const ENTRIES_MAX = 500;
 const ENTRY_BYTES_MAX = 256 * 1024;
 
-/** What a caller has to know to not be told the same again. */
+/**
+ * Returns a token for the current state. Callers send it back to avoid receiving that state again.
+ */
 export function markOf({ state, attemptCount }: InvocationProgress): string {
   return state === "backing-off" ? `${state}-${attemptCount}` : state;
 }
 
-/** Reads how far an invocation has come; undefined if there is none. */
+/** Reads the progress of an invocation. Returns undefined if it does not exist. */
 export function readProgress(
   state: PartitionState,
   { invocationId, known }: ProgressRequest,
@@ -102,7 +109,7 @@ export function readProgress(
   };
 }
 
-/** True if a caller would hear something that it does not know. */
+/** Returns true if the progress contains something that the caller has not seen. */
 export function isNews(
   progress: InvocationProgress | undefined,
   known: KnownProgress | undefined,
@@ -129,7 +136,7 @@ function pageOf(
 
 function stateOf(status: InvocationStatus, attempt: InvokerStatus | undefined): ProgressState {
   const visible = originalStatusOf(status, attempt);
-  // One that has begun, and waits for a place to go on.
+  // `ready` means that the invocation has started before, and waits for a slot to continue.
   return visible === "ready" ? "running" : visible;
 }
 

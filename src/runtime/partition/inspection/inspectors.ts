@@ -1,4 +1,7 @@
-/** Questions about a partition that are worked out where it is led, so that only answers travel. */
+/**
+ * Inspectors evaluate queries on the node that leads a partition, so only results cross the
+ * network.
+ */
 
 import { decodeJson } from "#base/json-bytes";
 import type { InvocationId } from "#core/model/index";
@@ -7,27 +10,27 @@ import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import { type Asked, type AskedPlace, notLeader, requireLeader } from "./leader-question.ts";
 
-/** A partition that is led here. */
+/** An inspector's access to a partition that this node leads. */
 export interface InspectedPartition {
   readonly partitionId: number;
-  /** Asks the tables in memory; the question only reads, and may be asked again. */
+  /** Runs a function on the in-memory tables. It must only read, and may be run more than once. */
   read<T>(question: (state: PartitionState) => T): Promise<T>;
-  /** Like `read`, but the question sees contents as they are stored, perhaps encrypted. */
+  /** Like `read`, but the function sees contents as they are stored, possibly encrypted. */
   readStored<T>(question: (state: PartitionState) => T): T | Promise<T>;
-  /** The tables on disk, with everything that is applied when it is called. */
+  /** Flushes, and returns the tables on disk with everything that was applied before the call. */
   tables(): Promise<PartitionTables>;
   attemptOf(id: InvocationId): InvokerStatus | undefined;
 }
 
 /**
- * Answers one kind of question.
+ * Handles one kind of query.
  *
- * @param request a JSON value; of another node, which may have another version
- * @returns bytes, or a JSON value; undefined if there is nothing
+ * @param request a JSON value, possibly from a node that runs another version
+ * @returns bytes or a JSON value; undefined if there is no result
  */
 export type Inspector = (partition: InspectedPartition, request: unknown) => Promise<unknown>;
 
-/** A question for one of the inspectors. */
+/** A query for one of the inspectors. */
 export interface InspectionRequest extends Asked {
   /** Name of the inspector. */
   readonly name: string;
@@ -36,18 +39,20 @@ export interface InspectionRequest extends Asked {
 }
 
 export interface Patience {
-  /** How long the node waits for a leader that answers, if not as long as for calls; not sent. */
+  /**
+   * Timeout for finding a leader that responds; defaults to that of calls. Not sent to the leader.
+   */
   readonly patienceMs?: number | undefined;
 }
 
-/** Puts questions to leaders, wherever they are. */
+/** Sends queries to the inspectors of partition leaders, on any node. */
 export interface PartitionInspection {
   readonly allPartitionIds: readonly number[];
-  /** Those with a replica on this node. */
+  /** Ids of the partitions that have a replica on this node. */
   readonly partitionIds: readonly number[];
   partitionOf(id: InvocationId): number;
   partitionOfKey(partitionKey: bigint): number;
-  /** Resolves with undefined if there is nothing; rejects like other requests to partitions. */
+  /** Resolves with undefined if there is no result. Rejects like other requests to partitions. */
   inspect(request: InspectionRequest & Patience): Promise<Uint8Array | undefined>;
 }
 
@@ -62,7 +67,10 @@ export async function askLeader<Answer>(
   return decodeJson<Answer>((await partitions.inspect(request)) ?? new Uint8Array(0));
 }
 
-/** Rejects with `PARTITION_NOT_LEADER` also while the node is not ready to answer. */
+/**
+ * Runs the requested inspector. Rejects with `PARTITION_NOT_LEADER` if this node does not lead, and
+ * also while the inspector is not registered yet.
+ */
 export async function findInspected(
   { partitionId, name, request }: InspectionRequest,
   { node, processor }: AskedPlace,

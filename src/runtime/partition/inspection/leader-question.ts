@@ -1,4 +1,4 @@
-/** What nodes ask the leader of a partition: it only reads, and may be asked again. */
+/** Queries that nodes send to the leader of a partition. They only read, and may be repeated. */
 import type { Clock, Scheduler } from "#base/clock";
 import type { ServiceName } from "#base/service-table";
 import type { Codec } from "#base/wire-codec";
@@ -12,49 +12,55 @@ import type { PartitionLeader } from "../leadership/partition-leader.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Inspector } from "./inspectors.ts";
 
-/** Every question names the partition that it is about. */
+/** Every query names its partition. */
 export interface Asked {
   readonly partitionId: number;
 }
 
 /**
- * One kind of question: how it travels, and how the leader answers it. Nodes of several builds ask
- * each other: the name stays, and numbers of fields are never reused.
+ * One kind of query: its wire format, and how the leader handles it. Nodes of different versions
+ * query each other, so the service name must not change and field numbers are never reused.
  */
 export interface LeaderQuestion<Request extends Asked, Answer> {
   readonly service: ServiceName;
   readonly request: Codec<Request>;
   readonly answer: Codec<Answer>;
-  /** May reject with `PARTITION_NOT_LEADER`: another node is asked then. */
+  /**
+   * Handles the query. If it rejects with `PARTITION_NOT_LEADER`, the caller tries another node.
+   */
   find(request: Request, place: AskedPlace): Promise<Answer>;
 }
 
-/** What a node has to answer with. */
+/** The parts of a node that query handlers use. */
 export interface AskedNode {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly changes: InvocationChanges;
   readonly inspectors: ReadonlyMap<string, Inspector>;
-  /** Tells other nodes what they need for their copies. */
+  /** Serves the SQL index feeds of other nodes. */
   readonly watches: WatchService;
   attemptOf(id: InvocationId): InvokerStatus | undefined;
   tables(partitionId: number): PartitionTables;
-  /** Writes what is applied, so that it can be read from the engine. */
+  /** Flushes applied records, so that they can be read from the engine. */
   flush(): Promise<void>;
 }
 
-/** The node that leads a partition, and who asks it. */
+/** Context of a query handler: the leading node, its replica and the caller. */
 export interface AskedPlace {
   readonly node: AskedNode;
   readonly processor: PartitionProcessor;
-  /** Node that asks; it may be the same. */
+  /** Id of the calling node, which may be this node. */
   readonly askedBy: number;
   /** Aborts when the caller has left. */
   readonly signal: AbortSignal;
 }
 
-/** @throws ServerError `PARTITION_NOT_LEADER` */
+/**
+ * Returns the leader role of a replica.
+ *
+ * @throws ServerError `PARTITION_NOT_LEADER`
+ */
 export function requireLeader({ leader, partitionId }: PartitionProcessor): PartitionLeader {
   if (leader !== undefined) return leader;
   throw notLeader(partitionId);

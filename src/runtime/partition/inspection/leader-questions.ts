@@ -1,4 +1,7 @@
-/** All questions to leaders; a new one is a row here, and `PartitionRouter.ask` puts it. */
+/**
+ * Lists all queries to leaders. Add a new query to this list, and send it with
+ * `PartitionRouter.ask`.
+ */
 
 import { bool, bytes, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
@@ -18,7 +21,7 @@ import { LINK } from "./link-question.ts";
 import { ROWS } from "./rows-question.ts";
 import { STREAM } from "./stream-question.ts";
 
-/** What the invoker of the leader's node knows of attempts, in the order of their ids. */
+/** Returns the attempt status from the leader's invoker, in the order of the requested ids. */
 export const ATTEMPTS: LeaderQuestion<
   Asked & { readonly invocationIds: readonly InvocationId[] },
   { readonly attempts: readonly { readonly attempt: InvokerStatus | undefined }[] }
@@ -33,7 +36,9 @@ export const ATTEMPTS: LeaderQuestion<
   }),
 };
 
-/** Scopes of the keyed instances of a partition; not known if there are too many to name. */
+/**
+ * Returns the scopes of a partition's keyed instances. `isKnown` is false if there are too many.
+ */
 export const SCOPES: LeaderQuestion<
   Asked,
   { readonly isKnown: boolean; readonly scopes: readonly string[] }
@@ -47,17 +52,17 @@ export const SCOPES: LeaderQuestion<
   },
 };
 
-/** What has changed since a node asked last; undefined if that is the leader's own. */
+/** Returns the changes since the caller's last poll, or undefined if the caller is the leader. */
 export const WATCH: LeaderQuestion<WatchRequest, WatchReply | undefined> = {
   service: "partition.watch",
   request: watchRequestCodec,
-  // Other nodes always get one.
+  // Only local calls return undefined, so the codec never has to encode it.
   answer: watchReplyCodec as LeaderQuestion<WatchRequest, WatchReply | undefined>["answer"],
   find: async (request, { node, askedBy }) =>
     askedBy === node.nodeId ? undefined : node.watches.answer(askedBy, request),
 };
 
-/** What one of the inspectors is asked. */
+/** Runs one of the inspectors. */
 export const INSPECTION: LeaderQuestion<
   InspectionRequest,
   { readonly answer: Uint8Array | undefined }

@@ -1,4 +1,4 @@
-/** Asks the leader what has become of the invocation that a signed link is for. */
+/** Queries the leader for the state of the invocation that a signed link refers to. */
 import { createHash } from "node:crypto";
 import { bool, field, message, optional, string, uint, word } from "#base/wire-codec";
 import type { InvocationId, InvocationResult } from "#core/model/index";
@@ -16,22 +16,28 @@ export interface LinkSubject {
 }
 
 export interface LinkRequest extends LinkSubject {
-  /** When the link was made. Asks for `endedWait`. */
+  /** Creation time of the link. If set, the leader computes `endedWait`. */
   readonly madeAtMs?: number | undefined;
-  /** `digestOfResult` of the answer that the link brings. Asks for `isRepeat`. */
+  /**
+   * `digestOfResult` of the result submitted through the link. If set, the leader computes
+   * `isRepeat`.
+   */
   readonly digest?: string | undefined;
 }
 
-/** Leaders of earlier releases leave out the members after `createdAtMs`, or some of them. */
+/**
+ * The state of a link's target. Leaders of earlier versions omit some or all of the members after
+ * `createdAtMs`.
+ */
 export interface LinkFacts {
   readonly state: AwaitedState;
-  /** When the invocation was accepted; undefined if there is none. */
+  /** Time at which the invocation was accepted; undefined if it does not exist. */
   readonly createdAtMs: number | undefined;
-  /** These three are of the invocation's target. */
+  /** `scope`, `service` and `key` describe the invocation's target. */
   readonly scope: string | undefined;
   readonly service: string | undefined;
   readonly key: string | undefined;
-  /** The awakeable or promise has this very answer already. */
+  /** True if the awakeable or promise was already completed with exactly this result. */
   readonly isRepeat: boolean | undefined;
   readonly endedWait: EndedWait | undefined;
 }
@@ -76,7 +82,7 @@ export const LINK: LeaderQuestion<Asked & LinkRequest, LinkFacts> = {
   },
 };
 
-/** Stands for an answer between nodes, so that a body does not travel twice. */
+/** Hashes a result, so that nodes can compare it without sending its body twice. */
 export function digestOfResult(result: InvocationResult): string {
   const digest = createHash("sha256").update(result.kind);
   if (result.kind === "success") return digest.update(result.value).digest("base64");

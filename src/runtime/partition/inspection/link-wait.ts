@@ -1,9 +1,9 @@
 /**
  * Finds out whether a handler has stopped waiting for the awakeable or promise of a link.
  *
- * An answer may come before the handler waits for it, so "not awaited now" is no reason to refuse
- * it. It takes evidence that the handler has waited before: in a suspension, or in a race that the
- * invoker has seen. A cancellation after the link was made counts as well.
+ * A result may arrive before the handler waits for it, so "not awaited now" is no reason to refuse
+ * it. There must be evidence that the handler has waited before: in a suspension, or in a race that
+ * the invoker has seen. A cancellation after the link was made also counts.
  */
 import {
   CANCEL_SIGNAL,
@@ -24,10 +24,13 @@ import type { AskedNode, AskedPlace } from "./leader-question.ts";
 /** `left`: the handler waits for other things, or was cancelled. `busy`: it may wait again. */
 export type EndedWait = "left" | "busy";
 
-/** Bounds the work for one request. */
+/** Most journal events that one request reads. */
 const EVENTS_MAX = 10_000;
 
-/** Undefined if the handler waits for it, has not waited yet, or does not say. */
+/**
+ * Returns how the wait has ended. Returns undefined if the handler is still waiting, has not waited
+ * yet, or does not report what it waits for.
+ */
 export async function findEndedWait(
   awaited: Awaited,
   madeAtMs: number,
@@ -48,7 +51,7 @@ export async function findEndedWait(
   const isWaiting = present !== undefined && (await isPending(present));
   if (isWaiting && isIn(present)) return undefined;
   const suspensions = hasEvents ? await readSuspensions(node, processor.partitionId, id) : [];
-  // A handler that is paused, or replays its journal, still waits for what it has named last.
+  // A handler that is paused or replaying still waits for what it reported last.
   const last = present === undefined ? suspensions.at(-1) : undefined;
   if (last !== undefined && isIn(last) && (await isPending(last))) return undefined;
   if (cancelledAtMs !== undefined && cancelledAtMs > madeAtMs) return "left";
@@ -56,7 +59,10 @@ export async function findEndedWait(
   return isWaiting ? "left" : "busy";
 }
 
-/** Undefined unless the answer is for this invocation alone, and it has started. */
+/**
+ * Reads the stored state of a wait. Returns undefined unless the invocation has started, and the
+ * awakeable or promise is open and awaited by no other invocation.
+ */
 function readWait(state: PartitionState, awaited: Awaited) {
   const { invocationId: id, signal, promise } = awaited;
   const status = state.invocations.get(id);

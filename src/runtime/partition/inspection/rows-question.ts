@@ -1,16 +1,16 @@
-/** Pages of rows from the engine of a leader: introspection reads all its tables in this way. */
+/** Reads pages of raw rows from a leader's engine. Introspection reads all tables this way. */
 import { bool, bytes, field, message, repeated, uint } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
 import type { KeyRange, KeyValueReader, KeyValueRow } from "#engine";
 import { partitionRange } from "#runtime/partition-store/index";
 import type { Asked, LeaderQuestion } from "./leader-question.ts";
 
-/** Asks for rows of a range. */
+/** A request for the rows in a key range. */
 export interface RowsRequest extends Asked, KeyRange {
   readonly rowsMax: number;
   /**
-   * Node that read the page before, and wrote what was applied by then; 0 for the first page. Any
-   * other node does so before it reads.
+   * The node that served the previous page, and has therefore flushed; 0 for the first page. Any
+   * other node flushes before it reads.
    */
   readonly flushedNode: number;
 }
@@ -18,15 +18,15 @@ export interface RowsRequest extends Asked, KeyRange {
 /** Rows in key order. */
 export interface RowsPage {
   readonly rows: readonly KeyValueRow[];
-  /** Nothing follows in the range. */
+  /** True if the range has no more rows. */
   readonly isLast: boolean;
-  /** Node that read them. */
+  /** Id of the node that read the rows. */
   readonly node: number;
 }
 
-/** Bytes of a page of rows after which it ends; one row may be larger. */
+/** A page ends once it reaches this many bytes. A single row may be larger. */
 const PAGE_BYTES = 256 * 1024;
-/** Rows read at a time, so that few large ones are read in vain. */
+/** Rows per engine read. Kept small, so that few large rows are read past the end of a page. */
 const READ_ROWS = 32;
 
 export const ROWS: LeaderQuestion<RowsRequest, RowsPage> = {
@@ -74,7 +74,7 @@ async function readRows(
   return { rows, isLast: false, node };
 }
 
-/** A caller reads rows of the partition that it names, and no others. */
+/** Throws unless the range lies within the partition that the request names. */
 function assertWithin({ partitionId, start, end }: RowsRequest): void {
   const range = partitionRange(partitionId);
   const isWithin =

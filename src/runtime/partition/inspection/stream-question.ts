@@ -1,4 +1,4 @@
-/** How a node reads a stream: from its own replica, or by asking the leader. */
+/** Reads a stream, from the local replica or through a query to the leader. */
 import type { Clock, Scheduler } from "#base/clock";
 import {
   bool,
@@ -48,22 +48,25 @@ export interface StoredRead {
   readonly edge: "start" | "now";
   readonly view: StreamView;
   readonly bytesMax: number;
-  /** How long the answer may wait if there is nothing to read. */
+  /** Longest wait for messages if there is nothing to read. */
   readonly waitMs: number;
-  /** From the page before: the reader continues in that stream, and in no later one of its name. */
+  /**
+   * `born` of the previous page. It keeps the reader on that stream, rather than a later stream
+   * with the same name.
+   */
   readonly born: number | undefined;
-  /** Begins at this append instead, whatever the hash of its offset is. */
+  /** Starts at this append instead of `offset`, without checking the offset's hash. */
   readonly position?: number | undefined;
 }
 
-/** What readers are told about a stream. */
+/** Metadata of a stream that readers receive with each page. */
 export interface StreamFacts extends StreamExpiry {
   readonly contentType: string;
   readonly born: number;
   readonly touchedAtMs: number;
 }
 
-/** Its contents are as they are stored. */
+/** A page of a stream, with contents as they are stored (possibly encrypted). */
 export type StoredPage = ChunkPage & StreamFacts;
 
 const APPENDS_MAX = 4_096;
@@ -104,7 +107,8 @@ export const STREAM: LeaderQuestion<Asked & StoredRead, StoredPage | StreamRefus
     const { clock, scheduler } = node;
     const read = () => readStream(processor.store, request, { clock, scheduler, signal });
     const leader = requireLeader(processor);
-    // Messages are never taken back, so a reader that follows needs the proof only for a refusal.
+    // Messages are never retracted, so a continuing reader needs leadership confirmed only for a
+    // refusal.
     if (request.born !== undefined) {
       const answer = await read();
       if (answer.kind === "page") return answer;
@@ -121,8 +125,8 @@ export interface ReadWorld {
 }
 
 /**
- * Reads from any replica. Rejects with `REQUEST_ABORTED` if the signal ends a wait, and with
- * `PARTITION_NOT_LEADER` if the replica goes meanwhile.
+ * Reads a page from any replica. Rejects with `REQUEST_ABORTED` if the signal ends a wait, and with
+ * `PARTITION_NOT_LEADER` if the replica is closed meanwhile.
  */
 export async function readStream(
   store: PartitionStore,
@@ -131,7 +135,7 @@ export async function readStream(
 ): Promise<StoredPage | StreamRefusal> {
   const untilMs = world.clock.monotonicMs() + request.waitMs;
   for (let asked = request; ; ) {
-    // The watch begins before the read, which may have to wait for the disk.
+    // Watch before reading, since the read may wait for the disk and miss an append.
     const { promise: changed, resolve } = Promise.withResolvers<void>();
     const unwatch = request.waitMs > 0 ? store.streams.watch(request.id, resolve) : undefined;
     try {

@@ -22,11 +22,14 @@ export const NO_SCOPE: ContentOwner = { scope: undefined };
 
 const MESSAGE_LENGTH_MAX = 1_000;
 
-/** What an attempt begins with: target, pin and journal; or why the invocation must not run. */
+/**
+ * Returns the input of an attempt (target, pinned deployment, journal), or the error why the
+ * invocation must not run.
+ */
 export function attemptInput(state: PartitionState, id: InvocationId): AttemptInput | ServerError {
   const status = state.invocations.get(id);
   if (status?.kind !== "invoked") {
-    // The invocation ended after the handover; the invoker is about to be told to abort it.
+    // The invocation ended after it was handed to the invoker, which is about to get the abort.
     throw new ServerError("INVOCATION_NOT_FOUND", `Invocation "${id}" no longer runs`, {
       details: { invocationId: id },
     });
@@ -54,12 +57,12 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
       metadata.restartedFrom && isEventService(metadata.target.service)
         ? metadata.restartedFrom
         : undefined,
-    // Also without encryption, which may begin during the attempt.
+    // Set even without encryption, which may be enabled during the attempt.
     owner: parts?.length ? { scope: metadata.target.scope, parts } : undefined,
   };
 }
 
-/** The same where contents are encrypted; the error if their key was destroyed. */
+/** Like `attemptInput`, for encrypted contents. Returns an error if their key was destroyed. */
 export function decryptedInput(
   stored: PartitionState,
   id: InvocationId,
@@ -81,7 +84,10 @@ export function decryptedInput(
   };
 }
 
-/** Why an event cannot be delivered any more; undefined if it can, or if it is no event. */
+/**
+ * Returns an error if the invocation delivers an event whose key was destroyed, otherwise
+ * undefined.
+ */
 export function problemOfEvent(
   stored: PartitionState,
   id: InvocationId,
@@ -101,8 +107,9 @@ export function problemOfEvent(
 }
 
 /**
- * Why a rerun must not start: calls that were queued before it, or an operator, have changed the
- * state that its kept steps have seen. It holds the key by now, so the answer stays true.
+ * Returns an error if a rerun must not start because earlier queued calls or an operator changed
+ * the state that its kept steps saw. The rerun holds the key's lock by now, so the result stays
+ * valid.
  */
 function findRerunProblem(
   state: PartitionState,
@@ -113,7 +120,7 @@ function findRerunProblem(
   const readState = () => state.objects.stateValues(instanceOf(target));
   const stale = findStaleState({ id, entries }, entries.length, readState);
   if (stale.length === 0) return undefined;
-  // Only names: this text is stored without encryption.
+  // List only names, because this text is stored unencrypted.
   const names = stale.map(({ name }) => JSON.stringify(name)).join(", ");
   const message = `The rerun has not run, since the state changed while it waited: ${names}`;
   return new ServerError("RERUN_STATE_CHANGED", shortenText(message, MESSAGE_LENGTH_MAX));

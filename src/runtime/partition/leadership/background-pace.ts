@@ -2,12 +2,17 @@ import { Semaphore } from "#async/semaphore";
 import { sleep, withTimeout } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 
-/** A step rests this many times as long as it has taken, up to a bound. */
+/** After a step, the next step waits `factor` times its duration, at most `msMax`. */
 const REST = { factor: 2, msMax: 200 };
-/** A partition that commits nothing keeps the others waiting for this long. */
+/**
+ * Longest time that one step blocks other partitions, for example if its partition cannot commit.
+ */
 const STEP_MS_MAX = 1_000;
 
-/** Lets the leaders of a node take turns at work that can wait, so that calls hardly notice it. */
+/**
+ * Runs the background work of a node's leaders one step at a time, with pauses, so that it barely
+ * slows down calls.
+ */
 export class BackgroundPace {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
@@ -18,7 +23,10 @@ export class BackgroundPace {
     this.#scheduler = scheduler;
   }
 
-  /** Resolves as the step does. The signal ends only the wait for a turn, with a rejection. */
+  /**
+   * Runs a step when its turn comes, and returns its result. The signal aborts only the wait for
+   * the turn, which then rejects.
+   */
   async run<T>(step: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const release = await this.#turns.acquire(signal);
     const startedAtMs = this.#clock.monotonicMs();

@@ -4,12 +4,14 @@ import type { InvocationId } from "#core/model/index";
 import type { NodeInvoker } from "#runtime/invoker/index";
 
 const BUSY_SERVICE = "partition.busy-handlers";
-/** A node that does not answer is cut off or gone; who waits for it waits in vain. */
+/**
+ * A node that does not respond within this time is cut off or gone, so waiting longer is useless.
+ */
 const ANSWER_MS_MAX = 200;
 
 /**
- * Registers `partition.busy-handlers`: the invocations of a partition whose handlers are at work
- * for this node. JSON in both directions.
+ * Registers the service `partition.busy-handlers`, which lists the invocations of a partition whose
+ * handlers are still running for this node. Request and response are JSON.
  */
 export function registerBusyHandlers(calls: NodeCalls, invoker: NodeInvoker): void {
   calls.register(BUSY_SERVICE, async (payload) => {
@@ -21,7 +23,9 @@ export function registerBusyHandlers(calls: NodeCalls, invoker: NodeInvoker): vo
   });
 }
 
-/** Asks other nodes for the handlers of a partition that are at work for them. */
+/**
+ * Queries other nodes for the invocations of a partition whose handlers are still running for them.
+ */
 export async function askBusyHandlers(
   calls: NodeCalls,
   { nodes, partitionId }: { readonly nodes: readonly number[]; readonly partitionId: number },

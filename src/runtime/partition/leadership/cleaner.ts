@@ -2,21 +2,25 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import type { Expiry } from "#core/state-machine/index";
 
-/** Expiries of a time or earlier; behind `after`, since what was removed takes time to pass. */
+/**
+ * Selects expiries up to `upToMs`. It starts after `after`, because scanning past deleted rows is
+ * slow.
+ */
 export interface ExpiryRange {
   readonly after: Expiry | undefined;
   readonly upToMs: number;
 }
 
-/** What a cleaner works with. */
 export interface CleanerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly intervalMs: number;
-  /** Expiries behind another one up to a time, oldest first; flushes what is not stored yet. */
+  /** Reads the next expiries in a range, oldest first. Flushes unwritten rows first. */
   pages(range: ExpiryRange, limit: number): Promise<readonly Expiry[]>;
-  /** Proposes the removal; resolves when it is applied, false if it could not be proposed. */
+  /**
+   * Proposes the removal. Resolves when it is applied, or with false if it could not be proposed.
+   */
   purge(expiries: readonly Expiry[]): Promise<boolean>;
   onError(error: unknown): void;
 }
@@ -24,8 +28,8 @@ export interface CleanerOptions {
 const PAGE = 256;
 
 /**
- * Removes what has outlived its retention, page by page: each page is proposed when the one before
- * is applied, so that live work is never far behind.
+ * Removes what has outlived its retention, page by page. Each page is proposed only after the
+ * previous page is applied, so live work never queues behind much cleanup.
  */
 export class Cleaner {
   readonly #options: CleanerOptions;
@@ -36,7 +40,7 @@ export class Cleaner {
     this.#options = options;
   }
 
-  /** Passes once per interval, for the first time after 20 to 40 percent of it. */
+  /** Runs one pass per interval. The first pass starts after 20 to 40 percent of the interval. */
   start(): void {
     const { intervalMs, random } = this.#options;
     this.#schedule((intervalMs * (20 + random.nextBelow(21))) / 100);

@@ -2,9 +2,9 @@ import type { Effect } from "#core/state-machine/index";
 import type { Encryption } from "#security/encryption/index";
 
 /**
- * The same effect with contents that can be read.
+ * Returns the effect with its contents decrypted.
  *
- * @returns the error if they cannot: it concerns one caller or handler, and no other effect
+ * @returns the error if decryption fails, so that only this effect's caller or handler is affected
  */
 export function decryptEffect(effect: Effect, decryptor: Encryption["decryptor"]): Effect | Error {
   try {

@@ -2,22 +2,24 @@ import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import { compareDigests, type DigestVerdict } from "../digest/compare-digests.ts";
 
-/** What comparing replicas takes. */
 export interface DigestCheckOptions {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly nodeId: number;
-  /** 0 compares on request only. */
+  /** Time between comparisons; 0 means only on request. */
   readonly intervalMs: number;
-  /** How busy this node is, from 0 to 1. */
+  /** Returns the load of this node, from 0 to 1. */
   busyShare(): number;
   /** Log index of the last applied record. */
   appliedIndex(): number;
   /** Nodes that hold a replica. */
   nodes(): readonly number[];
-  /** Proposes a record at which all replicas compute a digest; the callback comes when applied. */
+  /** Proposes a record at which all replicas compute a digest. Calls back when it is applied. */
   propose(onApplied: () => void): boolean;
-  /** Digest of a replica, this one included; undefined if it has none. */
+  /**
+   * Returns the digest of a node's replica, which may be the local one, or undefined if it has
+   * none.
+   */
   digestOf(node: number, index: number): Promise<string | undefined>;
   onVerdict(verdict: DigestVerdict, index: number): void;
   onError(error: unknown): void;
@@ -25,14 +27,14 @@ export interface DigestCheckOptions {
 
 /** A comparison reads all rows on every replica, so a node that is busier than this skips it. */
 const BUSY_SHARE = 0.5;
-/** In a row: replicas that are always busy are still compared. */
+/** Most consecutive skips, so that replicas that are always busy are still compared. */
 const SKIPS_MAX = 5;
 
-/** Compares the replicas of a partition now and then, at the same place of their log. */
+/** Periodically compares the digests of a partition's replicas at the same log index. */
 export class DigestCheck {
   readonly #options: DigestCheckOptions;
   #next: ScheduledCall | undefined;
-  /** Applied index right behind the last comparison. */
+  /** Applied index just after the last comparison. */
   #checkedIndex = -1;
   #skips = 0;
   #isClosed = false;
@@ -41,12 +43,15 @@ export class DigestCheck {
     this.#options = options;
   }
 
-  /** Compares once per interval, for the first time after 20 to 100 percent of it. */
+  /**
+   * Compares once per interval. The first comparison is after 20 to 100 percent of the interval.
+   */
   start(): void {
     const { intervalMs, random } = this.#options;
     if (intervalMs === 0) return;
     const drawn = random.nextBelow(81);
-    // If each leader began to count at 0, busy ones that change often would never compare.
+    // Start at a random count. Otherwise busy partitions whose leader changes often would never be
+    // compared.
     this.#skips = drawn % (SKIPS_MAX + 1);
     this.#schedule((intervalMs * (20 + drawn)) / 100);
   }
@@ -56,7 +61,7 @@ export class DigestCheck {
     this.#next?.cancel();
   }
 
-  /** Compares now; undefined if this leader cannot, or there is no replica to compare with. */
+  /** Compares now. Returns undefined if this leader cannot, or there is no other replica. */
   async run(): Promise<DigestVerdict | undefined> {
     const { nodes, propose, appliedIndex, digestOf, onVerdict } = this.#options;
     const others = nodes();
@@ -78,7 +83,7 @@ export class DigestCheck {
     if (this.#isClosed) return;
     this.#next = this.#options.scheduler.after(delayMs, () => {
       const { intervalMs, busyShare, onError } = this.#options;
-      // An idle partition was compared as it is.
+      // Skip a partition that has applied nothing since the last comparison.
       const isUnchanged = this.#options.appliedIndex() === this.#checkedIndex;
       const isSkipped = busyShare() > BUSY_SHARE && this.#skips < SKIPS_MAX;
       this.#skips = isSkipped ? this.#skips + 1 : 0;

@@ -1,10 +1,15 @@
 import type { AttemptEvent } from "#core/model/index";
 import { allows } from "#core/records/formats";
 
-/** Nearly every call ends so, and adding a field to a copy is slow. */
+/**
+ * A shared constant, because nearly every call ends this way and adding a field to a copy is slow.
+ */
 const END: AttemptEvent = { kind: "end", notesCancel: true };
 
-/** Reported events as they may be recorded: earlier builds store less of them. */
+/**
+ * Adapts reported events to the storage format: sets the flags that it supports, and removes the
+ * fields that earlier versions do not store.
+ */
 export function withNotes(
   reported: readonly AttemptEvent[],
   format: number,

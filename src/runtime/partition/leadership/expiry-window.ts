@@ -3,20 +3,22 @@ import type { QueuedObject } from "#core/state-machine/objects/catalogue";
 const PAGE = 256;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** The front of one service's queue of expiry. Its times are those of the entries. */
+/**
+ * Caches the front of one service's expiry queue. All times are the timestamps of queue entries.
+ */
 export class ExpiryWindow {
-  /** All entries up to this one have had their turn. */
+  /** All entries up to and including this entry have been taken. */
   #after: QueuedObject = { timeMs: 0, instance: "" };
   #page: QueuedObject[] = [];
-  /** No entry that the page lacks is earlier. */
+  /** Lower bound on the time of any entry that is not in `#page`. */
   #unknownFromMs = 0;
 
-  /** The time of the first entry, or an earlier one. */
+  /** A lower bound on the time of the first entry. */
   get firstMs(): number {
     return Math.min(this.#page[0]?.timeMs ?? NEVER, this.#unknownFromMs);
   }
 
-  /** A record has added an entry. */
+  /** Called when a record has added an entry with this time. */
   note(timeMs: number): void {
     if (timeMs <= this.#after.timeMs) this.#after = { timeMs, instance: "" };
     this.#unknownFromMs = Math.min(this.#unknownFromMs, timeMs);
@@ -28,7 +30,7 @@ export class ExpiryWindow {
   /**
    * Removes and returns the first entries up to a time.
    *
-   * @param read has everything that was applied before it is called
+   * @param read must see everything that was applied before it is called
    */
   async take(
     { upToMs, countMax }: { readonly upToMs: number; readonly countMax: number },
@@ -37,7 +39,7 @@ export class ExpiryWindow {
     if (this.#page.length === 0 && this.#unknownFromMs <= upToMs) {
       this.#unknownFromMs = NEVER;
       const page = await read(this.#after, PAGE);
-      // What was noted meanwhile may be missing.
+      // Entries added during the read may be missing from the page, so keep only earlier entries.
       this.#page = page.filter(({ timeMs }) => timeMs < this.#unknownFromMs);
       const endMs = page.length < PAGE ? NEVER : (page.at(-1)?.timeMs ?? NEVER);
       this.#unknownFromMs = Math.min(this.#unknownFromMs, endMs);

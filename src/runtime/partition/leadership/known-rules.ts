@@ -9,15 +9,17 @@ interface Replica {
   readonly leader: Leader | undefined;
 }
 
-/** The rule book as this node knows it, and when its leaders may propose it. */
+/** Holds this node's copy of the rules, and decides when its leaders may propose them. */
 export class KnownRules {
-  /** Brings the book up to date, however long that takes; false if the node stops first. */
+  /** Fetches the current rules, however long that takes. Returns false if the node stops first. */
   refresh = async (): Promise<boolean> => true;
   #rules: readonly PartitionRule[] | undefined;
-  /** Their partitions may have a newer book than this node. */
+  /**
+   * Leaders that wait for a refresh, because their partitions may have newer rules than this node.
+   */
   readonly #waiting = new Set<Leader>();
 
-  /** Undefined until the node has read the book. */
+  /** Undefined until the node has read the rules. */
   get known(): readonly PartitionRule[] | undefined {
     return this.#rules;
   }
@@ -30,10 +32,11 @@ export class KnownRules {
   }
 
   /**
-   * The book may have changed while a partition had no leader. But it may also be this node that
-   * is behind, and with an older book, invocations would end without their events.
+   * Makes a new leader propose this node's rules if they differ from the partition's. The rules may
+   * have changed while the partition had no leader. But this node may also be the one that is
+   * behind, and with older rules invocations would end without their events, so it refreshes first.
    *
-   * @param stored what the partition had when its leader was elected
+   * @param stored the partition's rules when its leader was elected
    */
   async catchUp(leader: Leader, stored: readonly PartitionRule[]): Promise<void> {
     if (this.#rules === undefined || isSameBook(this.#rules, stored)) return;
@@ -46,7 +49,10 @@ export class KnownRules {
   }
 }
 
-/** Such a book removes no rule and limits no call, however old it is. New clusters begin so. */
+/**
+ * Returns true if the rules remove no stored rule and limit no call, so they are safe to propose
+ * even if outdated. New clusters start this way.
+ */
 function isHarmless(rules: readonly PartitionRule[], stored: readonly PartitionRule[]): boolean {
   return stored.length === 0 && rules.every(({ kind }) => kind === "waits");
 }

@@ -16,61 +16,66 @@ import type { BackgroundPace } from "./background-pace.ts";
 import type { KnownRules } from "./known-rules.ts";
 import type { DeliveryOutcome, Handover } from "./outbox-shuffle.ts";
 
-/** What leaders of all partitions of a node share. */
+/** Dependencies that all partition leaders on a node share. */
 export interface LeaderServices {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly invoker: NodeInvoker;
-  /** Reads the calls of streams in a journal, for a restart. */
+  /** Decodes the built-in stream calls in a journal, for a restart. */
   readonly builtIn?: BuiltInCalls | undefined;
   readonly pace: BackgroundPace;
   readonly cleanupIntervalMs: number;
   readonly metrics: PartitionMetrics;
-  /** How contents are encrypted and opened; undefined if the cluster keeps them as they are. */
+  /** Returns the encryption for contents, or undefined if the cluster stores them unencrypted. */
   encryption?(): Encryption | undefined;
   /** Undefined unless the node exports traces. */
   readonly tracer?: PartitionTracer | undefined;
-  /** The readers that follow changes. */
+  /** Notifies the readers that subscribe to changed invocations. */
   readonly changes: InvocationNotifier;
-  /** Large requests that wait for room in the log. */
+  /** Memory budget for large requests that wait for space in the log. */
   readonly waitingRequests: ByteBudget;
-  /** Messages to other partitions that are in memory. */
+  /** Memory budget for outbox messages to other partitions. */
   readonly outboxMemory: ByteBudget;
   schema(): SchemaView;
-  /** Stored format in which records may be written. */
+  /** Returns the storage format in which records may be written. */
   format(): number;
   partitionOf(id: InvocationId): number;
   readonly nodeId: number;
-  /** How often replicas are compared; 0 does it on request only. */
+  /** Interval at which replicas are compared; 0 means only on request. */
   readonly digestIntervalMs: number;
-  /** How busy this node is, from 0 to 1. */
+  /** Returns the load of this node, from 0 to 1. */
   busyShare(): number;
-  /** While the cluster is paused, the only services that run; otherwise undefined. */
+  /**
+   * While the cluster is paused, returns the resumed services, which alone may run. Otherwise
+   * returns undefined.
+   */
   released(): ReadonlySet<string> | undefined;
   readonly rules: KnownRules;
   replicaNodes(partitionId: number): readonly number[];
-  /** Hands messages to the leader of another partition, wherever it is. */
+  /** Sends messages to the leader of another partition, on any node. */
   deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): Handover;
-  /** Invocations of a partition whose handlers are still at work for other nodes. */
+  /** Returns the invocations of a partition whose handlers are still running for other nodes. */
   busyElsewhere(partitionId: number): Promise<ReadonlySet<InvocationId>>;
-  /** Asks the leader of any partition, outside the log. */
+  /** Queries the leader of any partition, without going through the log. */
   readonly inspect: PartitionInspection["inspect"];
   /** Digest of a replica at a log index; undefined if it has none. */
   digestOf(
     node: number,
     state: { readonly partitionId: number; readonly index: number },
   ): Promise<string | undefined>;
-  /** What a replica here knows of the leader has changed. */
+  /** Called when a local replica learns of a leadership change. */
   onLeadership(partitionId: number): void;
-  /** A replica here differs from the others: it has to be replaced. */
+  /** Called when a local replica has diverged and must be replaced. */
   onQuarantined(partitionId: number): void;
-  /** Replicas were compared. */
+  /** Called after the replicas of a partition were compared. */
   onDigestVerdict(partitionId: number, verdict: DigestVerdict, index: number): void;
   /** Writes the stores, so that tables can be read from the engine. */
   flush(): Promise<void>;
   /** Reads the engine's tables of one partition. */
   tables(partitionId: number): PartitionTables;
-  /** Something failed that leaves this leader incomplete: it must not go on. */
+  /**
+   * Called after a failure that leaves the leader's state incomplete. The leader must not continue.
+   */
   onLeaderFailed(partitionId: number, error: unknown): void;
 }

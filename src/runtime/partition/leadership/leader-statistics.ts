@@ -1,22 +1,24 @@
 export interface ExpiryProgress {
-  /** When the leader looks at objects next. It may find them written again, or in use. */
+  /** Time of the leader's next check of objects. They may turn out to be rewritten or in use. */
   readonly nextMs: number | undefined;
-  /** Objects that have expired under this leader, and handlers of expiry that it has called. */
+  /** Number of objects expired under this leader, plus the expiry handlers that it has called. */
   readonly doneCount: number;
 }
 
 export interface LeaderStatistics {
   readonly requestsPending: number;
-  /** Timers in memory; later ones are in the store only. */
+  /** Number of timers in memory. Later timers are only in the store. */
   readonly timersLoaded: number;
-  /** When the next one is due; undefined if there is none. */
+  /** Due time of the next timer; undefined if there is none. */
   readonly nextTimerMs: number | undefined;
   /** Undefined while no service has had an expiry or an index. */
   readonly expiry?: ExpiryProgress | undefined;
-  /** Outbox messages that the receiver has not applied yet, and those not sent to it yet. */
+  /**
+   * Outbox messages sent but not yet applied by their receiver. `outboxWaiting` counts unsent ones.
+   */
   readonly outboxInFlight: number;
   readonly outboxWaiting: number;
-  /** Invocations that have ended and are kept; undefined until they are counted. */
+  /** Number of ended invocations that are retained; undefined until they are counted. */
   readonly retained: number | undefined;
   /** Invocations that are paused; undefined until they are counted. */
   readonly paused: number | undefined;

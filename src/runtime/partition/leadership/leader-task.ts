@@ -3,33 +3,38 @@ import type { PartitionStore } from "#runtime/partition-store/index";
 import type { LeaderServices } from "./leader-services.ts";
 import type { PausedServices } from "./paused-services.ts";
 
-/** What a leader gives its tasks. */
+/** The interface through which a task uses its leader. */
 export interface TaskContext {
   readonly partitionId: number;
   readonly store: PartitionStore;
   readonly services: LeaderServices;
-  /** What the pause of the cluster holds back now; undefined unless it is paused. */
+  /**
+   * Returns the services that a cluster pause holds back, or undefined if the cluster is not
+   * paused.
+   */
   paused(): PausedServices | undefined;
-  /** Messages to other partitions that have not arrived. */
+  /** Returns the number of outbox messages that have not been sent yet. */
   outboxWaiting(): number;
-  /** Returns false if the log does not take the command now. */
+  /** Proposes a command. Returns false if the log does not accept it now. */
   propose(command: Command, onApplied?: () => void): boolean;
-  /** Resolves with true when the command is applied, or with false if the log does not take it. */
+  /**
+   * Resolves with true when the command is applied, or with false if the log does not accept it.
+   */
   apply(command: Command): Promise<boolean>;
-  /** Reports a failure with which the leader cannot go on. */
+  /** Reports a failure after which the leader cannot continue. */
   readonly onError: (error: unknown) => void;
 }
 
-/** Work that a leader does by itself. Each leadership makes its tasks anew, from the tables. */
+/** Background work of a leader. Each new leadership recreates its tasks from the tables. */
 export interface LeaderTask {
   /** The kinds of effects that `onEffect` gets. Each kind belongs to one task. */
   readonly effectKinds?: readonly Effect["kind"][];
   /** @param written resolves when the store has everything that was applied before */
   start(written: Promise<void>): void;
   onEffect?(effect: Effect): void;
-  /** An operator has released further services of a paused cluster. */
+  /** Called when an operator has resumed more services of a paused cluster. */
   onRelease?(): void;
-  /** The node has new rules or another registry. */
+  /** Called when the node has new rules or a new registry. */
   onRules?(): void;
   close(): void;
 }

@@ -3,18 +3,21 @@ import type { ScheduledCall } from "#base/clock";
 import { messageBytesOf } from "#core/records/command-kinds";
 import type { DeliveredMessage } from "#core/state-machine/index";
 
-/** Messages of one record. */
+/** Most messages in one record. */
 export const BATCH_MAX = 64;
-/** Payload bytes of one record, unless its only message is larger. */
+/** Most payload bytes in one record, unless its only message is larger. */
 const BATCH_BYTES_MAX = 1024 * 1024;
-/** What one lane keeps in memory. */
+/** Limits on the messages that one queue keeps in memory. */
 const COUNT_MAX = 4_096;
 const BYTES_MAX = 4 * 1024 * 1024;
-/** What a lane may keep however much the others have, besides a first message of any size. */
+/**
+ * Bytes that a queue may keep even if the shared budget is used up. Its first message may have any
+ * size.
+ */
 const SURE_BYTES = 64 * 1024;
-/** Memory that a message takes besides its value, roughly. */
+/** Approximate memory overhead of a message, besides its value. */
 const MESSAGE_BYTES = 512;
-/** Sent messages at the front of the array that are worth moving the others for. */
+/** The array is compacted only once this many acknowledged messages are at its front. */
 const GAP_MAX = 1_024;
 
 function bytesOf({ message }: DeliveredMessage): number {
@@ -22,33 +25,36 @@ function bytesOf({ message }: DeliveredMessage): number {
 }
 
 /**
- * The messages for one partition, in order: the next ones in memory, the rest in the outbox table.
+ * The ordered queue of outbox messages for one receiving partition. The next messages are in
+ * memory, and the rest only in the outbox table.
  *
- * While the table is read for a lane, what is sent meanwhile waits beside it, so that a lane that
- * has caught up needs the table no more.
+ * While the queue is being refilled from the table, new messages are buffered separately. They are
+ * appended when the read ends, so a queue that has caught up no longer needs the table.
  */
 export class OutboxLane {
   readonly partitionId: number;
-  /** Nothing may follow what is in flight until its outcome is known. */
+  /** True if nothing more may be sent until the outcome of the batch in flight is known. */
   isAlone = false;
   retry: ScheduledCall | undefined;
   retryCount = 0;
-  /** Grows when messages are lost: outcomes of what was sent before are of no interest. */
+  /** Incremented when messages are lost, so that outcomes of earlier sends are ignored. */
   round = 0;
   readonly #memory: ByteBudget;
-  /** In flight are the first ones behind `#start`. */
+  /** Messages in memory. The first `#inFlightCount` of them from `#start` on are in flight. */
   #held: DeliveredMessage[] = [];
   #start = 0;
   #inFlightCount = 0;
   #bytes = 0;
-  /** Messages that are in the table only. */
+  /** Number of messages that are only in the table. */
   #storedCount = 0;
-  /** All messages up to here were taken into memory. */
+  /** All messages up to this sequence number have been loaded into memory. */
   #takenTo = 0;
   #isReading = false;
-  /** Sent while the table is read; undefined when there was no room for one of them. */
+  /**
+   * Messages added while the table is being read. Undefined if one of them did not fit in memory.
+   */
   #recent: DeliveredMessage[] | undefined;
-  /** There was no room for the next one, and nothing has arrived since. */
+  /** True if the next message did not fit in memory, and none has been acknowledged since. */
   #isFull = false;
 
   constructor(partitionId: number, memory: ByteBudget) {
@@ -70,14 +76,17 @@ export class OutboxLane {
     return this.readyCount + (this.#recent?.length ?? 0) + this.#storedCount;
   }
 
-  /** Number below which all messages have arrived; undefined if all have. */
+  /** Sequence number below which all messages are acknowledged; undefined if all messages are. */
   get firstOpen(): number | undefined {
     const first = this.#held[this.#start];
     if (first !== undefined) return first.sequence;
     return this.waitingCount > 0 ? this.#takenTo + 1 : undefined;
   }
 
-  /** Where to read on in the table; undefined if there is nothing to read, or no room for it. */
+  /**
+   * Sequence number from which to read the table; undefined if there is nothing to read, or no
+   * space for it.
+   */
   get readFrom(): number | undefined {
     const count = this.#held.length - this.#start;
     const hasRoom = count <= COUNT_MAX / 2 && this.#bytes <= BYTES_MAX / 2;
@@ -89,7 +98,7 @@ export class OutboxLane {
     return this.#isReading;
   }
 
-  /** Takes a message that was just sent, and is in the table as well. */
+  /** Adds a new message, which is also in the table. */
   add(item: DeliveredMessage): void {
     if (!this.#isReading && this.#storedCount === 0) {
       if (this.#keep(item)) {
@@ -112,15 +121,15 @@ export class OutboxLane {
   }
 
   /**
-   * Takes a message from the table.
+   * Adds a message that was read from the table.
    *
-   * @param isNew the lane does not know of it yet
+   * @param isNew the queue has not counted this message yet
    */
   read(item: DeliveredMessage, isNew: boolean): void {
     if (isNew) this.#storedCount++;
     if (!this.#isReading || item.sequence <= this.#takenTo) return;
     if (!this.#keep(item)) {
-      // What comes first has the room.
+      // Earlier messages have priority for memory.
       this.#dropRecent();
       if (!this.#keep(item)) {
         this.#isReading = false;
@@ -133,7 +142,7 @@ export class OutboxLane {
     this.#storedCount--;
   }
 
-  /** The table has been read to its end: what came meanwhile follows. */
+  /** Called when the table has been read to its end. Appends the messages added meanwhile. */
   finishReading(): void {
     for (const item of this.#recent ?? []) this.#held.push(item);
     this.#recent = undefined;
@@ -147,7 +156,9 @@ export class OutboxLane {
     this.#release(dropped);
   }
 
-  /** The next messages, as many as one record takes; at least one. They are in flight now. */
+  /**
+   * Returns the next messages that fit in one record, at least one, and marks them as in flight.
+   */
   nextBatch(): readonly DeliveredMessage[] {
     const from = this.#start + this.#inFlightCount;
     let to = from;
@@ -159,7 +170,7 @@ export class OutboxLane {
     return this.#held.slice(from, to);
   }
 
-  /** The receiver has applied all messages up to one. */
+  /** Removes the messages up to a sequence number, which the receiver has applied. */
   arrived(upTo: number): void {
     let end = this.#start;
     while ((this.#held[end]?.sequence ?? Number.POSITIVE_INFINITY) <= upTo) end++;
@@ -173,8 +184,8 @@ export class OutboxLane {
   }
 
   /**
-   * Takes back what is in flight. While memory is short, a lane that stands still leaves its
-   * messages in the table, but for a few.
+   * Marks the messages in flight as unsent. If memory is short, the stalled queue also drops all
+   * but its first few messages from memory; they remain in the table.
    */
   takeBack(): void {
     this.#inFlightCount = 0;

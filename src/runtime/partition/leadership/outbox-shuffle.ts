@@ -7,63 +7,71 @@ import { BATCH_MAX, OutboxLane } from "./outbox-lane.ts";
 
 export interface OutboxShuffleOptions {
   readonly scheduler: Scheduler;
-  /** Messages that all leaders of the node keep in memory. */
+  /** Memory budget for messages, shared by all leaders of the node. */
   readonly memory: ByteBudget;
   partitionOf(id: InvocationId): number;
-  /** Writes what is not stored yet. */
+  /** Flushes applied records to the store. */
   flush(): Promise<void>;
-  /** Stored messages from a number on, in order. */
+  /** Yields the stored messages from a sequence number on, in order. */
   stored(from: number): AsyncIterable<DeliveredMessage>;
   onError(error: unknown): void;
-  /** Hands messages to the leader of their receiver, here or on another node. */
+  /** Sends messages to the leader of the receiving partition, on this node or another. */
   deliver(
     partitionId: number,
     items: readonly DeliveredMessage[],
     outcome: DeliveryOutcome,
   ): Handover;
-  /** Told how many messages were sent. */
+  /** Called with the number of messages sent. */
   onSent(count: number): void;
-  /** Proposes to forget the messages up to a sequence, after the last cut of their receivers. */
+  /**
+   * Proposes to delete the messages up to a sequence number. The record must come after `cut`, the
+   * latest cut of their receivers.
+   */
   truncate(upTo: number, cut: number | undefined): boolean;
 }
 
-/** What becomes of messages that were handed over; one of the two is called, once, or none. */
+/** Callbacks for the outcome of a delivery. At most one of them is called, and only once. */
 export interface DeliveryOutcome {
-  /** The receiver has applied them; it names its last cut, if it has one. */
+  /** The receiver has applied the messages. `cut` is its latest cut, if it has one. */
   onApplied(cut?: number): void;
-  /** It is unknown what became of them: they are sent again, before any later ones. */
+  /** The outcome is unknown. The messages are sent again, before any later messages. */
   onLost(): void;
 }
 
 /**
- * How messages were taken. Receivers drop what is not above the highest sequence they have seen, so
- * nothing may overtake: behind `ordered` more may follow at once, since they share a log and are
- * lost together; behind `alone` only when its outcome is known. `refused`: not possible now.
+ * Says how a batch was accepted for delivery. Receivers drop messages that are not above the
+ * highest sequence number they have seen, so no batch may overtake another.
+ * - `ordered`: more batches may follow immediately, since they share a log and are lost together.
+ * - `alone`: the next batch must wait until the outcome of this batch is known.
+ * - `refused`: delivery is not possible now.
  */
 export type Handover = "ordered" | "alone" | "refused";
 
 const BACKOFF = { firstMs: 20, maxMs: 500 };
-/** Acknowledged messages that are forgotten together, and how long fewer of them may wait. */
+/** Acknowledged messages are deleted in batches of this many, or after `TRUNCATE_DELAY_MS`. */
 const TRUNCATE_COUNT = 512;
 const TRUNCATE_DELAY_MS = 1_000;
 
 /**
- * Sends a partition's outbox: to each receiving partition in order, again when the leader of the
- * receiver was lost. Receivers drop by sequence what they have seen. Numbers may have gaps.
+ * Sends a partition's outbox to each receiving partition in order, and resends when a receiver
+ * loses its leader. Receivers drop duplicates by sequence number. The numbers may have gaps.
  *
- * Each receiver has a lane with its next messages; further ones are read from the table when there
- * is room, so that one who takes nothing costs little memory, and holds up no other.
+ * Each receiver has an `OutboxLane` with its next messages. Further messages are read from the
+ * table when there is space, so a stalled receiver costs little memory and delays no other
+ * receiver.
  */
 export class OutboxShuffle {
   readonly #options: OutboxShuffleOptions;
   readonly #lanes = new Map<number, OutboxLane>();
-  /** Number of the last message that was sent to any partition. */
+  /** Sequence number of the last message in the outbox, for any receiver. */
   #last = 0;
   #truncatedTo = 0;
-  /** The highest cut that an acknowledgement has named. */
+  /** The highest cut that any acknowledgement has reported. */
   #cut: number | undefined;
   #truncation: ScheduledCall | undefined;
-  /** Receivers of what a former leader left are not known yet. */
+  /**
+   * True until the messages left by a former leader have been read, and their receivers are known.
+   */
   #isStarting = true;
   #isReading = false;
   #isClosed = false;
@@ -73,9 +81,9 @@ export class OutboxShuffle {
   }
 
   /**
-   * Takes up what a former leader left, between two numbers.
+   * Resumes sending the messages that a former leader left between two sequence numbers.
    *
-   * @param written resolves when all of that is stored
+   * @param written resolves when all those messages are in the store
    */
   start(
     numbers: { readonly outboxTruncatedTo: number; readonly outboxSequence: number },
@@ -92,7 +100,7 @@ export class OutboxShuffle {
     for (const lane of this.#lanes.values()) lane.close();
   }
 
-  /** Takes a message that was just stored; `flush` sends it. */
+  /** Queues a message that was just stored. `flush` sends it. */
   add(sequence: number, message: OutboxMessage): void {
     this.#last = sequence;
     this.#laneOf(message).add({ sequence, message });
@@ -117,7 +125,9 @@ export class OutboxShuffle {
     return count;
   }
 
-  /** Tries a receiver that did not take anything: it may have a leader now. */
+  /**
+   * Retries a receiver immediately instead of after its backoff, because it may have a leader now.
+   */
   retryNow(partitionId: number): void {
     const lane = this.#lanes.get(partitionId);
     if (lane?.retry === undefined) return;
@@ -140,7 +150,7 @@ export class OutboxShuffle {
 
   // --- reading the table ----------------------------------------------------------------------
 
-  /** Reads on for all lanes that have room for more. */
+  /** Reads more messages from the table for all queues that have space. */
   #readMore(): void {
     if (this.#isReading || this.#isClosed) return;
     let from = Number.POSITIVE_INFINITY;
@@ -162,7 +172,9 @@ export class OutboxShuffle {
       .catch((error: unknown) => this.#options.onError(error));
   }
 
-  /** What is sent from now on comes to the lanes by itself. */
+  /**
+   * Reads the stored messages from `from` to `last`. Later messages reach the queues through `add`.
+   */
   async #readTo(from: number, last: number): Promise<void> {
     for await (const item of this.#options.stored(from)) {
       if (this.#isClosed || item.sequence > last) return;
@@ -197,7 +209,8 @@ export class OutboxShuffle {
   #pump(lane: OutboxLane): void {
     while (lane.readyCount > 0) {
       if (lane.retry !== undefined || lane.isAlone || this.#isClosed) return;
-      // In flight before it is handed over, since an outcome may come at once.
+      // Mark the batch as in flight before delivering it, since the outcome may be reported
+      // synchronously.
       const items = lane.nextBatch();
       const { round } = lane;
       this.#options.onSent(items.length);
@@ -215,7 +228,7 @@ export class OutboxShuffle {
     }
   }
 
-  /** Takes back all that is in flight: what follows a lost message must not come before it. */
+  /** Marks everything in flight as unsent, because no message may overtake a lost message. */
   #lose(lane: OutboxLane, round: number): void {
     if (this.#isClosed || lane.round !== round) return;
     lane.round++;
@@ -246,7 +259,7 @@ export class OutboxShuffle {
     this.#readMore();
   }
 
-  /** All messages up to here have arrived. */
+  /** Returns the sequence number up to which all messages are acknowledged. */
   #arrivedTo(): number {
     if (this.#isStarting) return this.#truncatedTo;
     let end = this.#last + 1;

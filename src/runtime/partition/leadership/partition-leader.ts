@@ -67,7 +67,7 @@ import { findInTheWay } from "./wanted-slots.ts";
 interface Asker {
   readonly deduplicationId: string | undefined;
   readonly caller: Caller | undefined;
-  /** Time after which it is answered that the request is accepted, if its outcome is not known. */
+  /** If the outcome is still unknown after this time, the leader replies `accepted`. */
   readonly waitMs: number | undefined;
 }
 
@@ -79,8 +79,8 @@ export interface LeaderOptions {
   readonly services: LeaderServices;
   readonly logger: Logger;
   /**
-   * Makes sure that no other node leads by now: a leader that is cut off does not know. Rejects
-   * with `PARTITION_NOT_LEADER`; undefined where no other node could.
+   * Confirms that this node still leads, which a leader that is cut off cannot know by itself.
+   * Rejects with `PARTITION_NOT_LEADER`. Returns undefined if the partition has only one replica.
    */
   confirm(): Promise<void> | undefined;
   /** `onLost` is called when leadership ends before the record is applied. */
@@ -88,8 +88,12 @@ export interface LeaderOptions {
 }
 
 /**
- * What only a leader does: answers requests, proposes records, and hands effects to the invoker
- * and to its tasks. Each leadership makes a new one from what is stored.
+ * The leader role of a replica. `PartitionProcessor` creates one for each term that it leads, and
+ * `start` rebuilds its state from the tables.
+ *
+ * It turns requests, the invoker's reports and other partitions' messages into proposed records.
+ * Once a record is applied, `dispatch` routes its effects: replies to the waiting callers, work on
+ * invocations to the invoker, and the rest to the `LeaderTask` for that kind of effect.
  */
 export class PartitionLeader implements InvokerHost {
   readonly #options: LeaderOptions;
@@ -102,14 +106,14 @@ export class PartitionLeader implements InvokerHost {
   readonly #schedules: ScheduleTask;
   readonly #outbox: OutboxShuffle;
   readonly #digestCheck: DigestCheck;
-  /** Reports, messages and large requests that the log has no room for. */
+  /** Reports, messages and large requests that wait for space in the log. */
   readonly #room = new ProposalBacklog();
   /** Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
   readonly #unusedGrants = new UnusedGrants();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
-  // Each request passes these on, so they are made only once.
+  // These are passed to `buildCommand` for every request, so they are created only once.
   readonly #read: PartitionStore["read"] = (question) => this.#options.store.read(question);
   readonly #triggers = { lastMs: 0 };
   readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
@@ -177,24 +181,25 @@ export class PartitionLeader implements InvokerHost {
     };
   }
 
-  /** Schedules that make no calls though they should, by name. */
+  /** Schedules that fail to make their calls, by name. */
   get scheduleTroubles(): ReadonlyMap<string, ScheduleTrouble> {
     return this.#schedules.troubles.byName;
   }
 
-  /** Names the services whose objects wait for handlers of expiry that do not end. */
+  /** Returns the services whose objects are waiting for expiry handlers that do not finish. */
   stuckExpiry(): readonly string[] {
     return this.#objects.findStuck();
   }
 
-  /** Takes up what a former leader left: attempts, timers, outbox. */
+  /** Resumes the work that a former leader left: attempts, timers and the outbox. */
   start(): void {
     this.#recover().then(this.#recovered.resolve, (error: unknown) => this.#fail(error));
   }
 
   /**
-   * Begins what a pause had held back of the services that are released now, from the tables. A
-   * pause can also begin under a leader, but only in an empty cluster, where nothing has to stop.
+   * Starts, from the tables, the work that a cluster pause held back for the services that are
+   * resumed now. A pause can also begin during a leadership, but only in an empty cluster, where
+   * nothing has to be stopped.
    */
   followPause(): void {
     if (this.#isClosed) return;
@@ -213,7 +218,7 @@ export class PartitionLeader implements InvokerHost {
     this.#replies.rejectAll();
   }
 
-  /** Proposes a new rule book. */
+  /** Proposes new rules. */
   updateRules(rules: readonly PartitionRule[]): void {
     const command = { kind: "update-rules", rules } as const;
     const review = () => this.#options.services.invoker.reviewLimits(this);
@@ -221,19 +226,19 @@ export class PartitionLeader implements InvokerHost {
     for (const task of this.#tasks) task.onRules?.();
   }
 
-  /** The log takes again what it has refused. */
+  /** Called when the log accepts proposals again. Retries the proposals that it refused. */
   onRoom(): void {
     this.#room.retry();
   }
 
-  /** Takes messages of another partition's outbox, in the order in which they come. */
+  /** Proposes messages from another partition's outbox, in the order in which they arrive. */
   deliver(command: CommandOf<"deliver">, { onApplied, onLost }: DeliveryOutcome): void {
     const acknowledge = () => onApplied(this.#options.store.cut?.number);
     const propose = () => this.#options.propose(command, acknowledge, onLost) === "accepted";
     this.#proposeInTurn(`partition ${command.producer}`, command, propose, onLost);
   }
 
-  /** Tries a receiver of messages again that may have a leader now. */
+  /** Retries sending to a partition that may have a leader now. */
   retryOutbox(partitionId: number): void {
     this.#outbox.retryNow(partitionId);
   }
@@ -262,12 +267,12 @@ export class PartitionLeader implements InvokerHost {
     if (hasOutbox) this.#outbox.flush();
   }
 
-  /** Makes sure that no other node leads by now; rejects with `PARTITION_NOT_LEADER`. */
+  /** Confirms that this node still leads. Rejects with `PARTITION_NOT_LEADER` otherwise. */
   confirm(): Promise<void> | undefined {
     return this.#options.confirm();
   }
 
-  /** Answers a request; see `PartitionProcessor.submit`. */
+  /** Handles a request; see `PartitionProcessor.submit`. */
   submit(
     request: PartitionRequest,
     deduplicationId: string | undefined,
@@ -344,7 +349,10 @@ export class PartitionLeader implements InvokerHost {
     return input.then((read) => this.#requireInput(invocationId, read));
   }
 
-  /** Where no attempt can ever begin, as after the destruction of a key, its callers are told. */
+  /**
+   * Returns the input. If no attempt can ever start, for example because a key was destroyed, fails
+   * the invocation so that its callers get the error, and throws.
+   */
   #requireInput(id: InvocationId, read: AttemptInput | ServerError): AttemptInput {
     if (!(read instanceof Error)) return read;
     this.#endWith(id, read).catch((error: unknown) => this.#fail(error));
@@ -371,7 +379,7 @@ export class PartitionLeader implements InvokerHost {
 
   findInTheWay(ids: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>> {
     return findInTheWay(this.#options, ids).catch((error: unknown) => {
-      // The handlers then suspend when they have been inactive for long.
+      // As a fallback, the handlers suspend after their inactivity timeout.
       if (!this.#isClosed) this.#options.logger.warn("Limits could not be asked", { error });
       return new Set();
     });
@@ -379,7 +387,7 @@ export class PartitionLeader implements InvokerHost {
 
   onLeftInStore(): void {
     const recovery = this.#recoveryOf((service) => this.#hold?.released.has(service) !== false);
-    // Until then, the handlers of an earlier leader may be at work.
+    // Wait for recovery, since handlers started by an earlier leader may be running until then.
     this.#recovered.promise
       .then(() => drainStoredQueues(recovery))
       .catch((error: unknown) => this.#fail(error));
@@ -389,7 +397,9 @@ export class PartitionLeader implements InvokerHost {
     this.#tellChange(invocationId);
   }
 
-  /** No record says that an attempt begins, or that it waits. */
+  /**
+   * Notifies change readers directly, because no record is written when an attempt starts or waits.
+   */
   #tellChange(invocationId: InvocationId): void {
     const { changes } = this.#options.services;
     if (changes.isWatched) changes.tell([invocationId], true);
@@ -412,7 +422,7 @@ export class PartitionLeader implements InvokerHost {
     const command = { kind: "attempt-event", invocationId, token, events } as const;
     const onApplied = () => invoker.reportApplied(invocationId, token);
     if (!this.#room.holds(invocationId) && this.#propose(command, onApplied)) return;
-    // The invoker reads less from deployments while much of theirs waits, which bounds that.
+    // Apply backpressure: the invoker reads less from deployments while many bytes of reports wait.
     const bytes = payloadBytesOf(command);
     invoker.holdReports(bytes);
     const propose = () => {
@@ -427,10 +437,12 @@ export class PartitionLeader implements InvokerHost {
   // --- internals ------------------------------------------------------------------------------
 
   #ask(command: BuiltCommand, { deduplicationId, caller, waitMs }: Asker): Promise<PartitionReply> {
-    // What it depends on may have been read for long: a later leadership does not know who waits.
+    // Leadership may have ended while the command was built, and a later leader would not know
+    // about this caller.
     if (this.#isClosed) return Promise.reject(this.#refusalOf("not-leader"));
     if ("reply" in command) {
-      // One that comes again may find nothing to do because it has done it.
+      // A retried request may find nothing to do because its first try succeeded: use the stored
+      // reply.
       const { store } = this.#options;
       const known = deduplicationId && store.replies.find(deduplicationId);
       const reply = known || command.reply;
@@ -451,7 +463,7 @@ export class PartitionLeader implements InvokerHost {
     return Promise.reject(this.#refusalOf(result));
   }
 
-  /** Answers that a request is accepted, unless its outcome is known before. */
+  /** Replies `accepted` after `waitMs`, unless the outcome is known earlier. */
   #acceptAfter(waitMs: number, requestId: RequestId): void {
     this.#options.services.scheduler.after(waitMs, () => {
       this.#replies.answer(requestId, { kind: "accepted" });
@@ -459,12 +471,12 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /**
-   * Lets a large request wait while other large values are on their way to the log; false if too
-   * much waits. Small ones have room unless there are too many.
+   * Queues a large request while other large values fill the log's buffer. Returns false if too
+   * much is queued, or if the request is small: the log refuses those only when there are too many.
    */
   #waitForRoom(asked: Command, requestId: RequestId, onApplied?: () => void): boolean {
     const { waitingRequests } = this.#options.services;
-    // It may come again meanwhile, and be in the log before this one.
+    // Clear `isFresh`: a retry of this request may reach the log while this copy waits.
     const command = asked.kind === "invoke" ? { ...asked, isFresh: undefined } : asked;
     const bytes = payloadBytesOf(command);
     if (bytes <= LARGE_BYTES || !waitingRequests.takeEvenIfOversized(bytes)) return false;
@@ -484,7 +496,10 @@ export class PartitionLeader implements InvokerHost {
     return refusalOf(result, { partitionId: this.partitionId, isAlone: !this.#isReplicated() });
   }
 
-  /** Proposes at once, or when there is room and what the same sender proposed before is in. */
+  /**
+   * Proposes immediately if possible. Otherwise waits until the log has space and the sender's
+   * earlier proposals are in it.
+   */
   #proposeInTurn(
     sender: string,
     command: Command,
@@ -495,7 +510,10 @@ export class PartitionLeader implements InvokerHost {
     this.#room.push({ sender, bytes: payloadBytesOf(command), propose, ...(drop && { drop }) });
   }
 
-  /** Resolves when it is applied; false if it cannot be proposed now. */
+  /**
+   * Proposes a command. Resolves with true when it is applied, or false if it cannot be proposed
+   * now.
+   */
   #apply(command: Command): Promise<boolean> {
     return new Promise((resolve) => {
       if (!this.#propose(command, () => resolve(true))) resolve(false);
@@ -507,7 +525,10 @@ export class PartitionLeader implements InvokerHost {
     return this.#options.propose(command, onApplied) === "accepted";
   }
 
-  /** A handler that waits for what cannot be decrypted gets the error when it is started again. */
+  /**
+   * Handles an effect that cannot be decrypted. A waiting caller gets the error now; a waiting
+   * handler gets it on its next attempt.
+   */
   #refuse(effect: Effect, error: Error): void {
     this.#options.logger.warn("Encrypted data cannot be opened", { effect: effect.kind, error });
     if (effect.kind === "reply") this.#replies.refuse(effect.requestId, error);
@@ -521,11 +542,12 @@ export class PartitionLeader implements InvokerHost {
 
   async #recover(): Promise<void> {
     const { services, store } = this.#options;
-    // A write that a task asks for follows this one.
+    // Flush first, so any flush that a task requests comes after this flush.
     const written = services.flush();
     for (const task of this.#tasks) task.start(written);
     services.rules.catchUp(this, store.rules()).catch((error: unknown) => this.#fail(error));
-    // Calls wait for the attempts that hold their keys, and not for messages to other partitions.
+    // Start attempts without waiting for the outbox: queued calls wait for the attempts that hold
+    // their keys, not for messages to other partitions.
     await this.#startAttempts(undefined, written);
   }
 

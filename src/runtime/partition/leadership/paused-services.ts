@@ -6,14 +6,14 @@ import { kindOf } from "../rpc/request-kinds.ts";
 import { pausedRefusal } from "./refusals.ts";
 
 /**
- * What a leader holds back while the cluster is paused: the attempts, timers, schedules and
- * retention of every service that is not released, and calls to it from outside.
+ * Decides what a leader holds back while the cluster is paused. For every service that has not been
+ * resumed, it holds attempts, timers, schedules, retention, and calls from outside.
  *
- * Records are applied as ever. So messages between invocations still arrive, and operators can
- * cancel, kill, purge and change state; what follows from that runs after the release.
+ * Records are still applied. Messages between invocations therefore still arrive, and operators can
+ * cancel, kill, purge and change state. Any resulting work runs once the service is resumed.
  */
 export class PausedServices {
-  /** The services that run. */
+  /** The resumed services, which may run. */
   readonly released: ReadonlySet<string>;
   readonly #store: PartitionStore;
 
@@ -31,7 +31,7 @@ export class PausedServices {
       "service" in owner
         ? owner.service
         : await this.#store.readStored((state) => serviceOf(state, owner.invocationId));
-    // An unknown invocation gets the usual answer, unless nothing runs at all.
+    // An unknown invocation gets the usual reply, unless no service is running at all.
     if (service === undefined && this.released.size > 0) return;
     if (!this.#runs(service)) throw pausedRefusal(this.#store.partitionId, service);
   }
@@ -41,7 +41,7 @@ export class PausedServices {
     return effect.kind === "invoke" && !this.#runs(effect.target.service);
   }
 
-  /** Those of the timers or expiries that belong to released services. */
+  /** Returns the timers or expiries that belong to resumed services. */
   async select<Item extends Timer | Expiry>(items: readonly Item[]): Promise<readonly Item[]> {
     const store = this.#store;
     const all: readonly (Timer | Expiry)[] = items;
@@ -51,11 +51,12 @@ export class PausedServices {
       ),
       store.schedules.preload(all.flatMap((item) => ("scheduleId" in item ? item.scheduleId : []))),
     ]);
-    // One by one: the cache may not keep them all.
+    // Read each owner separately, since the cache may not hold all rows at once.
     const owners = await Promise.all(
       all.map((item) => store.readStored((state) => ownerOf(state, item))),
     );
-    // The lease of a held call ends too, since released calls may wait for its slots.
+    // Lease timers fire even for held calls, since calls of resumed services may wait for their
+    // slots.
     return items.filter(({ kind }, index) => kind === "claims" || this.#runs(owners[index]));
   }
 
@@ -64,25 +65,37 @@ export class PausedServices {
   }
 }
 
-/** Beyond these, an invocation asks its limits again when it is released. */
+/**
+ * Most grants that are kept. Further invocations request their limits again when they are resumed.
+ */
 const UNUSED_GRANTS_MAX = 100_000;
 
-/** What limits have granted to attempts that a pause holds back, so that they pay only once. */
+/**
+ * Keeps the limit grants of attempts that a cluster pause holds back, so they are charged only
+ * once.
+ */
 export class UnusedGrants {
   readonly #grants = new Map<InvocationId, LimitGrant>();
 
-  /** @param effect one that is held back */
+  /** Remembers the grant in an effect that is being held back, if it has one. */
   note(effect: Effect): void {
     if (effect.kind !== "invoke" || effect.grant === undefined) return;
     if (this.#grants.size < UNUSED_GRANTS_MAX) this.#grants.set(effect.invocationId, effect.grant);
   }
 
-  /** Returns whether the invocation had a grant. It then has to ask its limits again. */
+  /**
+   * Drops an invocation's grant and returns whether it had one. It must then request its limits
+   * again.
+   */
   forget(id: InvocationId): boolean {
     return this.#grants.delete(id);
   }
 
-  /** @param token of its handover, which is the index of the record that let it go */
+  /**
+   * Removes an invocation's grant, and returns it if it belongs to this attempt.
+   *
+   * @param token the attempt token, which is the index of the record that let the invocation start
+   */
   take(id: InvocationId, token: number): LimitGrant | undefined {
     const grant = this.#grants.get(id);
     this.#grants.delete(id);
@@ -90,9 +103,12 @@ export class UnusedGrants {
   }
 }
 
-/** A schedule belongs to the service that it calls. */
+/**
+ * Returns the service that a timer or expiry belongs to. A schedule belongs to the service it
+ * calls.
+ */
 function ownerOf(state: PartitionState, item: Timer | Expiry): string | undefined {
-  // No service of this name is ever released by itself.
+  // A stream belongs to no service, so it is held until the whole cluster is resumed.
   if (item.kind === "stream") return undefined;
   if (item.kind === "group") return state.groups.get(item.groupId)?.service;
   if (item.kind !== "schedule") return serviceOf(state, item.invocationId);

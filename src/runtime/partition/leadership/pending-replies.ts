@@ -38,18 +38,18 @@ export class PendingReplies {
     this.#waiters.delete(requestId.sequence);
   }
 
-  /** Refuses a request that waited and cannot be proposed. */
+  /** Rejects a waiting request with an error. */
   refuse(requestId: RequestId, error: Error): void {
     this.#waiters.take(requestId.sequence)?.reject(error);
   }
 
-  /** Answers a request; no caller waits for those of earlier epochs. */
+  /** Resolves a request. Ignores requests from earlier epochs, for which no caller waits here. */
   answer(requestId: RequestId, reply: PartitionReply): void {
     if (requestId.epoch !== this.#epoch) return;
     this.#waiters.take(requestId.sequence)?.resolve(reply);
   }
 
-  /** Leadership is over: callers that wait have to ask the next leader. */
+  /** Rejects all requests when leadership ends, so their callers retry with the next leader. */
   rejectAll(): void {
     const partitionId = this.#partitionId;
     for (const { reject } of this.#waiters.values()) {

@@ -1,27 +1,27 @@
-/** Something for the log that waits until there is room for it. */
+/** A proposal that waits for space in the log. */
 export interface WaitingProposal {
   /** Name of the sender: proposals of one sender keep their order. */
   readonly sender: string;
-  /** Payload bytes, roughly. */
+  /** Approximate payload size. */
   readonly bytes: number;
-  /** Proposes it; false if there is still no room. */
+  /** Tries to propose. Returns false if the log is still full. */
   propose(): boolean;
-  /** Called instead when leadership ends first. */
+  /** Called instead of `propose` if leadership ends first. */
   drop?(): void;
 }
 
-/** From here on a proposal does not hold up the small ones of other senders. */
+/** A proposal above this size is large, and does not delay the small proposals of other senders. */
 export const LARGE_BYTES = 64 * 1024;
 
 /**
- * What a leader has to propose and the log has refused for want of room.
+ * Queues the proposals that the log has refused because it was full.
  *
- * Senders have turns, so that one with many proposals does not keep the others waiting. Those whose
- * next one is large wait among themselves.
+ * Senders are served round-robin, so a sender with many proposals does not starve the rest. Senders
+ * whose next proposal is large wait in a separate rotation.
  */
 export class ProposalBacklog {
   readonly #lines = new Map<string, WaitingProposal[]>();
-  /** Senders by the size of what is first in their line, in the order of their turns. */
+  /** Senders in round-robin order, split by the size of their next proposal. */
   readonly #small = new Set<string>();
   readonly #large = new Set<string>();
   #count = 0;
@@ -30,7 +30,7 @@ export class ProposalBacklog {
     return this.#count === 0;
   }
 
-  /** True if proposals of a sender wait: later ones have to follow them. */
+  /** True if the sender has queued proposals, behind which its later proposals must queue. */
   holds(sender: string): boolean {
     return this.#count > 0 && this.#lines.has(sender);
   }
@@ -47,7 +47,7 @@ export class ProposalBacklog {
     this.#queue(sender, proposal);
   }
 
-  /** Proposes what there is room for. */
+  /** Proposes as many queued proposals as the log accepts. */
   retry(): void {
     for (const turns of [this.#small, this.#large]) {
       for (const sender of turns) {
@@ -63,7 +63,7 @@ export class ProposalBacklog {
     }
   }
 
-  /** Drops everything: leadership is over. */
+  /** Drops all proposals. Called when leadership ends. */
   clear(): void {
     const lines = [...this.#lines.values()];
     this.#lines.clear();
@@ -73,7 +73,7 @@ export class ProposalBacklog {
     for (const line of lines) for (const proposal of line) proposal.drop?.();
   }
 
-  /** Puts a sender behind those who wait for room of the same kind. */
+  /** Puts a sender at the end of the rotation for small or for large proposals. */
   #queue(sender: string, { bytes }: WaitingProposal): void {
     (bytes > LARGE_BYTES ? this.#large : this.#small).add(sender);
   }

@@ -5,30 +5,36 @@ import type { PartitionStore } from "#runtime/partition-store/index";
 import type { LeaderServices } from "./leader-services.ts";
 import type { UnusedGrants } from "./paused-services.ts";
 
-/** Looks at handlers that an earlier leader has left at work; they get five seconds to end. */
+/** Poll interval for handlers that an earlier leader left running. They get five seconds to end. */
 const BUSY_LOOK_MS = 50;
 const BUSY_LOOKS_MAX = 120;
-/** Stored invocations that are read at a time, and the shortest pause while there is no room. */
+/**
+ * Stored invocations are read in pages of this size. While the invoker is full, the pause between
+ * checks is at least `ROOM_LOOK_MS`.
+ */
 const PAGE_ROWS = 256;
 const ROOM_LOOK_MS = 100;
-/** A pass also reads the queues that have no room. The pause after it limits what that costs. */
+/**
+ * A pass also reads invocations whose queues are full, and has to put them back. To limit that
+ * cost, the next pass waits 1 ms for every this many.
+ */
 const PUT_BACK_PER_MS = 2;
 
-/** What the recovery of attempts works with. */
+/** Dependencies of the functions that recover attempts. */
 export interface AttemptRecovery {
   readonly leader: InvokerHost;
   readonly services: LeaderServices;
   readonly store: PartitionStore;
   readonly unusedGrants: UnusedGrants;
-  /** Whether the attempts of a service are to start now. */
+  /** Returns true if the attempts of a service should start now. */
   includes(service: string): boolean;
-  /** The leadership has ended. */
+  /** Returns true once the leadership has ended. */
   isClosed(): boolean;
 }
 
 /**
- * Starts an attempt for each invocation that is stored as running. An earlier leader that lives
- * may have handlers at work; nothing is started beside them.
+ * Starts an attempt for each invocation that is stored as running. If an earlier leader is still
+ * alive and running an invocation's handler, the new attempt waits for that handler to end.
  */
 export async function recoverAttempts(recovery: AttemptRecovery): Promise<void> {
   const { services, leader } = recovery;
@@ -43,11 +49,11 @@ export async function recoverAttempts(recovery: AttemptRecovery): Promise<void> 
   if (waiting.length > 0) await recoverWhenIdle(recovery, waiting);
 }
 
-/** Hands over the invocations that the invoker has left in the store, as it gets room for them. */
+/** Hands the invoker the invocations that it left in the store, as it gets capacity for them. */
 export async function drainStoredQueues(recovery: AttemptRecovery): Promise<void> {
   const { services, store, leader, isClosed } = recovery;
   const { invoker, scheduler, random } = services;
-  // With equal pauses, the same partition would always come first and take all the room.
+  // Add jitter. Otherwise the same partition would always come first and take all the capacity.
   const pause = () => sleep(scheduler, ROOM_LOOK_MS + random.nextBelow(ROOM_LOOK_MS));
   let putBack = 0;
   do {
@@ -106,7 +112,7 @@ async function recoverAttempt(
   const { token, metadata, isPausing } = status;
   if (!recovery.includes(metadata.target.service)) return;
   if (isPausing === true) {
-    // The step that it was to pause after has ended with its leader.
+    // The invocation was to pause after its current step, and that step ended with the old leader.
     const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
     leader.report(id, token, [pause], metadata.target);
     return;

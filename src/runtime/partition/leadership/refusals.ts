@@ -1,14 +1,16 @@
-/** Why the leader of a partition does not take a request. */
+/** The errors with which a partition's leader refuses a request. */
 import type { ProposeResult } from "#cluster";
 import { ServerError } from "#core/errors/index";
 
-/** What a request is told that the log does not take; `isAlone`: there is no other copy. */
+/**
+ * Returns the error for a proposal that the log refused. `isAlone` means there is no other replica.
+ */
 export function refusalOf(
   result: Exclude<ProposeResult, "accepted">,
   { partitionId, isAlone }: { readonly partitionId: number; readonly isAlone: boolean },
 ): ServerError {
   if (result === "storage-full" && isAlone) return storageFull(partitionId);
-  // A leader without space is about to hand over to another replica.
+  // A leader with a full disk is about to transfer leadership to another replica.
   if (result === "not-leader" || result === "storage-full") {
     return new ServerError("PARTITION_NOT_LEADER", `Partition ${partitionId} is led elsewhere`, {
       details: { partitionId, leaderHint: undefined },
@@ -21,7 +23,7 @@ export function refusalOf(
   );
 }
 
-/** What a request for a held service is told; `service` is undefined if it is not known. */
+/** Returns the error for a request to a held service. `service` is undefined if it is unknown. */
 export function pausedRefusal(partitionId: number, service: string | undefined): ServerError {
   const advice =
     service === undefined
@@ -35,13 +37,16 @@ export function pausedRefusal(partitionId: number, service: string | undefined):
   );
 }
 
-/** Imported invocations would start at once. The leader may not have heard of the pause yet. */
+/**
+ * Returns the error for an import into a partition that is not paused, where invocations would
+ * start immediately. It is retryable, since the leader may not have learned of the pause yet.
+ */
 export function notPaused(partitionId: number): ServerError {
   const text = `Partition ${partitionId} is not paused for the import`;
   return new ServerError("PARTITION_OVERLOADED", text, { details: { partitionId } });
 }
 
-/** The caller does not wait for the answer any more. */
+/** Returns the error for a request whose caller has stopped waiting. */
 export function aborted(): ServerError {
   return new ServerError("REQUEST_ABORTED", "The caller does not wait for the answer any more");
 }

@@ -14,35 +14,39 @@ import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
 
-/** What a runner of schedules works with. */
 export interface ScheduleRunnerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly store: PartitionStore;
   schema(): SchemaView;
   encryption?(): Encryption | undefined;
-  /** Stored format in which records may be written. */
+  /** Returns the storage format in which records may be written. */
   format(): number;
-  /** Resolves when it is applied; false asks to try again a little later. */
+  /**
+   * Resolves with true when the command is applied, or with false if it should be retried shortly.
+   */
   propose(command: CommandOf<"fire-schedules">): Promise<boolean>;
   onError(error: unknown): void;
 }
 
-/** Schedules of one record, and bytes that it makes them hand on. Calls of others come between. */
+/**
+ * Most schedules in one record, so that other calls can run in between. `PAYLOAD_BYTES_MAX` bounds
+ * the payloads of their calls.
+ */
 const TURNS_MAX = 16;
-/** Records under way: while one becomes durable, the next one is made out. */
+/** Most records in flight. While one record is being committed, the next is prepared. */
 const LANES_MAX = 2;
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 const RETRY_DELAY_MS = 20;
 const NO_PLAN = { firings: [], missed: undefined, next: undefined, backfill: undefined };
 
 /**
- * Finds out what schedules have to do whose time has come, and proposes it: calendars and the
- * registry are looked at once, by the leader, and not by every replica for itself.
+ * Works out what due schedules have to do, and proposes it. Only the leader evaluates calendars and
+ * the registry, so replicas do not have to.
  */
 export class ScheduleRunner {
   readonly #options: ScheduleRunnerOptions;
-  /** Whose time has come and who is in no record yet, with that time, in that order. */
+  /** Due schedules that are in no record yet, with their due times, in order. */
   readonly #due = new Map<InvocationId, number>();
   #laneCount = 0;
   #isClosed = false;
@@ -55,7 +59,7 @@ export class ScheduleRunner {
     this.#isClosed = true;
   }
 
-  /** Takes timers of schedules that have fired. */
+  /** Queues the schedules whose timers have fired. */
   run(timers: readonly (Timer & { readonly kind: "schedule" })[]): void {
     for (const { scheduleId, timeMs } of timers) this.#due.set(scheduleId, timeMs);
     const lanes = Math.min(LANES_MAX, Math.ceil(this.#due.size / TURNS_MAX));
@@ -95,7 +99,7 @@ export class ScheduleRunner {
     return taken;
   }
 
-  /** What is to be proposed next; what is too much for one record goes back to the queue. */
+  /** Plans the next record. Schedules that do not fit in it go back to the queue. */
   #turnsOf(due: readonly DueSchedule[]): readonly ScheduleTurn[] {
     const { store, clock } = this.#options;
     const turns: ScheduleTurn[] = [];
@@ -107,11 +111,11 @@ export class ScheduleRunner {
         this.#due.set(id, timeMs);
         continue;
       }
-      // The clock may have been set back since: its timer has fired, and will not again.
+      // The clock may have jumped back since the timer fired, and the timer will not fire again.
       const nowMs = Math.max(clock.nowMs(), timeMs);
       const status = store.schedules.get(id);
       const wakeMs = status && wakeTimeOf(status);
-      // One that was changed has set another timer.
+      // A schedule that was changed meanwhile has set a new timer.
       if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
       turns.push({ scheduleId: id, wakeMs, ...planTurn(status, nowMs, sources) });
       bytes += status.definition.call.payload.length;
@@ -120,7 +124,7 @@ export class ScheduleRunner {
   }
 }
 
-/** Decides what a schedule does whose time has come, and reads the call that it may start. */
+/** Decides what a due schedule does, and resolves the call that it may start. */
 export function planTurn(
   status: ScheduleStatus,
   nowMs: number,
@@ -137,5 +141,5 @@ export function planTurn(
   return { incarnation, callee, ...plan, isStrict, revision, startsWaiting };
 }
 
-/** A schedule and the time that its timer had. */
+/** A schedule and the due time of its timer. */
 type DueSchedule = readonly [id: InvocationId, timeMs: number];

@@ -1,10 +1,10 @@
 import { type ScheduleTrouble, troubleOf } from "#core/model/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 
-/** Names that are kept: who has more of them is told of these. */
+/** Most schedules that are tracked. Further failing schedules are not reported. */
 const NAMES_MAX = 100;
 
-/** Schedules that make no calls though they should, for operators. */
+/** Tracks the schedules that fail to make their calls, to report them to operators. */
 export class ScheduleTroubles {
   readonly #troubles = new Map<string, ScheduleTrouble>();
 
@@ -17,7 +17,7 @@ export class ScheduleTroubles {
     if (trouble !== undefined && this.#troubles.size < NAMES_MAX) this.#troubles.set(name, trouble);
   }
 
-  /** Finds those of the time of an earlier leader. */
+  /** Reads from the tables the problems that began under an earlier leader. */
   async read(tables: PartitionTables): Promise<void> {
     for await (const status of tables.schedules()) {
       const trouble = troubleOf(status);

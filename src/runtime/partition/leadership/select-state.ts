@@ -1,7 +1,7 @@
 import { compareCodePoints } from "#core/state-machine/index";
 import type { EagerState, StateSelection } from "#runtime/invoker/index";
 
-/** Chooses what of the state of an instance goes with Start. */
+/** Selects the state of an instance that is sent eagerly with the protocol's Start message. */
 export function selectState(
   values: ReadonlyMap<string, Uint8Array>,
   { bytesMax, keys: wanted }: StateSelection,

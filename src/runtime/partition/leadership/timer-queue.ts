@@ -4,29 +4,28 @@ import type { Summary } from "#base/metric";
 import type { Timer } from "#core/state-machine/index";
 import { compareTimers, timerName } from "#runtime/partition-store/index";
 
-/** Reads the stored timers after another, in order; flushes what is not stored yet. */
+/** Reads, in order, the stored timers that follow `after`. Flushes unwritten rows first. */
 export type TimerPages = (after: Timer | undefined, limit: number) => Promise<readonly Timer[]>;
 
-/** What a timer queue works with. */
 export interface TimerQueueOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pages: TimerPages;
-  /** Those of a page that may fire, if not all may. */
+  /** Filters a page to the timers that may fire. If undefined, all may fire. */
   readonly select?: ((page: readonly Timer[]) => Promise<readonly Timer[]>) | undefined;
-  /** Proposes due timers; false asks to try again a little later. */
+  /** Proposes due timers. Returns false if they should be retried shortly. */
   fire(timers: readonly Timer[]): boolean;
   onError(error: unknown): void;
-  /** Seconds by which timers are late. */
+  /** Records how late timers fire, in seconds. */
   readonly fireDelay: Summary;
 }
 
-/** Timers in memory; later ones stay in the store until the earlier ones have fired. */
+/** Number of timers loaded into memory. Later timers stay in the store until these have fired. */
 const WINDOW = 4_096;
-/** Timers of one record. */
+/** Most timers in one record. */
 const FIRE_MAX = 256;
 const RETRY_DELAY_MS = 20;
-/** Longest delay that one system timer is given; later times are armed again. */
+/** Longest delay of a system timer. For later due times, the timer is re-armed. */
 const DELAY_MAX_MS = 60_000;
 
 class TimerHeap extends Heap<Timer> {
@@ -36,17 +35,20 @@ class TimerHeap extends Heap<Timer> {
 }
 
 /**
- * Due times of a partition's timers: a window of the earliest in memory, the rest in the store.
- * One system timer waits for the first.
+ * Fires a partition's timers when they are due. A window of the earliest timers is in memory, and
+ * the rest stay in the store. A single system timer waits for the first due time.
  */
 export class TimerQueue {
   readonly #options: TimerQueueOptions;
   readonly #heap = new TimerHeap();
-  /** Last timer of the window; undefined while it is empty, or when it is everything. */
+  /**
+   * Last timer of the loaded window; undefined until a timer has been loaded. Ignored if
+   * `#isComplete`.
+   */
   #horizon: Timer | undefined;
-  /** The window holds all timers there are. */
+  /** True if the window holds all timers of the partition. */
   #isComplete = false;
-  /** Timers set while a page is read, which the page may not show. */
+  /** Timers that were set while a page is being read, and that the page may lack. */
   #arrivals: Timer[] | undefined;
   #armed: ScheduledCall | undefined;
   #armedForMs = Number.POSITIVE_INFINITY;
@@ -66,17 +68,17 @@ export class TimerQueue {
     this.#armed?.cancel();
   }
 
-  /** Timers in memory. */
+  /** Number of timers in memory. */
   get loadedCount(): number {
     return this.#heap.size;
   }
 
-  /** When the next one is due. */
+  /** Due time of the next timer. */
   get nextMs(): number | undefined {
     return this.#heap.first?.timeMs;
   }
 
-  /** Takes a timer that was just stored. */
+  /** Adds a timer that was just stored. */
   set(timer: Timer): void {
     if (this.#arrivals !== undefined) {
       this.#arrivals.push(timer);
@@ -160,7 +162,9 @@ export class TimerQueue {
     this.#arm();
   }
 
-  /** Forgets the later half; it is read again when its time comes nearer. */
+  /**
+   * Drops the later half of the timers from memory. They are read again when they are nearly due.
+   */
   #shrink(): void {
     const earliest = this.#heap.items.toSorted(compareTimers).slice(0, WINDOW);
     this.#heap.clear();

@@ -16,38 +16,46 @@ import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { completionsOf, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
 
-/** Nodes of different versions ask each other, so fields are only added. */
+/**
+ * A request for wait edges. Nodes of different versions exchange it, so fields may only be added.
+ */
 export interface EdgesRequest {
-  /** Of invocations or groups. */
+  /** Ids of invocations or groups. */
   readonly ids: readonly InvocationId[];
-  /** This random number chooses a part of each list that is too long. */
+  /** A random number that selects which part of an overlong list is used. */
   readonly offset: number;
 }
 
-/** What one invocation or group waits for. */
+/** The outgoing edges of one invocation or group in the wait graph. */
 export interface WaitEdges {
   readonly id: InvocationId;
-  /** It cannot go on without slots of these levels. */
+  /** Limit levels at which it needs a slot to continue. */
   readonly levels: readonly string[];
-  /** It waits for the end of these invocations, or for the runs of these groups. */
+  /** Invocations whose end it waits for, or groups whose run it waits for. */
   readonly next: readonly InvocationId[];
   readonly awaitsPermit?: boolean;
 }
 
-/** The invocations of one answer share this many ids in `next`. */
+/** Most ids in all `next` lists of one response, divided evenly among the requested ids. */
 const NEXT_MAX = 10_000;
-/** One answer begins no further journal once it has read this many entries. */
+/** Once a request has read this many entries, it opens no further journal. */
 const ENTRIES_MAX = 20_000;
 
-/** An invocation gets a new status with each entry, so one that only waits is read once. */
+/**
+ * Caches open calls by status. Each entry creates a new status, so the journal of an invocation
+ * that only waits is read once.
+ */
 const openCalls = new WeakMap<InvocationStatus, readonly OpenCall[]>();
 
-/** Leaves out invocations that have ended or are paused, and any beyond its bounds. */
+/**
+ * Returns the wait edges of the requested ids. Omits ended and paused invocations, and edges beyond
+ * the bounds above.
+ */
 export const inspectWaitEdges: Inspector = async ({ readStored, attemptOf }, request) => {
   const { ids, offset } = request as EdgesRequest;
   const budget = { entries: ENTRIES_MAX };
   const answer: WaitEdges[] = [];
-  // One after the other, so that only one journal is loaded at a time.
+  // Read sequentially, so that only one journal is loaded at a time.
   for (const id of rotate(ids, offset)) {
     const reader = { id, budget, awaitingOn: attemptOf(id)?.lastAwaitingOn };
     const edges = await readStored((state) => edgesOf(state, reader));
@@ -66,7 +74,9 @@ export function rotate<T>(items: readonly T[], offset: number): readonly T[] {
 interface Reader {
   readonly id: InvocationId;
   readonly budget: { entries: number };
-  /** What its running handler has said that it awaits. Before protocol 7, handlers do not say. */
+  /**
+   * The future that the running handler reported it awaits. Handlers before protocol 7 report none.
+   */
   readonly awaitingOn: Future | undefined;
 }
 
@@ -115,8 +125,8 @@ function queueEdges(
   if (group !== undefined && group.mode !== "debounce" && group.mode !== "batch") {
     return { levels: [], next: [group.id] };
   }
-  // A call does not learn the id of the run of its debounce or batch. But that run is a call of the
-  // same handler, so it usually needs the same levels and the same key.
+  // A call does not know the id of its debounce or batch run. But that run calls the same handler,
+  // so it usually needs the same levels and the same key.
   const levels = group === undefined ? [] : neededLevels(state, id, status);
   const { target } = metadata;
   const owner = target.key === undefined ? undefined : state.objects.lock(instanceOf(target));
@@ -124,8 +134,8 @@ function queueEdges(
 }
 
 /**
- * All levels that the next attempt needs, and not only the one at which it is queued: it may stand
- * in its scope behind calls that wait for its limit.
+ * Returns all levels that the next attempt needs, not only the level at which it is queued. It may
+ * be queued in its scope behind calls that wait for its limit.
  */
 function neededLevels(
   state: PartitionState,
@@ -133,7 +143,7 @@ function neededLevels(
   { metadata }: InvocationStatus,
 ): readonly string[] {
   const claims = metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
-  // It may have given back the slots of its permits, and then asks for them again.
+  // The invocation may have freed the slots of its permits, and will then request them again.
   const paths = claims?.permits.map(({ path }) => path) ?? [];
   return [...new Set([...ownPaths(state.rules(), metadata), ...paths].flatMap(levelsOf))];
 }

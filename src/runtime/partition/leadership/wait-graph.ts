@@ -1,11 +1,11 @@
 /**
- * Follows what some invocations wait for, through all partitions: their callees, the callees of
- * those, and the holders of the keys and groups at which any of them is queued. A deep search also
- * follows the holders of full levels, since two handlers may each await a call under the other's.
+ * Follows what some invocations wait for, across all partitions: their callees, transitively, and
+ * the holders of the keys and groups at which any of them is queued. A deep search also follows the
+ * holders of full levels, since two handlers may each await a call that needs the other's level.
  *
- * The search goes breadth first, with one request to each partition for each depth. It leaves out
- * what lies beyond its bounds or in a partition that does not answer. Where there are too many
- * invocations it takes a random part, so that a later search finds the others.
+ * The search is breadth first, with one request per partition and depth. It omits anything beyond
+ * its bounds or in a partition that does not respond. If there are too many invocations, it takes a
+ * random subset, so that a later search finds the rest.
  */
 import { decodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
@@ -17,25 +17,30 @@ import { type EdgesRequest, rotate, type WaitEdges } from "./wait-edges.ts";
 export const WAIT_EDGES = "limits.wait-edges";
 
 const DEPTH_MAX = 32;
-/** Invocations that are asked about at one depth. */
+/** Most invocations queried at one depth. */
 const WIDTH_MAX = 2_000;
-/** Levels whose holders are asked for at one depth, and the holders of each that are followed. */
+/**
+ * Most levels whose holders are queried at one depth. Of each, `HOLDERS_MAX` holders are followed.
+ */
 const LEVELS_MAX = 20;
 const HOLDERS_MAX = 100;
-/** The search begins no further depth after this time. */
+/** The search goes no deeper once this much time has passed. */
 const SEARCH_MS_MAX = 1_000;
-/** A partition without a leader grants nothing, and must not delay the answers of the others. */
+/**
+ * Timeout per partition. A partition without a leader grants nothing, and must not delay the
+ * results from other partitions.
+ */
 const ANSWER_MS_MAX = 200;
 
 export type Asker = Pick<LeaderServices, "inspect" | "partitionOf" | "clock" | "random">;
 
 export class WaitGraph {
   readonly #permitWaiters = new Set<InvocationId>();
-  /** Who waits for each invocation or group. */
+  /** For each invocation or group, the invocations that wait for it. */
   readonly #waitersOf = new Map<InvocationId, InvocationId[]>();
-  /** Who needs a slot of each level. */
+  /** For each level, the invocations that need one of its slots. */
   readonly #queuedAt = new Map<string, InvocationId[]>();
-  /** The holders of each level that a deep search has asked about; none unless it is full. */
+  /** The holders of each level that a deep search has queried. Empty unless the level is full. */
   readonly #holdersOf = new Map<string, readonly InvocationId[]>();
   readonly #dependents = new Map<string, ReadonlySet<InvocationId>>();
 
@@ -65,7 +70,7 @@ export class WaitGraph {
     return graph;
   }
 
-  /** The levels that the invocations need which the search has found. */
+  /** The levels that the found invocations need. */
   get levels(): readonly string[] {
     return [...this.#queuedAt.keys()];
   }
@@ -89,7 +94,7 @@ export class WaitGraph {
       for (const each of dependents) {
         for (const waiter of this.#waitersOf.get(each) ?? []) dependents.add(waiter);
       }
-      // Another level frees no slot either, if all of its holders depend on this one.
+      // Another level is blocked too if all of its holders depend on this level.
       blocked = [...others].flatMap(([other, holders]) =>
         holders.every((holder) => dependents.has(holder)) ? other : [],
       );
@@ -126,7 +131,7 @@ function append<Key>(lists: Map<Key, InvocationId[]>, key: Key, id: InvocationId
   else list.push(id);
 }
 
-/** Asks an inspector for a list. It is empty if the partition has no leader that answers. */
+/** Queries an inspector for a list. Returns an empty list if no leader responds. */
 export async function askLeader<Item>(
   { inspect }: Pick<Asker, "inspect">,
   question: { readonly partitionId: number; readonly name: string; readonly request: unknown },

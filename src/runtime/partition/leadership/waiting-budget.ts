@@ -1,9 +1,11 @@
 import { ByteBudget } from "#async/byte-budget";
 import { BackgroundPace } from "./background-pace.ts";
 
-/** Bounds the large requests that wait for room in the log. The leader refuses further ones. */
+/**
+ * Bounds the large requests that wait for space in the log. The leader refuses further requests.
+ */
 const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
-/** Bounds the messages to other partitions in memory. The leader reads the rest when due. */
+/** Bounds the outbox messages in memory. The leader reads the rest from the table when needed. */
 const OUTBOX_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The budgets that all leaders of a node share. */

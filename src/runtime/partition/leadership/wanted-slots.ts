@@ -1,4 +1,6 @@
-/** Finds the holders that have to suspend early. It asks other partitions outside the log. */
+/**
+ * Finds the slot holders that have to suspend early. It queries other partitions outside the log.
+ */
 import type { InvocationId } from "#core/model/index";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
 import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";
@@ -10,14 +12,17 @@ import { type Asker, askLeader, WAIT_EDGES, WaitGraph } from "./wait-graph.ts";
 
 const WANTED_SLOTS = "limits.wanted-slots";
 const SPENT_BUDGETS = "limits.spent-budgets";
-/** Finding the holders of a level may read many tickets, so a partition seldom does that. */
+/**
+ * Minimum time between a partition's deep searches, since finding the holders of a level may read
+ * many tickets.
+ */
 const DEEP_PAUSE_MS = 2_000;
 const deepSearchAtMs = new WeakMap<PartitionStore, number>();
 
 /** A level, with the number of tickets that wait there. */
 type Wanted = readonly [level: string, waiting: number];
 
-/** Answers which of some levels lack slots. */
+/** Returns those of the given levels that have run out of slots. */
 const inspectWantedSlots: Inspector = ({ read }, levels) =>
   read(({ limits }): readonly Wanted[] => {
     return (levels as readonly string[])
@@ -25,7 +30,7 @@ const inspectWantedSlots: Inspector = ({ read }, levels) =>
       .map((level) => [level, limits.order.waitingAt(level)]);
   });
 
-/** Answers which of some levels have calls that wait for the next period of a budget. */
+/** Returns those of the given levels at which calls wait for the next period of a budget. */
 const inspectSpentBudgets: Inspector = ({ read }, levels) =>
   read(({ limits: { blocks, order } }) =>
     (levels as readonly string[]).filter((level) =>
@@ -42,16 +47,19 @@ export const SLOT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map([
 ]);
 
 /**
- * Chooses the invocations that should suspend, among some whose handlers only wait. A holder of a
- * full level suspends if something that it waits for needs a slot there. Of the holders that wait
- * for a permit, or for a call whose budget is spent, one suspends for each ticket that waits. All
- * others keep their slots until they suspend by themselves, as on Restate.
+ * Given invocations whose handlers are only waiting, chooses those that should suspend to free
+ * their slots.
+ *
+ * A holder of a full level suspends if something that it waits for needs a slot at that level.
+ * Among the holders that wait for a permit, or for a call whose budget is spent, one suspends per
+ * waiting ticket. All other holders keep their slots until they suspend by themselves, as on
+ * Restate.
  */
 export async function findInTheWay(
   { store, services }: { readonly store: PartitionStore; readonly services: Asker },
   ids: readonly InvocationId[],
 ): Promise<ReadonlySet<InvocationId>> {
-  // One by one: the cache may not keep them all.
+  // Read each invocation separately, since the cache may not hold all rows at once.
   const held = await Promise.all(
     ids.map((id) => store.readStored((state) => freedBySuspension(state, id))),
   );
@@ -78,7 +86,10 @@ export async function findInTheWay(
   return found;
 }
 
-/** An invocation keeps its permits, and the slots that a rule holds until its end. */
+/**
+ * Returns the levels at which suspending would free a slot. A suspended invocation keeps its
+ * permits, and any slots that a rule holds until the invocation ends.
+ */
 function freedBySuspension(state: PartitionState, id: InvocationId): readonly string[] {
   const status = state.invocations.get(id);
   if (status?.kind !== "invoked") return [];

@@ -1,4 +1,4 @@
-/** What a call does, as the search for stalls and the lists of holders need it. */
+/** Describes what a call is doing, for the stall search and for lists of slot holders. */
 import { calledStream } from "#core/journal/called-stream";
 import { flattenFuture, type Step, type StepReader, stepsIn } from "#core/journal/index";
 import {
@@ -15,20 +15,26 @@ import { type Holding, type Wait, waitOf } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
-/** Something in the cluster without which a call cannot go on. */
+/** Something in the cluster that a call needs in order to continue. */
 export type Need =
   | { readonly kind: "call"; readonly id: InvocationId }
   | { readonly kind: "ticket"; readonly ticket: Ticket }
   | { readonly kind: "group"; readonly id: InvocationId; readonly homeId: InvocationId };
 
-/** A call that does not move and has no needs waits for an operator, a client or its timer. */
+/**
+ * A call's current activity. If it has neither `moves` nor `needs`, it waits for an operator, a
+ * client or its timer.
+ */
 interface Activity {
-  /** Completes "The call …". Health shows it without a token, so it has no texts of users. */
+  /**
+   * Completes the sentence "The call …". It has no user text, since health shows it without a
+   * token.
+   */
   readonly doing: string;
-  /** It works, or the invoker is about to run it. */
+  /** True if the call is working, or the invoker is about to run it. */
   readonly moves?: boolean;
   readonly needs?: readonly Need[];
-  /** The first of its timers. */
+  /** Due time of the call's earliest timer. */
   readonly wakesAtMs?: number;
 }
 
@@ -36,31 +42,34 @@ export interface CallStatus extends Partial<Activity> {
   readonly id: InvocationId;
   readonly target: InvocationTarget;
   readonly sinceMs: number;
-  /** When its journal last grew. */
+  /** Time of the call's last journal entry. */
   readonly progressMs?: number;
   readonly holds: readonly Holding[];
 }
 
 export interface CallQuery {
   readonly ids: readonly InvocationId[];
-  /** Leaves out what they do, which takes their journals. */
+  /** Omits what the calls are doing, which would require reading their journals. */
   readonly isBrief: boolean;
 }
 
 export interface CallContext {
-  /** The cluster is paused, and this service is not released. */
+  /** Returns true if the cluster is paused and this service has not been resumed. */
   isHeld(service: string): boolean;
-  /** Lets other work run. */
+  /** Yields to other work. */
   pause(): Promise<void>;
 }
 
-/** One failure says nothing, and the attempt after it may take as long as a step takes. */
+/**
+ * Attempts after which a call counts as failing. One failure means little, and the next attempt may
+ * take as long as a step does.
+ */
 const FAILING_ATTEMPTS = 3;
 const NEEDS_MAX = 20;
-/** Entries of a journal that are read in one turn of the event loop. */
+/** Number of journal entries read per event loop iteration. */
 const TURN_ENTRIES = 1_000;
 
-/** It leaves out the calls that have ended. */
+/** Reads the status of calls. Omits calls that have ended. */
 export async function readCalls(
   partition: InspectedPartition,
   { ids, isBrief }: CallQuery,
@@ -145,7 +154,7 @@ function attempting(call: Call): Activity {
   if (phase === "backing-off" || (isFailing === true && retryCount >= FAILING_ATTEMPTS)) {
     return { doing: "keeps failing" };
   }
-  // A handler that does not say what it awaits suspends when it has been silent for a while.
+  // A handler that does not report what it awaits counts as running; it suspends after inactivity.
   return lastAwaitingOn === undefined ? RUNS : awaiting(call, lastAwaitingOn);
 }
 

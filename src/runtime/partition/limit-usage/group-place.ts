@@ -1,25 +1,34 @@
-/** What a call waits for in its group, as the home of the group knows it. */
+/** Reads what a call waits for in its group, from the group's coordinator partition. */
 import { type InvocationId, partitionKeyOf, withUuid } from "#core/model/index";
 import type { Group } from "#core/state-machine/index";
 import { GROUPS } from "#runtime/partition-store/group-rows";
 import type { ReadHome } from "./level-use.ts";
 
+/** A call that waits in a group, with the id of the group's row. */
 export interface Seat {
   readonly id: InvocationId;
   readonly homeId: InvocationId;
 }
 
 export interface GroupPlace {
-  /** The call that runs for it or before it, or that will. An open batch has none yet. */
+  /**
+   * The call that runs, or will run, on behalf of this call or ahead of it. Undefined for an open
+   * batch.
+   */
   readonly runner: InvocationId | undefined;
-  /** When a debounce or batch runs, unless more calls come. Undefined once it has begun. */
+  /**
+   * Time at which a debounce or batch runs, unless more calls arrive. Undefined once it has begun.
+   */
   readonly dueMs: number | undefined;
 }
 
-/** Rows in which the runs of one debounce or batch are looked for. */
+/** Most rows that are searched for the runs of one debounce or batch. */
 const RUNS_MAX = 200;
 
-/** By the id of the call. It lacks those whose group does not know them. */
+/**
+ * Returns what each call waits for in its group, by call id. Omits calls that their group does not
+ * list.
+ */
 export async function readGroupPlaces(
   home: ReadHome,
   seats: readonly Seat[],
@@ -40,7 +49,10 @@ export async function readGroupPlaces(
   return places;
 }
 
-/** A debounce or batch that closes moves to a row of its own, with the same partition key. */
+/**
+ * Yields a group's row, then the rows with the same partition key. A debounce or batch moves to
+ * such a separate row when it closes.
+ */
 async function* rowsOf(home: ReadHome, homeId: InvocationId): AsyncIterable<Group> {
   const own = await home.read(({ groups }) => groups.get(homeId));
   if (own !== undefined) yield own;

@@ -1,4 +1,7 @@
-/** Asks homes who holds their slots and runs for their groups, and asks what those calls do. */
+/**
+ * Queries coordinator partitions for the holders of their slots and the runners of their groups,
+ * and then queries what those calls are doing.
+ */
 import type { SlotHolder } from "#core/api-types/limits";
 import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
 import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
@@ -17,7 +20,7 @@ import {
   readTicketGrants,
 } from "./slot-holders.ts";
 
-/** A slot of one level, for SQL. */
+/** A held slot of one level, as a row for SQL. */
 export interface LimitHolderRow extends Omit<SlotHolder, "doing"> {
   readonly level: string;
   readonly rule: string | undefined;
@@ -32,15 +35,15 @@ const GRANTS = "limits.grants";
 const TICKET_GRANTS = "limits.ticket-grants";
 const DIRECT_GRANTS = "limits.direct-grants";
 const GROUP_PLACES = "limits.group-places";
-/** The answers only add to a view, or are asked again soon. */
+/** The timeout is short, because the results only enrich a view or are requested again soon. */
 const PATIENCE_MS = 300;
-/** Tickets that a home reads for one question about holders, whatever the number of levels. */
+/** Most tickets that a coordinator reads for one query about holders, over all its levels. */
 const ROWS_MAX = 10_000;
 
 interface GrantQuery {
   readonly levels: readonly string[];
   readonly grantsMax: number;
-  /** Leaves out the levels that have a slot for every call that wants one. */
+  /** Omits the levels that have enough slots for all their calls. */
   readonly onlyFull?: boolean;
 }
 
@@ -63,7 +66,10 @@ export function holderInspectors(context: CallContext): Readonly<Record<string, 
   };
 }
 
-/** Gives each partition its items, and joins the answers. Rejects if one does not answer. */
+/**
+ * Sends each partition its items, and concatenates the results. Rejects if any partition fails to
+ * respond.
+ */
 async function askEach<Item, Row>(
   homes: Pick<PartitionInspection, "inspect" | "partitionOf">,
   { name, items }: { readonly name: string; readonly items: readonly Item[] },
@@ -78,7 +84,7 @@ async function askEach<Item, Row>(
   return (await Promise.all(answers)).flat();
 }
 
-/** It lacks the calls that have ended. */
+/** Queries the status of calls in any partition. Omits calls that have ended. */
 export async function askCalls(
   homes: PartitionInspection,
   { ids, isBrief }: CallQuery,
@@ -114,7 +120,10 @@ export async function askGroupPlaces(
   );
 }
 
-/** Some holders of each level that the client may see, with what they do. */
+/**
+ * Returns some holders of each level, with what they are doing. Omits calls that the client may not
+ * see.
+ */
 export async function askHolders(
   homes: PartitionInspection,
   query: GrantQuery,
@@ -133,7 +142,7 @@ export async function askHolders(
   return new Map(found.map(([level, grants]) => [level, holdersOf(grants)]));
 }
 
-/** Every slot that is held. There is no page unless rules have turns. */
+/** Yields every slot that is held. Yields no page unless the rules use fair turns. */
 export async function* scanHolders(homes: Homes): AsyncIterable<readonly LimitHolderRow[]> {
   const rules = homes.rules.known ?? [];
   for (const name of takesTurns(rules) ? [TICKET_GRANTS, DIRECT_GRANTS] : []) {
@@ -152,7 +161,7 @@ export async function* scanHolders(homes: Homes): AsyncIterable<readonly LimitHo
   }
 }
 
-/** A grant that is still on its way to the call counts as an ordinary slot. */
+/** Describes a holder. A grant that has not reached the call yet counts as an ordinary slot. */
 function holderOf({ number, sinceMs }: Grant, { id, target, holds }: CallStatus) {
   const { kind = "slot", leaseUntilMs } = holds.find((held) => held.number === number) ?? {};
   return {

@@ -1,4 +1,4 @@
-/** What the levels of one home have in use. */
+/** Reads the usage of the limit levels in one coordinator partition. */
 import type { AmountUse, LevelUse } from "#core/api-types/limits";
 import { ANY_CONCURRENCY, formatTime } from "#core/model/index";
 import { printBudget, printRate } from "#core/model/rate-text";
@@ -19,7 +19,7 @@ import type { PartitionState } from "#core/state-machine/index";
 import { METERS } from "#runtime/partition-store/limit-rows";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
-/** Rows in the order of their names. */
+/** A page of rows, sorted by name. */
 export interface Page<Row> {
   readonly rows: readonly Row[];
   /** The name after which the next page begins; null at the end. */
@@ -29,21 +29,24 @@ export interface Page<Row> {
 export type ReadHome = Pick<InspectedPartition, "read" | "tables">;
 
 const PAGE_ROWS = 2_000;
-/** An older listing is of a scan that was given up, or that takes long. */
+/** An older listing belongs to a scan that was abandoned or is slow, and is rebuilt. */
 const LISTING_MS_MAX = 30_000;
 
 /** The levels that have slots or waiting tickets, as of the start of a scan. */
 interface Listing {
   readonly atMs: number;
-  /** In order. */
+  /** Sorted paths of the levels. */
   readonly paths: readonly string[];
   readonly oldest: ReadonlyMap<string, number>;
 }
 
-/** Making one walks through all keys of a home, so the pages of a scan share it. */
+/** Building a listing visits all keys of a partition, so the pages of a scan share one listing. */
 const listings = new WeakMap<object, Listing>();
 
-/** A level is in use if it has slots or waiting tickets, which are in memory, or a meter. */
+/**
+ * Reads a page of the levels in use. A level is in use if it has taken slots or waiting tickets,
+ * which are in memory, or a meter.
+ */
 export async function readLevels(
   home: ReadHome,
   after: string,
@@ -87,7 +90,7 @@ function listingFor(state: PartitionState, after: string, nowMs: number): Listin
   return listing;
 }
 
-/** Since when the oldest ticket waits at or below each level. */
+/** Returns, for each level, the time since which the oldest ticket at or below it has waited. */
 export function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
   const oldest = new Map<string, number>();
   for (const [name, { lane }] of limits.nodes.rows) {
@@ -114,7 +117,8 @@ function levelUse(
       : [...blocks, ...limits.order.tagBlocksAt(path)].flatMap(
           (name) => limits.blocks.get(name) ?? [],
         );
-  // The block of placeholders is no lack of this level: its calls wait for their next limit.
+  // A block caused by placeholders is no shortage at this level: those calls wait for their next
+  // limit.
   const block = lacks.find((each) => each.cause === "budget" || !isTagBlock(each));
   const resets = lacks.flatMap(({ cause, untilMs }) => (cause === "budget" && untilMs) || []);
   const backOff = backOffOf(reading);

@@ -1,4 +1,4 @@
-/** What the homes of limits are asked, and how they answer. */
+/** Queries to the coordinator partitions of limits, and the inspectors that handle them. */
 import type { Clock } from "#base/clock";
 import type { LevelUse, LimitPlace } from "#core/api-types/limits";
 import { ServerError } from "#core/errors/index";
@@ -25,7 +25,7 @@ export interface LimitWaitRow extends LimitPlace {
   readonly sinceMs: number;
 }
 
-/** Asks the homes of limits. */
+/** Queries the coordinator partitions of limits. The rules determine which partitions those are. */
 export type Homes = PartitionInspection & {
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 };
@@ -34,7 +34,10 @@ const LEVELS = "limits.levels";
 const WAITS = "limits.waits";
 const PLACES = "limits.places";
 const WAITS_PER_PAGE = 500;
-/** A place only adds to the view of an invocation, which must not wait for a missing leader. */
+/**
+ * The timeout is short: a queue position only enriches the view of an invocation, which must not
+ * wait for a missing leader.
+ */
 const PLACE_PATIENCE_MS = 300;
 
 export function limitInspectors(clock: Clock): Readonly<Record<string, Inspector>> {
@@ -92,7 +95,10 @@ function readPlaces(state: PartitionState, names: readonly string[], nowMs: numb
   return waiting.map(({ ticket }, at) => [ticketName(ticket), rows[at]]);
 }
 
-/** The partitions that can be the home of a limit with a rule. None before rules have turns. */
+/**
+ * Returns the partitions that can coordinate a limit with a rule. Empty unless the rules use fair
+ * turns.
+ */
 export function homesIn(homes: Homes): readonly number[] {
   const rules = homes.rules.known ?? [];
   if (!takesTurns(rules)) return [];
@@ -115,7 +121,10 @@ export async function* askPages<Row>(
   }
 }
 
-/** All levels in use, also those without a rule. There is no page unless rules have turns. */
+/**
+ * Yields all levels in use, even those without a rule. Yields no page unless the rules use fair
+ * turns.
+ */
 export function scanLevels(homes: Homes): AsyncIterable<readonly LevelUse[]> {
   return askPages(homes, LEVELS, takesTurns(homes.rules.known ?? []) ? homes.allPartitionIds : []);
 }
@@ -124,7 +133,10 @@ export function scanWaits(homes: Homes): AsyncIterable<readonly LimitWaitRow[]> 
   return askPages(homes, WAITS, homesIn(homes));
 }
 
-/** By `ticketName`. It lacks tickets that wait no longer, and those whose home does not answer. */
+/**
+ * Returns why and how long each ticket waits, by `ticketName`. Omits tickets that no longer wait,
+ * and tickets whose coordinator does not respond.
+ */
 export async function askPlaces(
   homes: PartitionInspection,
   tickets: readonly Ticket[],

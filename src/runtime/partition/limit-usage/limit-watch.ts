@@ -1,4 +1,4 @@
-/** Samples the limits whose homes this node leads. */
+/** Samples the limits whose coordinator partitions this node leads. */
 import type { Clock } from "#base/clock";
 import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limits";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
@@ -10,14 +10,16 @@ import { ledHome, Sampler } from "./sampler.ts";
 
 export const HISTORY_STEP_MS = 10_000;
 const HISTORY_STEPS = 90;
-/** Each sample of a home keeps this many rules, since every request for the history sends all. */
+/**
+ * Most rules in one sample of a partition, since every request for the history sends all samples.
+ */
 export const HISTORY_RULES_MAX = 100;
 const HISTORY = "limits.history";
-/** Sampling many levels takes a fiftieth of the time, or starts once a minute. */
+/** Sampling takes about a fiftieth of the time, but rests for at most a minute. */
 const PACE = { restMsMin: HISTORY_STEP_MS / 2, restFactor: 50, restMsMax: 60_000 };
 /** A level that has been backing off for this long is a problem for operators. */
 const BACK_OFF_MS_MAX = 600_000;
-/** Levels that one condition names. */
+/** Most levels that one condition names. */
 const NAMED_MAX = 5;
 
 interface Sample {
@@ -25,13 +27,16 @@ interface Sample {
   readonly uses: readonly RuleUse[];
 }
 
+/**
+ * Periodically samples the usage of limits, for metrics, conditions and the history in the console.
+ */
 export class LimitWatch {
   readonly #host: PartitionHost;
   readonly #clock: Clock;
-  /** By partition, oldest first. A new leader begins without any. */
+  /** Samples by partition, oldest first. A new leader starts without any. */
   #samples = new Map<number, readonly Sample[]>();
   readonly #sampler: Sampler;
-  /** All levels that this node decides for, as of the last sample. */
+  /** Usage by rule of all levels that this node coordinates, as of the last sample. */
   uses: readonly RuleUse[] = [];
   /** Some of the levels that have been backing off for too long. */
   stuck: readonly string[] = [];
@@ -86,7 +91,7 @@ export class LimitWatch {
     this.spent = unnamed === 0 ? spent : [...spent, `and ${unnamed} more`];
   }
 
-  /** Joins the samples of all homes. It leaves out those that have no leader. */
+  /** Merges the samples of all coordinator partitions. Omits partitions without a leader. */
   async history(): Promise<readonly RuleHistory[]> {
     const first = Math.floor(this.#clock.nowMs() / HISTORY_STEP_MS) - HISTORY_STEPS + 1;
     const answers = await Promise.allSettled(
@@ -128,7 +133,10 @@ function addUse(rules: Map<string, Series>, { pattern, waiting, amounts }: RuleU
   }
 }
 
-/** Time counts only while the level is closed: since then, perhaps no call has tried. */
+/**
+ * Returns true if a level has been backing off for too long. Time counts only while the level is
+ * closed, since no call may have tried after it reopened.
+ */
 function isStuck({ back_off }: LevelUse, nowMs: number): boolean {
   if (back_off === null) return false;
   const lastMs = Math.min(nowMs, Date.parse(back_off.until));

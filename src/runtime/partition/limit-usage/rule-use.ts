@@ -1,6 +1,6 @@
 import type { LevelUse, RuleUse } from "#core/api-types/limits";
 
-/** Sums up levels by their rule. It keeps only the busiest levels of each. */
+/** Aggregates the usage of levels by rule, and keeps only the busiest levels of each rule. */
 export class RuleUses {
   readonly #byPattern = new Map<string, RuleUse>();
   readonly #levelsMax: number;

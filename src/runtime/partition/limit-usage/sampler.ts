@@ -27,7 +27,7 @@ export class Sampler {
   /** Takes a sample if one is due. */
   async look(): Promise<void> {
     const nowMs = Math.floor(this.#clock.nowMs());
-    // The clock may have been set back.
+    // Use the absolute difference, since the clock may have jumped back.
     if (Math.abs(nowMs - this.#sampledAtMs) < this.#restMs) return;
     const startMs = this.#clock.monotonicMs();
     this.#sampledAtMs = nowMs;
@@ -42,7 +42,7 @@ export class Sampler {
   }
 }
 
-/** Undefined unless this node leads the partition. */
+/** Returns read access to a partition, or undefined unless this node leads it. */
 export function ledHome(
   host: PartitionHost,
   partitionId: number,

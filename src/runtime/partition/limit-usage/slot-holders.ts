@@ -1,4 +1,4 @@
-/** Which calls hold the slots of a level, as its home knows it. */
+/** Finds the calls that hold the slots of a level, from the rows of its coordinator partition. */
 import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import { type HomeTicket, ticketName } from "#core/state-machine/flow-control/limit-tables";
 import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";
@@ -6,26 +6,32 @@ import { type PartitionState, waitOf } from "#core/state-machine/index";
 import { TICKETS } from "#runtime/partition-store/limit-rows";
 import type { Page, ReadHome } from "./level-use.ts";
 
-/** Slots that one call holds with one ticket, or without any. */
+/** The slots that one call holds through one ticket, or without a ticket. */
 export interface Grant {
   readonly invocationId: InvocationId;
   readonly path: string;
   readonly levels: readonly string[];
-  /** Both are missing if the call began without a ticket, before its scope had a rule. */
+  /**
+   * `number` and `sinceMs` are missing if the call started without a ticket, before its scope had a
+   * rule.
+   */
   readonly number?: number;
   readonly sinceMs?: number;
 }
 
 export interface LevelGrants {
-  /** Some of them, if there are many. */
+  /** The grants of the level, or only some if there are many. */
   readonly grants: readonly Grant[];
-  /** When the latest of all that were found was granted; 0 if none has a time. */
+  /** Time of the newest grant that was found; 0 if none has a time. */
   readonly newestMs: number;
 }
 
 export interface GrantSearch {
   readonly grantsMax: number;
-  /** Granted tickets lie among the waiting ones, so finding a few may take many rows. */
+  /**
+   * Most rows to read. Granted tickets are stored among waiting ones, so finding a few may take
+   * many rows.
+   */
   readonly rowsMax: number;
   /** The search ends at the first ticket that was granted after this time. */
   readonly recentMs?: number;
@@ -33,6 +39,9 @@ export interface GrantSearch {
 
 const PAGE_ROWS = 500;
 
+/**
+ * Finds the holders of a level: first among its tickets, then among running calls without a ticket.
+ */
 export async function readGrants(
   home: ReadHome,
   level: string,
@@ -53,7 +62,8 @@ export async function readGrants(
     if (isDone() || !name.startsWith(`${level}/`) || rows++ >= rowsMax) break;
     take(grantOf(row));
   }
-  // The calls of a scope are in its home, and their ids begin as that of the home does.
+  // The calls of a scope live in its coordinator partition, and their ids start with the same
+  // partition key.
   const key = partitionKeyOf(homeOf(level));
   let after: InvocationId | undefined = homeOf(level);
   for (rows = 0; after !== undefined && !isDone() && rows < rowsMax; rows += PAGE_ROWS) {
@@ -65,7 +75,7 @@ export async function readGrants(
   return { grants, newestMs };
 }
 
-/** Whether these are still all the holders of a level, which saves a new search. */
+/** Returns true if these grants are still all the holders of a level, which saves a new search. */
 export async function areAllHolders(home: ReadHome, level: string, grants: readonly Grant[]) {
   for (const grant of grants) {
     const { invocationId, number } = grant;
@@ -79,7 +89,7 @@ export async function areAllHolders(home: ReadHome, level: string, grants: reado
   return grants.length === (await home.read(({ flow }) => flow.slotsInUse(level)));
 }
 
-/** A page of the granted tickets of a home. */
+/** Reads a page of a coordinator partition's granted tickets. */
 export async function readTicketGrants(home: ReadHome, after: string): Promise<Page<Grant>> {
   const rows: Grant[] = [];
   let count = 0;
@@ -91,7 +101,7 @@ export async function readTicketGrants(home: ReadHome, after: string): Promise<P
   return { rows, next: null };
 }
 
-/** A page of the calls of a home that hold slots without a ticket. */
+/** Reads a page of a partition's calls that hold slots without a ticket. */
 export async function readDirectGrants(home: ReadHome, after: string): Promise<Page<Grant>> {
   const tables = await home.tables();
   const ids = await tables.invokedAfter((after || undefined) as InvocationId, PAGE_ROWS);

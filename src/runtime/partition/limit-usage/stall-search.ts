@@ -15,17 +15,20 @@ import { oldestByLevel, type ReadHome } from "./level-use.ts";
 import { areAllHolders, type LevelGrants, readGrants } from "./slot-holders.ts";
 import { findStandstill, HOLDERS_MAX, STALL_MS } from "./standstill.ts";
 
-/** A level or a group at which calls have stood still for five minutes. */
+/** A level or a group at which calls have made no progress for five minutes. */
 export interface Stall {
   readonly kind: "limit" | "group";
   /** The path of the level, or the id of the group. */
   readonly name: string;
   readonly waiting: number;
-  /** Since when the oldest call waits. */
+  /** Time since which the oldest call has waited. */
   readonly sinceMs: number;
   readonly oldest: { readonly id: InvocationId; readonly target: InvocationTarget };
   readonly holderCount: number;
-  /** The first of them, each with the call that it waits for. One that has ended has no status. */
+  /**
+   * The first few holders, each with the call that it waits for. A holder that has ended has no
+   * status.
+   */
   readonly holders: readonly StalledHolder[];
 }
 
@@ -35,14 +38,14 @@ export interface StalledHolder {
   readonly awaited: CallStatus | undefined;
 }
 
-/** The groups of one service. */
+/** Counts of one service's groups, and of the calls that wait in them. */
 export interface GroupUse {
   groups: number;
   waiting: number;
 }
 
 interface Candidate extends Pick<Stall, "kind" | "name" | "waiting"> {
-  /** Resolves with undefined if it is not stalled. */
+  /** Resolves with the stall, or with undefined if the candidate is not stalled. */
   examine(): Promise<Stall | undefined>;
 }
 
@@ -51,26 +54,29 @@ interface Holders {
   readonly count: number;
 }
 
-/** Stalls of one partition that are listed; the search ends there. */
+/** The search of a partition ends once it has found this many stalls. */
 const STALLS_MAX = 10;
 const NAMED_HOLDERS_MAX = 3;
-/** Levels, and groups, that one round examines. The next round goes on behind them. */
+/** Most levels, and most groups, that one round examines. The next round continues after them. */
 const CANDIDATES_MAX = 200;
 /** A level with more holders than are remembered is searched again after this long. */
 const REUSE_MS = 60_000;
 
 /**
- * All times are those of the rows, so a new leader finds a stall in its first round. The search
- * remembers only what saves work.
+ * Searches one partition for stalls, one round per call of `run`. All times come from stored rows,
+ * so a new leader finds a stall in its first round. The state kept between rounds only saves work.
  */
 export class StallSearch {
   readonly #homes: PartitionInspection;
   readonly #home: ReadHome;
-  /** The last search of each full level. A level with a recent grant needs none for a while. */
+  /**
+   * The last search for the holders of each full level. A level with a recent grant is skipped for
+   * a while.
+   */
   #searched = new Map<string, LevelGrants & { readonly atMs: number }>();
   readonly #after = { limit: "", group: 0 };
   stalls: readonly Stall[] = [];
-  /** By service. */
+  /** Group counts by service, as of the last round. */
   groups: ReadonlyMap<string, GroupUse> = new Map();
 
   constructor(homes: PartitionInspection, home: ReadHome) {
@@ -86,7 +92,7 @@ export class StallSearch {
     ].sort((a, b) => Number(known.has(b.name)) - Number(known.has(a.name)));
     const stalls: Stall[] = [];
     for (const { name, examine } of candidates) {
-      // A partition without a leader neither begins a stall nor ends one.
+      // If a partition has no leader, keep the previous verdict: a stall neither begins nor ends.
       const stall = await examine().catch((error: unknown) => {
         if (error instanceof ServerError) return known.get(name);
         throw error;
@@ -184,14 +190,17 @@ export class StallSearch {
   }
 }
 
-/** The levels that lack slots for calls that have waited long, each with the number that wait. */
+/**
+ * Returns the levels without free slots at which calls have waited long, each with its number of
+ * waiting calls.
+ */
 function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<string, number> {
   const { blocks, order } = state.limits;
   const full = [...blocks.rows.values()].filter((block) => lackOf(block) === "slots");
   const oldest = full.length === 0 ? undefined : oldestByLevel(state);
   const long = full.filter(({ path }) => {
     const sinceMs = oldest?.get(path);
-    // Where rules refuse calls that have waited, a stall may have no old one.
+    // If rules refuse calls that wait too long, a stalled level may have no old call.
     const refuses = ({ limits }: Level) => limits.maxWaitMs !== undefined || limits.dropsOldest;
     if (sinceMs === undefined) return false;
     return nowMs - sinceMs >= STALL_MS || ruledLevels(state.rules(), path).some(refuses);

@@ -1,4 +1,6 @@
-/** Watches the limits and groups whose homes this node leads for calls that stand still. */
+/**
+ * Watches for stalled calls in the limits and groups whose coordinator partitions this node leads.
+ */
 import type { Clock } from "#base/clock";
 import { plural } from "#base/plural";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
@@ -12,11 +14,14 @@ const STALLS = "limits.stalls";
 /** A round begins every ten seconds, or less often if rounds take long. */
 const PACE = { restMsMin: 10_000, restFactor: 20, restMsMax: 120_000 };
 
+/**
+ * Periodically runs a `StallSearch` in each partition that this node leads, and keeps the results.
+ */
 export class StallWatch {
   readonly #host: PartitionHost;
   readonly #hasGroups: () => boolean;
   readonly #sampler: Sampler;
-  /** By partition. `store` tells when a replica has been replaced. */
+  /** Searches by partition. `store` is compared to detect that a replica was replaced. */
   #searches = new Map<number, { readonly store: object; readonly search: StallSearch }>();
 
   readonly inspectors: Readonly<Record<string, Inspector>> = {
@@ -53,7 +58,7 @@ export class StallWatch {
     return sums;
   }
 
-  /** The stalls of the whole cluster. It leaves out the partitions that have no leader. */
+  /** Returns the stalls of the whole cluster. Omits partitions without a leader. */
   async all(): Promise<readonly Stall[]> {
     const homes = this.#hasGroups() ? this.#host.allPartitionIds : homesIn(this.#host);
     const answers = await Promise.allSettled(
@@ -80,7 +85,9 @@ export class StallWatch {
   }
 }
 
-/** `3 calls wait for the limit a, held by Agent/run inv_…, which is paused` */
+/**
+ * Describes a stall, such as `3 calls wait for the limit a, held by Agent/run inv_… (is paused)`.
+ */
 export function describeStall(stall: Stall): string {
   const { kind, name, waiting, oldest, holders, holderCount } = stall;
   const calls = `${waiting.toLocaleString("en")} ${plural(waiting, "call waits", "calls wait")}`;
@@ -97,7 +104,7 @@ function describeHolder({ id, call, awaited }: StalledHolder): string {
   return `${handlerOf(call)} ${id} (${call.doing}${awaited ? `, which ${awaited.doing}` : ""})`;
 }
 
-/** It leaves out the key, which may name a user. */
+/** Formats a call's service and handler. Omits the key, which may identify a user. */
 function handlerOf({ target }: Pick<CallStatus, "target">): string {
   return `${target.service}/${target.handler}`;
 }

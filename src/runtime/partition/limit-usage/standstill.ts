@@ -1,9 +1,12 @@
 /**
- * Decides whether the holders of a level, or the runner of a group, will ever make room by
- * themselves. It follows what they wait for through the cluster, breadth first: to the calls that
- * they await, the holders of their keys, the runners of their groups, and the holders of the full
- * levels at which they wait. One call that moves anywhere on the way is enough, since its end lets
- * the others go on. A deadlock is a circle in which the search finds nothing new.
+ * Decides whether the holders of a level, or the runner of a group, will ever free their slot by
+ * themselves.
+ *
+ * The search follows what they wait for through the cluster, breadth first: the calls that they
+ * await, the holders of their keys, the runners of their groups, and the holders of the full levels
+ * at which they wait. One call that makes progress anywhere is enough to rule out a stall, since
+ * its end unblocks the calls that wait for it. A deadlock is a cycle, in which the search finds
+ * nothing new.
  */
 import type { InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
@@ -13,16 +16,18 @@ import type { CallStatus, Need } from "./call-status.ts";
 import { askCalls, askGrants, askGroupPlaces } from "./holder-questions.ts";
 import { askPlaces } from "./limit-questions.ts";
 
-/** Calls must have waited this long, and nothing must have moved for as long. */
+/**
+ * A stall requires that calls have waited this long, and that nothing has progressed in that time.
+ */
 export const STALL_MS = 300_000;
-/** Holders of one level that are looked at. */
+/** Most holders of one level that are examined. */
 export const HOLDERS_MAX = 200;
-/** If none of this many calls moves, the search takes the rest to stand still as well. */
+/** If none of this many calls makes progress, the search assumes that the rest are stalled too. */
 const CALLS_MAX = 1_000;
 
 /**
- * Returns the calls that it has looked at if all stand still, and undefined if one moves. Rejects
- * if a partition does not answer.
+ * Returns the examined calls if all are stalled, or undefined if any makes progress. Rejects if a
+ * partition does not respond.
  */
 export async function findStandstill(
   homes: PartitionInspection,
@@ -49,8 +54,9 @@ export async function findStandstill(
 }
 
 /**
- * A timer ends a wait by itself, and workflows sleep for days on purpose. But a permit is meant for
- * one step, and the timeout of a call that is stuck must not hide that it is stuck.
+ * Returns true if a call is making progress. Waiting only for a timer counts, since workflows sleep
+ * for days on purpose. But under a permit, which is meant for one step, the timer must be due soon.
+ * A timer does not count if the call has other needs, so a timeout cannot hide that it is stuck.
  */
 function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean {
   const { progressMs = 0, wakesAtMs, needs = [] } = call;
@@ -59,7 +65,10 @@ function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean
   return !isUnderPermit || wakesAtMs - nowMs < STALL_MS;
 }
 
-/** The calls on which these needs depend; undefined if time alone meets one of them. */
+/**
+ * Returns the calls on which these needs depend, or undefined if any need will be met by time
+ * alone.
+ */
 async function callsBehind(
   homes: PartitionInspection,
   needs: readonly Need[],
@@ -78,7 +87,7 @@ async function callsBehind(
   const wanted: (readonly string[])[] = [];
   for (const ticket of tickets) {
     const place = places.get(ticketName(ticket));
-    // The reset of a budget is like a timer, which may be too far away for a permit.
+    // A budget reset is like a timer: under a permit, it counts as progress only if it is due soon.
     if (isUnderPermit && Date.parse(place?.resets_at ?? "") - nowMs >= STALL_MS) continue;
     if (place?.held_in !== undefined) wanted.push(levelsOf(place.path));
     else if (place?.cause === "concurrency") wanted.push([place.path]);
@@ -88,7 +97,8 @@ async function callsBehind(
   const full = await askGrants(homes, query);
   if (!wanted.every((levels) => levels.some((level) => full.has(level)))) return undefined;
   for (const { grants, newestMs } of full.values()) {
-    // The home of a level whose holders lie behind a long queue searches further, and reports it.
+    // If the holders are stored behind a long queue, none may be found here. The level's
+    // coordinator searches further, and reports that stall itself.
     if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
     ids.push(...grants.map(({ invocationId }) => invocationId));
   }

@@ -1,4 +1,4 @@
-/** Why a ticket waits, and about how long. */
+/** Estimates why a ticket waits, and for how long. */
 import type { LimitCause, LimitPlace } from "#core/api-types/limits";
 import { type Budget, formatTime, type Rate } from "#core/model/index";
 import { printBudget, printRate } from "#core/model/rate-text";
@@ -26,27 +26,31 @@ import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import type { TurnForecast } from "./turn-forecast.ts";
 
+/** The state of a coordinator partition at one time, from which waits are estimated. */
 export interface Home {
   readonly state: PartitionState;
   readonly nowMs: number;
   readonly forecast: TurnForecast;
 }
 
-/** One reason for which a ticket cannot go now. */
+/** One reason why a ticket cannot be granted now. */
 interface Delay {
   readonly level: Level;
   readonly cause: LimitCause;
   readonly allows: string | null;
-  /** Infinite if nobody can know. */
+  /** End of the delay; infinite if it cannot be predicted. */
   readonly untilMs: number;
   readonly resetsAtMs?: number;
 }
 
 const UNKNOWN = Number.POSITIVE_INFINITY;
-/** Stet predicts no wait of more periods of a budget than this, or of more than ten years. */
+/** No wait is predicted beyond this many periods of a budget, or beyond ten years. */
 const PERIODS_MAX = 100;
 const WAIT_MS_MAX = 10 * 365 * 86_400_000;
 
+/**
+ * Returns the level and cause that delay a ticket longest, with its position and expected start.
+ */
 export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPlace {
   const levels = ruledLevels(home.state.rules(), ticket.path);
   const heldBack = behindPlaceholders(home, ticket, place);
@@ -57,7 +61,7 @@ export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPla
     .filter(({ untilMs }) => untilMs > home.nowMs);
   const lastMs = Math.max(home.nowMs, ...delays.map(({ untilMs }) => untilMs));
   const longest = delays.findLast(({ untilMs }) => untilMs === lastMs);
-  // A spent budget says more than slots that are taken for the moment.
+  // Prefer a spent budget as the cause: it is more informative than slots that are briefly taken.
   const spent = lastMs === UNKNOWN ? delays.findLast(({ cause }) => cause === "budget") : undefined;
   const { level, cause = null, allows = null, resetsAtMs } = spent ?? longest ?? {};
   const isKnown = longest !== undefined && lastMs - home.nowMs < WAIT_MS_MAX;
@@ -72,7 +76,10 @@ export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPla
   };
 }
 
-/** While its scope has a free slot, such a call waits only for the limit that it asks next. */
+/**
+ * Describes the wait of a call that placeholders hold back; otherwise returns undefined. While its
+ * scope has a free slot, such a call really waits for the limit that it requests next.
+ */
 function behindPlaceholders(
   home: Home,
   ticket: Ticket,
@@ -113,7 +120,7 @@ function delaysAt(home: Home, ticket: Ticket, level: Level, position: number): r
     const untilMs = Math.max(fitsMs, isSpent ? resetsAtMs : 0);
     delays.push({ level, cause: "budget", allows: printBudget(budget), untilMs, resetsAtMs });
   }
-  // Whether it opens further depends on the calls that try first.
+  // Whether the back-off lets more calls through depends on the outcome of the first calls.
   const backOff = backOffOf(reading);
   if (backOff !== undefined) {
     const isNext = position <= backOff.allowance;
@@ -124,7 +131,10 @@ function delaysAt(home: Home, ticket: Ticket, level: Level, position: number): r
   return delays;
 }
 
-/** When a rate has room for the call at a position, which may take many periods. */
+/**
+ * Returns the time at which a rate admits the call at a queue position, possibly many periods
+ * ahead.
+ */
 function rateAllowsAtMs(reading: Reading, rate: Rate, position: number, cost: number): number {
   const amount = position * cost;
   const { count, periodMs } = rate;
@@ -138,12 +148,12 @@ function rateAllowsAtMs(reading: Reading, rate: Rate, position: number, cost: nu
     if (excess > 0) freeMs = returnsAtMs;
     excess -= returned;
   }
-  // The rest is granted, and is about to start.
+  // The remaining units are granted to calls that are about to start, and return one period later.
   if (excess > 0) freeMs = reading.nowMs + periodMs;
   return Math.max(pacedMs, freeMs + periods * periodMs);
 }
 
-/** The start of the period in which a budget has room for the call at a position. */
+/** Returns the start of the period in which a budget admits the call at a queue position. */
 function budgetAllowsAtMs(
   reading: Reading,
   budget: Budget,

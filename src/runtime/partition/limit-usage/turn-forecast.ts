@@ -1,4 +1,7 @@
-/** Estimates how many tickets go before one, from the weights and lengths of the other lanes. */
+/**
+ * Estimates how many tickets are granted before a given ticket, from the weights and lengths of the
+ * other queues.
+ */
 import {
   kindOfLane,
   OWN,
@@ -18,10 +21,13 @@ interface Sibling {
   readonly weight: number;
 }
 
-/** The children of a node, in the order in which their lanes will be empty. */
+/** The children of a node in the queue tree, in the order in which their queues will be empty. */
 class Siblings {
   readonly all: readonly Sibling[];
-  /** The tickets of those before each index, and the weights of those from it on. */
+  /**
+   * Running sums per index: the tickets of all earlier siblings, and the weights from that sibling
+   * on.
+   */
   readonly #waitingBefore = [0];
   readonly #weightFrom: number[] = [];
 
@@ -35,7 +41,10 @@ class Siblings {
     }
   }
 
-  /** How many tickets go while a sibling of weight 1 has this many turns. */
+  /**
+   * Returns how many tickets all siblings are granted while a sibling of weight 1 is served
+   * `rounds` times.
+   */
   servedIn(rounds: number): number {
     let [low, high] = [0, this.all.length];
     while (low < high) {
@@ -49,9 +58,12 @@ class Siblings {
 }
 
 interface Tree {
-  /** They leave out deferred tickets, which all others pass. */
+  /**
+   * The children of each node. Their counts exclude deferred tickets, which all other tickets
+   * overtake.
+   */
   readonly children: ReadonlyMap<string, Siblings>;
-  /** How many deferred tickets are at or below a node. */
+  /** Number of deferred tickets at or below each node. */
   readonly deferred: ReadonlyMap<string, number>;
 }
 
@@ -59,11 +71,18 @@ function isDeferred(lane: string): boolean {
   return readTag(lane)?.unit !== undefined;
 }
 
-/** A larger tree is kept for a while, since pages and lists ask again and again. */
+/**
+ * A tree with more nodes than this is cached briefly, since pages and lists query it repeatedly.
+ */
 const FRESH_NODES_MAX = 200;
 const KEPT_MS = 2_000;
 const trees = new WeakMap<object, { readonly tree: Tree; readonly atMs: number }>();
 
+/**
+ * Computes queue positions without counting tickets. A ticket's number gives its position in its
+ * own queue. At each level above, the siblings are served in proportion to their weights until they
+ * are empty, which adds the tickets that go first.
+ */
 export class TurnForecast {
   readonly #state: PartitionState;
   readonly #tree: Tree;
@@ -81,11 +100,11 @@ export class TurnForecast {
   positionsOf({ lane, number }: QueuePlace): readonly number[] {
     const row = this.#state.limits.nodes.get(lane);
     const { first = number, last = number } = row?.lane ?? {};
-    // Tickets that have left the middle of a lane are taken to be spread evenly.
+    // Assume that the gaps left by removed tickets are spread evenly over the queue.
     const density = last === first ? 0 : ((row?.waiting ?? 1) - 1) / (last - first);
     let position = 1 + Math.max(0, number - first) * density;
     const names = levelsOf(lane);
-    // A deferred ticket goes before the others when the next period begins.
+    // A deferred ticket goes ahead of other tickets when the next period begins.
     if (isDeferred(lane)) return levelsOf(pathOfNode(lane)).map(() => Math.round(position));
     const positions: number[] = [];
     for (let depth = names.length - 1; depth > 1; depth--) {
@@ -130,7 +149,7 @@ export class TurnForecast {
     return { children: new Map(sorted), deferred };
   }
 
-  /** A key whose budget is spent takes no turns from its siblings. */
+  /** Returns true if a key's budget is spent. Such a key takes no share from its siblings. */
   #isSpent(name: string): boolean {
     const components = name.split("/");
     if (components.length < 3 || components.includes(OWN)) return false;

@@ -1,4 +1,4 @@
-/** Whether a partition will bring the results that invocations wait for. */
+/** Checks whether a partition will deliver the results that invocations wait for. */
 import { decode } from "#base/wire-codec";
 import {
   type InvocationId,
@@ -11,7 +11,9 @@ import type { OutboxMessage } from "#core/state-machine/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import { nameOf, nameOfSink, type Wait } from "./wait.ts";
 
-/** Those of some waits whose callees, in this partition, do not know that they are waited for. */
+/**
+ * Returns the waits whose callee in this partition has no sink for them, and so will not respond.
+ */
 export async function readUnknown(
   tables: PartitionTables,
   waits: readonly Wait[],
@@ -30,15 +32,15 @@ export async function readUnknown(
 }
 
 /**
- * Those of some waits of which nothing is on its way in this partition: no call to the callee, and
- * no answer to the caller.
+ * Returns the waits for which this partition has nothing in transit: no call to the callee, and no
+ * response to the caller.
  */
 export async function readUnmoved(
   tables: PartitionTables,
   waits: readonly Wait[],
 ): Promise<readonly Wait[]> {
   const rest = new Map(waits.map((wait) => [nameOf(wait), wait]));
-  // In the order in which answers take these places.
+  // Read sink pages before the outbox, which is the order in which responses pass through them.
   for await (const sinks of tables.sinkPages()) {
     for (const sink of sinks) rest.delete(nameOfSink(sink) ?? "");
   }

@@ -10,22 +10,22 @@ import {
 } from "./inspectors.ts";
 import type { Wait } from "./wait.ts";
 
-/** Waits that are looked at more closely at a time. */
+/** Number of suspected waits that are confirmed in one batch. */
 const CHECKED_MAX = 2_000;
 
 /**
- * Finds all invocations that wait for a result which will never come: the callee does not exist,
- * has ended, or does not know the caller, and no message is on its way between them. This happens
- * after a restore from snapshots of different moments: a message counts as delivered in that of the
- * sender, and has not arrived in that of the receiver.
+ * Finds all invocations that wait for a result that will never arrive: the callee does not exist,
+ * has ended, or does not know the caller, and no message is in transit between them. This happens
+ * after a restore from snapshots taken at different times: a message is delivered according to the
+ * sender's snapshot, but missing from the receiver's.
  *
- * The search does not take a message on its way for lost, although it reads one partition after
- * another. A call goes from the caller's outbox to the callee, and the answer through the callee's
- * outbox to the caller's journal. The search reads these places in the same order, so it meets a
- * message that has left one place in a later one.
+ * Although the search reads one partition after another, it does not mistake a message in transit
+ * for lost. A call goes from the caller's outbox to the callee, and the response through the
+ * callee's outbox to the caller's journal. The search reads these stages in the same order, so a
+ * message that has left one stage is found in a later stage.
  *
- * @param onProgress told the share of the work that is done
- * @returns callers, some of them perhaps twice
+ * @param onProgress called with the fraction of the work that is done
+ * @returns the ids of the callers, possibly with duplicates
  */
 export async function* findLostWaits(
   inspection: PartitionInspection,
@@ -34,9 +34,9 @@ export async function* findLostWaits(
   for (const partitionId of inspection.allPartitionIds) {
     let suspects: Wait[] = [];
     for await (const { waits, next } of pagesOf(inspection, partitionId)) {
-      // Partitions share the keys equally, in their order, and invocations are spread over them.
+      // Partitions split the key space evenly and in order, so the key shows the overall progress.
       if (next !== undefined) onProgress(partitionKeyHigh32(next) / 2 ** 32);
-      // Nearly all are known where they are waited for.
+      // Nearly all waits are known to their callees, so this leaves few suspects.
       suspects.push(...(await askCallees(inspection, WAITS_UNKNOWN, waits)));
       if (suspects.length < CHECKED_MAX) continue;
       yield* await confirm(inspection, partitionId, suspects);
@@ -74,7 +74,7 @@ async function confirm(
   return lost.map(({ callerId }) => callerId);
 }
 
-/** Asks the partition of each callee about the waits for it. */
+/** Runs a filter on each wait in the partition of its callee. */
 async function askCallees(
   inspection: PartitionInspection,
   name: string,
@@ -92,7 +92,7 @@ async function filter(
   { partitionId, name, waits }: { partitionId: number; name: string; waits: readonly Wait[] },
 ): Promise<readonly Wait[]> {
   const found: Wait[] = [];
-  // One invocation may wait for any number of others.
+  // Send the waits in chunks, since one invocation may wait for any number of others.
   for (let start = 0; start < waits.length; start += CHECKED_MAX) {
     const request: WaitsAnswer = { waits: waits.slice(start, start + CHECKED_MAX) };
     found.push(...(await askLeader<WaitsAnswer>(inspection, { partitionId, name, request })).waits);

@@ -1,16 +1,20 @@
-/** What the search for lost waits asks of the leaders of partitions. */
+/** The inspectors with which the search for lost waits queries partition leaders. */
 import type { InvocationId } from "#core/model/index";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { readUnknown, readUnmoved } from "./answers.ts";
 import { readOpen, readWaits, type WaitsPage } from "./pending-waits.ts";
 import type { Wait } from "./wait.ts";
 
-/** Nodes of different versions ask each other: fields are only added. */
+/**
+ * Requests a page of waits. Nodes of different versions exchange it, so fields may only be added.
+ */
 interface WaitsQuestion {
   readonly after?: InvocationId;
 }
 
-/** About some waits; the answer has those of which it is true. */
+/**
+ * Request and response of a filter. The response lists the requested waits that pass the filter.
+ */
 interface WaitsAnswer {
   readonly waits: readonly Wait[];
 }
@@ -20,7 +24,7 @@ export const WAITS_UNKNOWN = "waits.unknown";
 export const WAITS_UNMOVED = "waits.unmoved";
 export const WAITS_OPEN = "waits.open";
 
-/** All of them, as the partitions of a node take them. */
+/** All inspectors of the search by name, for a node to register. */
 export const WAIT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map<string, Inspector>([
   [
     WAITS_PAGE,

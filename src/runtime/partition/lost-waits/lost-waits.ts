@@ -4,33 +4,33 @@ import type { Inspector, PartitionInspection } from "../inspection/inspectors.ts
 import { findLostWaits } from "./find-lost-waits.ts";
 import { WAIT_INSPECTORS } from "./inspectors.ts";
 
-/** Invocations that wait for a result which will never come. */
+/** Invocations that wait for a result that will never arrive. */
 export interface LostCallers {
   readonly ids: ReadonlySet<InvocationId>;
-  /** Share of the search that is done: below 1 there may be more. */
+  /** Fraction of the search that is done. Below 1, `ids` may be incomplete. */
   readonly part: number;
 }
 
-/** What searching takes. */
 export interface LostWaitsOptions {
   readonly inspection: PartitionInspection;
   readonly clock: Pick<Clock, "monotonicMs">;
 }
 
-/** Ids that are remembered; a search that finds so many ends. */
+/** A search ends once it has found this many ids. */
 const CALLERS_MAX = 1_000_000;
-/** A search may take this part of the time. */
+/** Fraction of the time that may be spent searching. */
 const SEARCH_SHARE = 0.05;
 const SEARCH_PAUSE_MS = 500;
 const NO_CALLERS: LostCallers = { ids: new Set(), part: 0 };
 
 /**
- * Knows which invocations wait in vain; see `findLostWaits`. It searches when it is asked, one
- * search for all who ask, and again later: what was found stays true until the caller has ended.
+ * Caches which invocations wait for a lost result; see `findLostWaits`. It searches on demand,
+ * concurrent requests share one search, and later requests refresh the result. Caching is safe
+ * because a wait stays lost until its invocation ends.
  */
 export class LostWaits {
   readonly #options: LostWaitsOptions;
-  /** What the last whole search has found. */
+  /** Result of the last complete search. */
   #known: LostCallers | undefined;
   #growing = NO_CALLERS;
   #searching: Promise<void> | undefined;
@@ -42,9 +42,10 @@ export class LostWaits {
   }
 
   /**
-   * Resolves with all of them, or after some time with what is known by then.
+   * Resolves with the result of the search. If the timeout promise resolves first, returns what is
+   * known by then.
    *
-   * @throws ServerError when a partition does not answer
+   * @throws ServerError if a partition does not respond
    */
   async find(patience: Promise<unknown>): Promise<LostCallers> {
     if (this.#options.clock.monotonicMs() >= this.#freshUntilMs) this.#searching ??= this.#search();
@@ -79,7 +80,10 @@ export class LostWaits {
   }
 }
 
-/** Lets the partitions of a node answer searches, and makes one that asks all of the cluster. */
+/**
+ * Registers the search's inspectors on this node, and returns a `LostWaits` that queries the whole
+ * cluster.
+ */
 export function openLostWaits(
   host: PartitionInspection & { addInspector(name: string, inspector: Inspector): void },
   clock: LostWaitsOptions["clock"],
@@ -88,7 +92,7 @@ export function openLostWaits(
   return new LostWaits({ inspection: host, clock });
 }
 
-/** Their ids one after the other, 24 bytes each, as another thread takes them. */
+/** Concatenates ids, 24 bytes each, for transfer to another thread. */
 export function bytesOf(ids: ReadonlySet<InvocationId>): Uint8Array {
   return Buffer.concat(Array.from(ids, invocationIdToBytes));
 }

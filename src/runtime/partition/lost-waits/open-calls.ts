@@ -14,7 +14,7 @@ import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
 import type { Wait } from "./wait.ts";
 
 export interface OpenCall extends Pick<Wait, "completionId" | "calleeId"> {
-  /** What an attach has named without a scope. */
+  /** The target of an attach that was named without a scope. */
   readonly named?: CallSubject | undefined;
 }
 
@@ -22,7 +22,9 @@ export function completionsOf({ completions, nested }: Future): Set<number> {
   return new Set([...completions, ...nested.flatMap((future) => [...completionsOf(future)])]);
 }
 
-/** Reads a journal from its end, so that results come before the commands that asked for them. */
+/**
+ * Finds the open calls in a journal. It reads backwards, so it sees each result before its command.
+ */
 export class OpenCallSearch {
   readonly found: OpenCall[] = [];
   readonly #awaited: Set<number> | undefined;
@@ -38,7 +40,7 @@ export class OpenCallSearch {
     return this.#awaited?.size === 0;
   }
 
-  /** Takes the entry before the last one that it took. */
+  /** Examines one entry. Entries must be added from newest to oldest. */
   add({ type, body }: JournalEntry): void {
     if (isNotificationType(type)) {
       const { id, result } = decodeNotification(body);
@@ -59,7 +61,7 @@ function readCall(
   calleeIds: ReadonlyMap<number, string>,
 ): OpenCall | undefined {
   const command = decodeCommand(type, body);
-  // The handler waits for room in a limit, or for a stream.
+  // The handler waits for a limit or a stream, not for another invocation.
   if (command?.kind === "call" && isInvocationless(command.request.service)) return undefined;
   let calleeId: InvocationId | undefined;
   if (command?.kind === "call") calleeId = idOf(calleeIds.get(command.invocationIdCompletionId));

@@ -1,4 +1,4 @@
-/** What the invocations of a partition wait for, as their journals say. */
+/** Reads from their journals what the invocations of a partition wait for. */
 import { decode } from "#base/wire-codec";
 import {
   type InvocationId,
@@ -14,18 +14,18 @@ import { readUnknown } from "./answers.ts";
 import { completionsOf, type OpenCall, OpenCallSearch } from "./open-calls.ts";
 import type { Wait } from "./wait.ts";
 
-/** Some of the waits of a partition. */
+/** A page of the waits of a partition. */
 export interface WaitsPage {
   readonly waits: readonly Wait[];
   /** Invocation after which the next page begins; undefined after the last one. */
   readonly next: InvocationId | undefined;
 }
 
-/** Invocations of one page; few of them have a journal that is to be read. */
+/** Most invocations in one page. Few of them have a journal that must be read. */
 const ROWS_MAX = 10_000;
-/** Waits after which a page ends; a single invocation may have more. */
+/** A page ends once it has this many waits. A single invocation may have more. */
 const WAITS_MAX = 1_000;
-/** Journals that are read at a time. */
+/** Number of journals that are read concurrently. */
 const JOURNALS = 32;
 
 /** Reads a page of what invocations wait for. */
@@ -53,7 +53,7 @@ export async function readWaits(
   return { waits, next: undefined };
 }
 
-/** Those of some waits whose callers have not moved since. */
+/** Returns the waits whose callers have made no progress since the wait was read. */
 export async function readOpen(
   tables: PartitionTables,
   waits: readonly Wait[],
@@ -80,7 +80,7 @@ async function waitsOf(
   const status = decode(statusCodec, stored);
   const started = startedOf(status);
   if (started === undefined) return [];
-  // One that is suspended says what it waits for; others may come to wait for anything.
+  // A suspended invocation records what it awaits. Any other may come to await any of its calls.
   const awaited = status.kind === "suspended" ? completionsOf(status.awaiting) : undefined;
   if (awaited?.size === 0) return [];
   const callerId = invocationIdFromBytes(id);
@@ -88,15 +88,15 @@ async function waitsOf(
   const waits: Wait[] = [];
   for (const { named, ...call } of await unansweredCalls(tables.latestEntries(id), awaited)) {
     const wait = { callerId, ...started, ...call };
-    // The journal does not say whether an attach has inherited the scope. If it has, its callee is
-    // in this partition, and knows of it.
+    // The journal does not say whether an attach inherited the scope. If it did, its callee is in
+    // this partition and has a sink for it.
     const inScope = scope && named && { ...wait, calleeId: invocationIdOf({ ...named, scope }) };
     waits.push(inScope && (await readUnknown(tables, [inScope])).length === 0 ? inScope : wait);
   }
   return waits;
 }
 
-/** The run of an invocation that has begun and not ended. */
+/** Returns the incarnation and journal length of an invocation that has started and not ended. */
 function startedOf(
   status: InvocationStatus,
 ): Pick<Wait, "incarnation" | "journalLength"> | undefined {
@@ -106,7 +106,7 @@ function startedOf(
   return { incarnation: status.metadata.incarnation, journalLength: journal.length };
 }
 
-/** @param entries the newest one first */
+/** @param entries the journal, newest entry first */
 async function unansweredCalls(
   entries: AsyncIterable<JournalEntry>,
   awaited: Set<number> | undefined,

@@ -1,17 +1,20 @@
 import type { InvocationId, ResponseSink } from "#core/model/index";
 
-/** An entry of an invocation that has no result yet, which another invocation is to bring. */
+/** A journal entry that still waits for its result from another invocation. */
 export interface Wait {
   readonly callerId: InvocationId;
-  /** Run of the caller. */
+  /** Identifies the run of the caller. */
   readonly incarnation: number;
-  /** Entries of its journal: whatever happens to the caller adds one. */
+  /** Length of the caller's journal. Any progress of the caller increases it. */
   readonly journalLength: number;
   readonly completionId: number;
   readonly calleeId: InvocationId;
 }
 
-/** Names the receiver of a result: the same text for the waiting entry and for its sink. */
+/**
+ * Returns a name for the receiver of a result, which is the same for the waiting entry and its
+ * sink.
+ */
 export function nameOf({
   callerId,
   completionId,
@@ -19,7 +22,9 @@ export function nameOf({
   return `${callerId}/${completionId}`;
 }
 
-/** As `nameOf`; undefined for a client, and for those on a page. */
+/**
+ * Returns the `nameOf` name of a sink, or undefined if it is a client or refers to a page of sinks.
+ */
 export function nameOfSink(sink: ResponseSink): string | undefined {
   if (sink.kind !== "invocation") return undefined;
   return nameOf({ callerId: sink.invocationId, completionId: sink.completionId });

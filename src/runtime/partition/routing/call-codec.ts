@@ -1,4 +1,7 @@
-/** What nodes say to each other about partitions. Numbers are never reused; see the README. */
+/**
+ * The messages that nodes exchange about partitions. Field numbers are never reused; see the
+ * README.
+ */
 
 import { ByteReader } from "#base/byte-reader";
 import {
@@ -45,7 +48,7 @@ export const SERVICES = {
   quarantine: "partition.quarantine",
 } as const;
 
-/** A request on its way to the leader of a partition. */
+/** A request that is forwarded to the leader of a partition. */
 export interface ForwardedRequest {
   readonly partitionId: number;
   readonly deduplicationId: string | undefined;
@@ -58,23 +61,26 @@ export interface Delivery {
   readonly command: CommandOf<"deliver">;
 }
 
-/** False: it is unknown whether they are applied. */
+/** The response to a delivery. If `isApplied` is false, the messages may or may not be applied. */
 export interface DeliveryAnswer {
   readonly isApplied: boolean;
-  /** Last cut of the receiver. */
+  /** The receiver's latest cut. */
   readonly cut?: number | undefined;
 }
 
-/** Names one state of a partition. */
+/** Identifies the state of a partition at one log index. */
 export interface DigestRequest {
   readonly partitionId: number;
   readonly index: number;
 }
 
-/** Digest of that state; undefined if this replica has passed it without computing one. */
+/** The digest at the requested index; undefined if this replica passed it without computing one. */
 export interface DigestReply {
   readonly digest: string | undefined;
-  /** Version of the replica's build: rows that another one has written may differ, and be right. */
+  /**
+   * Software version of the replica. Rows written by another version may differ and still be
+   * correct.
+   */
   readonly build: string | undefined;
 }
 
@@ -197,16 +203,19 @@ export const digestReplyCodec: Codec<DigestReply> = message<DigestReply>({
   build: optional(2, string),
 });
 
-// --- answers of leaders -------------------------------------------------------------------------
+// --- responses of leaders -----------------------------------------------------------------------
 
 const ANSWERED = 0;
 const NOT_LEADER = 1;
 const REFUSED = 2;
 
-/** Says that a node does not lead the partition, and who may. */
+/** The response of a node that does not lead the partition, with a hint at the leader. */
 export interface NotLeader {
   readonly leaderNode: number | undefined;
-  /** It led when the request came, and may have carried it out; earlier builds leave it out. */
+  /**
+   * True if the node still led when the request arrived, and may have carried it out. Earlier
+   * versions omit this.
+   */
   readonly wasTaken?: boolean | undefined;
 }
 
@@ -235,9 +244,9 @@ export function encodeRefusal(error: ServerError): Uint8Array {
 }
 
 /**
- * Decodes an answer.
+ * Decodes a leader's response.
  *
- * @throws ServerError what the leader refused the request with
+ * @throws ServerError if the leader refused the request
  */
 export function decodeAnswer<T>(
   codec: Codec<T>,
@@ -251,7 +260,7 @@ export function decodeAnswer<T>(
   throw serverErrorOf(refusalCodec.read(reader), partitionId);
 }
 
-/** True for errors that are passed on as data. */
+/** Returns true for errors that are sent back to the caller in the response. */
 export function isRefusal(error: unknown): error is ServerError {
   return error instanceof ServerError && !hasCode(error, "PARTITION_NOT_LEADER");
 }

@@ -4,7 +4,6 @@ import { SERVICE_BUCKET_COUNT, servicePartitionKey } from "#core/model/index";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { NodeLoads, PartitionPeers } from "./partition-router.ts";
 
-/** What decides whether fresh calls stay with the node that took them. */
 export interface HomeBucketsOptions {
   readonly clock: Clock;
   readonly table: PartitionTable;
@@ -13,33 +12,40 @@ export interface HomeBucketsOptions {
   readonly invoker: Pick<NodeInvoker, "statistics">;
 }
 
-/** Time between two looks at how busy the nodes are. */
+/** Time between two checks of the nodes' load. */
 const LOOK_MS = 1_000;
-/** A node that is less busy than this has time for all calls that it takes. */
+/** Below this load, a node keeps all the calls that it receives. */
 const BUSY_SHARE_MIN = 0.5;
-/** How much busier than the mean a node may be before it gives calls away. */
+/** A node passes calls to other nodes once its load exceeds the mean by this factor. */
 const BUSIER_MAX = 1.25;
-/** Attempts that wait for long take room, and hardly any time: the rest is left to others. */
+/**
+ * Above this share of its attempt slots, a node stops keeping calls local. Attempts that wait for
+ * long take slots but add hardly any load.
+ */
 const ATTEMPT_SHARE_MAX = 0.5;
 const SERVICES_MAX = 1_000;
 
 /**
- * Buckets of plain services that lead to partitions of this node: a call that gets one of them is
- * not sent to another node. A node that is busier than the others gives some calls away.
+ * Keeps calls to plain services local. It lists the buckets of a service that map to partitions led
+ * by this node; a call with such a bucket need not be forwarded. A node that is busier than its
+ * peers lets some calls go to other nodes.
  */
 export class HomeBuckets {
   readonly #options: HomeBucketsOptions;
   readonly #byService = new Map<string, Uint8Array>();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #share = 1;
-  /** Grows by the share with each call; one that makes it whole stays here. */
+  /** Grows by `#share` with each call. A call that brings it to 1 stays local. */
   #credit = 0;
 
   constructor(options: HomeBucketsOptions) {
     this.#options = options;
   }
 
-  /** A byte per bucket, 1 if it leads here; undefined if the next call may go anywhere. */
+  /**
+   * Returns one byte per bucket, which is 1 if this node leads the bucket's partition. Returns
+   * undefined if the next call may go to any node.
+   */
   next(service: string): Uint8Array | undefined {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#lookedAtMs >= LOOK_MS) {
@@ -52,7 +58,7 @@ export class HomeBuckets {
     return this.#bucketsOf(service);
   }
 
-  /** A partition has got another leader. */
+  /** Clears the cache. Call it when the leader of a partition changes. */
   forget(): void {
     this.#byService.clear();
     this.#lookedAtMs = Number.NEGATIVE_INFINITY;
@@ -82,7 +88,7 @@ export class HomeBuckets {
   }
 }
 
-/** Share of the calls taken by a node that stay there. */
+/** Returns the fraction of a node's incoming calls that should stay local. */
 export function homeShare({ own, others }: NodeLoads): number {
   const mean = others.reduce((sum, share) => sum + share, own) / (others.length + 1);
   return own <= Math.max(BUSY_SHARE_MIN, mean * BUSIER_MAX) ? 1 : mean / own;

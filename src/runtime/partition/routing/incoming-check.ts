@@ -1,6 +1,7 @@
 /**
- * Looks at what another node wants written to the log, before it is: all replicas apply a record in
- * the same way, so that one which cannot be applied stops the partition on all of them.
+ * Validates what another node wants written to the log, before it is written. All replicas apply a
+ * record in the same way, so a record that cannot be applied would stop the partition on all of
+ * them.
  */
 import { WireFormatError } from "#base/byte-reader";
 import { type InvocationId, NOTIFICATION_TYPES, type ResponseSink } from "#core/model/index";
@@ -17,7 +18,7 @@ export function checkDelivery({ items }: CommandOf<"deliver">): void {
   for (const { message } of items) checkMessage(message);
 }
 
-/** Checks a request that another node has taken; throws `WireFormatError`. */
+/** Checks a request that another node has forwarded; throws `WireFormatError`. */
 export function checkRequest(request: PartitionRequest): void {
   for (const id of kindOf(request).ids(request)) checkId(id);
 }

@@ -1,18 +1,17 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { PartitionLog } from "#cluster";
 
-/** What a node knows of its own replica of a partition. */
+/** The part of this node's replica that the directory reads. */
 export interface LocalReplica {
   readonly log: Pick<PartitionLog, "leaderNode">;
-  /** True while this node answers as the leader. */
+  /** True while this node serves requests as the leader. */
   readonly isLeader: boolean;
 }
 
-/** What the directory works with. */
 export interface LeaderDirectoryOptions {
   readonly nodeId: number;
   readonly scheduler: Scheduler;
-  /** Nodes that hold a replica, by the partition table. */
+  /** Returns the nodes that hold a replica, according to the partition table. */
   nodesOf(partitionId: number): readonly number[];
   replicaOf(partitionId: number): LocalReplica | undefined;
 }
@@ -20,7 +19,7 @@ export interface LeaderDirectoryOptions {
 /** The leaders of partitions, as far as this node knows; every entry is a hint. */
 export class LeaderDirectory {
   readonly #options: LeaderDirectoryOptions;
-  /** What other nodes said, for partitions whose local replica knows nothing better. */
+  /** Leaders reported by other nodes, used when the local replica has no better hint. */
   readonly #heard = new Map<number, number>();
   readonly #waiters = new Map<number, Set<() => void>>();
 
@@ -29,10 +28,11 @@ export class LeaderDirectory {
   }
 
   /**
-   * The node to ask next: the most likely leader, then those that hold a replica and may know.
+   * Returns the node to try next: the most likely leader, then any node with a replica, which may
+   * know the leader.
    *
    * @param tried nodes that did not lead a moment ago
-   * @returns undefined when all were asked
+   * @returns undefined when all nodes have been tried
    */
   candidate(partitionId: number, tried: ReadonlySet<number>): number | undefined {
     const { nodeId, nodesOf, replicaOf } = this.#options;
@@ -45,7 +45,7 @@ export class LeaderDirectory {
     return nodesOf(partitionId).find((other) => other !== nodeId && !tried.has(other));
   }
 
-  /** Takes the word of another node, or of a leader that answered. */
+  /** Records a hint from another node, or from a leader that responded. */
   learn(partitionId: number, leaderNode: number): void {
     if (this.#heard.get(partitionId) !== leaderNode) this.#heard.set(partitionId, leaderNode);
   }
@@ -55,12 +55,12 @@ export class LeaderDirectory {
     if (this.#heard.get(partitionId) === node) this.#heard.delete(partitionId);
   }
 
-  /** True if a replica here hears of a new leader by itself. */
+  /** True if this node has a replica, which learns of a new leader by itself. */
   hasReplica(partitionId: number): boolean {
     return this.#options.replicaOf(partitionId) !== undefined;
   }
 
-  /** Says that something changed: requests that wait for a leader look again. */
+  /** Wakes the requests that wait for a partition's leader, so that they try again. */
   wake(partitionId: number): void {
     const waiters = this.#waiters.get(partitionId);
     if (waiters === undefined) return;
@@ -68,12 +68,12 @@ export class LeaderDirectory {
     for (const resolve of waiters) resolve();
   }
 
-  /** Wakes all waiting requests: there is nothing to wait for any more. */
+  /** Wakes the waiting requests of all partitions, when there is nothing left to wait for. */
   wakeAll(): void {
     for (const partitionId of [...this.#waiters.keys()]) this.wake(partitionId);
   }
 
-  /** Resolves at the next change, or after a while. */
+  /** Resolves at the next `wake`, or after `delayMs`. */
   wait(partitionId: number, delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       const waiters = this.#waiters.get(partitionId) ?? new Set();

@@ -11,27 +11,30 @@ import type { LeaderDirectory } from "./leader-directory.ts";
 import { LeaderWaits } from "./leader-waits.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
-/** Something that only the leader of a partition can do. */
+/** An operation that only the leader of a partition can perform. */
 export interface LeaderTask<T> {
   readonly partitionId: number;
-  /** Service that does it on another node. */
+  /** The service that performs the operation on another node. */
   readonly service: string;
   readonly codec: Codec<T>;
-  /** Does it here, by a replica that led a moment ago; may reject with `PARTITION_NOT_LEADER`. */
+  /**
+   * Performs the operation on the local replica, which led a moment ago. May reject with
+   * `PARTITION_NOT_LEADER`.
+   */
   runHere(processor: PartitionProcessor): Promise<T>;
   /** Payload for another node; called for each try. */
   payload(): Uint8Array;
-  /** Called when a try has failed that may have taken effect. */
+  /** Called after each failed try, which may nevertheless have taken effect. */
   onRepeated(): void;
-  /** A leader may have taken it before. */
+  /** True if a leader may have accepted the operation before. */
   readonly isRepeated?: boolean;
-  /** How long it is tried while no node takes it; with 0, each node is asked once. */
+  /** Timeout for retries while no node accepts the operation. With 0, each node is tried once. */
   readonly patienceMs?: number | undefined;
-  /** Gives it up: `run` then rejects with `REQUEST_ABORTED`. */
+  /** Aborts the operation. `run` then rejects with `REQUEST_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** Gives it up when this caller leaves, but only after a leader has taken it. */
+  /** Abandons the operation when this caller leaves, but only after a leader has accepted it. */
   readonly caller?: Caller | undefined;
-  /** Size of the payload if it is a new call: only those are given up when too much waits. */
+  /** Payload size, set only for a new call. Only new calls are refused when too much is waiting. */
   readonly callBytes?: number | undefined;
 }
 
@@ -42,31 +45,36 @@ export interface LeaderRouteOptions {
   readonly directory: LeaderDirectory;
   readonly observer: RoutingObserver;
   processor(partitionId: number): PartitionProcessor | undefined;
-  /** True when the node stops: nothing is tried again. */
+  /** True once the node is stopping, which ends all retries. */
   isClosed(): boolean;
 }
 
-/** How long a task is tried while no node takes it. */
+/** Default timeout for retries while no node accepts an operation. */
 const LEADER_WAIT_MS = 30_000;
 const RETRY_DELAY_MS = 50;
-/** A local replica reports a new leader. Without one, the node has to poll more often. */
+/**
+ * Longest retry delays. A local replica reports a new leader; without one, the node must poll more
+ * often.
+ */
 const RETRY_DELAY_MAX_MS = 1_000;
 const POLL_DELAY_MAX_MS = 250;
-/** A try that lasted that long was taken by a leader, which has gone since. */
+/** A try that lasted this long counts as accepted by a leader that has since been lost. */
 const TAKEN_MS = 2_000;
 
-/** Did not reach a leader. */
+/** The try did not reach a leader. */
 const UNANSWERED = Symbol("unanswered");
-/** May have reached a leader, which may have carried it out. */
+/** The try may have reached a leader, which may have carried it out. */
 const LOST = Symbol("lost");
 type Missed = typeof UNANSWERED | typeof LOST;
-/** Refusals that say that nothing has happened. */
+/** Error codes that mean that this try had no effect. */
 const NOT_ACCEPTED = ["PARTITION_OVERLOADED", "STORAGE_FULL", "CLUSTER_PAUSED"] as const;
 
 /**
- * Finds the leader of a partition and has a task done there, again while leaders come and go.
+ * Finds the leader of a partition and runs an operation there, retrying across leader changes.
  *
- * There is no deadline for the answer: a call may wait for days, and ends with the connection.
+ * It tries the candidates from `LeaderDirectory` one by one, and backs off once all have failed.
+ * The timeout covers only the search for a leader. The response has no deadline: a call may wait
+ * for days, and ends only with the connection.
  */
 export class LeaderRoute {
   readonly #options: LeaderRouteOptions;
@@ -78,8 +86,10 @@ export class LeaderRoute {
   }
 
   /**
-   * @throws ServerError `PARTITION_UNAVAILABLE` when no leader could be reached in time, or what
-   *         the leader refused the task with
+   * Runs an operation on the leader.
+   *
+   * @throws ServerError `PARTITION_UNAVAILABLE` if no leader was reached in time, or the error with
+   *   which the leader refused the operation
    */
   async run<T>(task: LeaderTask<T>): Promise<T> {
     const { clock, directory, observer } = this.#options;
@@ -89,7 +99,7 @@ export class LeaderRoute {
     let giveUpAtMs = clock.monotonicMs() + patienceMs;
     let delayMs = RETRY_DELAY_MS;
     let isDoubtful = task.isRepeated === true;
-    // A leader with a full disk sends every new call this way, and still leads.
+    // A leader with a full disk marks every new call as repeated, although it still leads.
     let isNew = !isDoubtful || this.#options.processor(partitionId)?.isLeader === true;
     for (;;) {
       if (task.signal?.aborted === true) throw aborted();
@@ -113,7 +123,8 @@ export class LeaderRoute {
       try {
         answer = await this.#tryNode(task, node);
       } catch (error) {
-        // A refusal does not tell whether the earlier try took effect, so try until it is answered.
+        // A refusal does not say whether the earlier try took effect, so retry until there is a
+        // reply.
         if (!isDoubtful || !NOT_ACCEPTED.some((code) => hasCode(error, code))) throw error;
         if (this.#options.isClosed() || clock.monotonicMs() > giveUpAtMs) {
           throw doubtful(partitionId, error as ServerError);
@@ -140,8 +151,10 @@ export class LeaderRoute {
   }
 
   /**
-   * @param isNew it has not waited before, and no leader has worked on it
-   * @throws ServerError `PARTITION_UNAVAILABLE` if a new call finds too many others waiting
+   * Waits for a leader change, or for `delayMs`.
+   *
+   * @param isNew the call has not waited before, and no leader has worked on it
+   * @throws ServerError `PARTITION_UNAVAILABLE` if a new call finds too many calls waiting
    */
   #awaitLeader<T>(task: LeaderTask<T>, delayMs: number, isNew: boolean): Promise<void> {
     const { partitionId, callBytes } = task;
@@ -215,7 +228,10 @@ function refusalOf(error: unknown, partitionId: number): ServerError {
   });
 }
 
-/** A leader may have carried the task out before it was lost, and those after it refuse it. */
+/**
+ * Returns the error for an operation that a lost leader may have carried out, and that later
+ * leaders refuse.
+ */
 function doubtful(partitionId: number, refusal: ServerError): ServerError {
   const text =
     `Partition ${partitionId} lost its leader, which may have taken the request, and the next ` +
@@ -224,7 +240,7 @@ function doubtful(partitionId: number, refusal: ServerError): ServerError {
 }
 
 function unavailable({ partitionId, patienceMs }: Omit<LeaderTask<unknown>, "codec">): ServerError {
-  // A leader that does not know a question says that it does not lead.
+  // A leader that does not know a kind of query responds that it does not lead.
   const other =
     patienceMs === undefined ? "" : ", or one of an earlier version that cannot answer this";
   const text = `Partition ${partitionId} has no leader${other}`;

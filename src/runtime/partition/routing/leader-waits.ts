@@ -2,15 +2,20 @@ import type { Clock } from "#base/clock";
 
 /** An election takes less than this. */
 const ELECTION_MS = 3_000;
-/** What waits for one partition after that time, and what waits for all of them at any time. */
+/**
+ * Limits on the bytes of waiting calls: per partition after `ELECTION_MS`, and per node at all
+ * times.
+ */
 const PARTITION_BYTES_MAX = 16 * 1024 * 1024;
 const NODE_BYTES_MAX = 256 * 1024 * 1024;
-/** Memory that a waiting call takes besides its payload, roughly. */
+/** Approximate memory overhead of a waiting call, besides its payload. */
 const CALL_BYTES = 4 * 1024;
 
 interface Waiting {
   bytes: number;
-  /** When the first and the latest wait began. Calls wait in short steps, and try in between. */
+  /**
+   * Start times of the first and the latest wait. Calls wait in short steps, and retry in between.
+   */
   readonly firstAtMs: number;
   lastAtMs: number;
 }

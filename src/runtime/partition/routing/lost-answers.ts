@@ -5,9 +5,12 @@ import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 import { encodeAnswer } from "./call-codec.ts";
 
-/** How long an answer is kept: longer than it takes to notice a lost connection and ask again. */
+/**
+ * Replies are kept for this time, which is longer than it takes to notice a lost connection and
+ * retry.
+ */
 const KEPT_MS = 45_000;
-/** Answers of this node, and the bytes of all of them. */
+/** Limits on the number and total size of the replies that this node keeps. */
 const COUNT_MAX = 4_096;
 const BYTES_MAX = 8 * 1024 * 1024;
 
@@ -18,13 +21,14 @@ interface KeptAnswer {
 }
 
 /**
- * Results of calls for other nodes that the tables do not keep: should one get lost on its way, the
- * call does not run again, and this is the only place that has its result.
+ * Caches the results of forwarded calls that the tables do not retain for long enough. If the
+ * response gets lost, the retried call does not run again, and only this cache still has its
+ * result.
  */
 export class LostAnswers {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
-  /** In the order in which they were given. */
+  /** Cached replies, oldest first. */
   readonly #answers = new Map<string, KeptAnswer>();
   #bytes = 0;
 
@@ -33,14 +37,19 @@ export class LostAnswers {
     this.#scheduler = scheduler;
   }
 
-  /** What tells a call whose result has to be kept here; undefined for all other requests. */
+  /**
+   * Returns the cache key of a call whose result must be cached, or undefined for other requests.
+   */
   nameOf(request: PartitionRequest, deduplicationId: string | undefined): string | undefined {
     if (request.kind !== "append-invocation" || request.mode !== "call") return undefined;
     const { id, retention } = request.request;
     return retention.completionMs > KEPT_MS ? undefined : `${id} ${deduplicationId ?? ""}`;
   }
 
-  /** Waits for the answer when the caller has gone, since it may have lost its connection only. */
+  /**
+   * Wraps a caller so that the node keeps waiting for the reply after it leaves, since it may only
+   * have lost its connection.
+   */
   outwait(caller: Caller): Caller {
     return {
       onAbandoned: (callback) =>
@@ -48,7 +57,7 @@ export class LostAnswers {
     };
   }
 
-  /** The answer to a call that comes again. */
+  /** Returns the cached reply for a retried call. */
   find(name: string): Uint8Array | undefined {
     return this.#answers.get(name)?.bytes;
   }

@@ -29,51 +29,57 @@ import { RemoteDeliveries } from "./remote-deliveries.ts";
 import { ForwardTables, RemoteTables } from "./remote-tables.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
-/** The other nodes, as far as partitions need them. */
+/** The view of the other nodes that partitions need. */
 export interface PartitionPeers {
-  /** Results for other nodes are kept for a while. */
+  /** Clears the results that are cached for other nodes when their encryption key is destroyed. */
   readonly caches?: ContentCaches;
   readonly nodeId: number;
   readonly calls: NodeCalls;
-  /** Version of this build; replicas of another one are not compared with its own. */
+  /**
+   * Software version of this node. Replicas that run another version are not compared with its own.
+   */
   readonly build?: string | undefined;
-  /** Nodes that hold a replica of a partition, by the partition table as it is now. */
+  /**
+   * Returns the nodes that hold a replica of a partition, according to the current partition table.
+   */
   nodesOf(partitionId: number): readonly number[];
   load?(): NodeLoads;
-  /** Paces the invocations that other nodes forward; without it, all start at once. */
+  /** Paces the invocations that other nodes forward. Without it, all start immediately. */
   readonly admission?: Admission;
   readonly observer: RoutingObserver;
 }
 
-/** How busy this node is, and how busy the others are, from 0 to 1. */
+/** The load of this node and of each other node, from 0 to 1. */
 export interface NodeLoads {
   readonly own: number;
   readonly others: readonly number[];
 }
 
-/** What reaching leaders takes. */
 export interface PartitionRouterOptions extends Pick<HomeBucketsOptions, "table" | "invoker"> {
   readonly peers: PartitionPeers;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly metrics: PartitionMetrics;
-  /** What this node answers questions with. */
+  /** The parts of this node that query handlers use. */
   readonly node: AskedNode;
   processor(partitionId: number): PartitionProcessor | undefined;
   holdAnswer(bytes: number): () => void;
 }
 
-/** How long a replica may take to compute the digest of a large partition. */
+/** Timeout for a replica to compute the digest of a large partition. */
 const DIGEST_TIMEOUT_MS = 15 * 60_000;
 const QUARANTINE_TIMEOUT_MS = 10_000;
 
-/** Reaches the leaders of partitions on other nodes, and answers for those that are led here. */
+/**
+ * Routes requests, queries and outbox messages to the leaders of partitions, and registers the
+ * services through which other nodes reach the leaders on this node.
+ */
 export class PartitionRouter {
   readonly #options: PartitionRouterOptions;
   readonly #directory: LeaderDirectory;
   readonly #route: LeaderRoute;
   readonly #deliveries: RemoteDeliveries;
-  /** Which fresh calls stay here. */
+  /** Decides which new calls stay on this node. */
   readonly home: HomeBuckets;
   #isClosed = false;
 
@@ -114,13 +120,13 @@ export class PartitionRouter {
     });
   }
 
-  /** Nothing waits for a leader any more. */
+  /** Ends all waits for a leader. */
   close(): void {
     this.#isClosed = true;
     this.#directory.wakeAll();
   }
 
-  /** A replica of this node has heard of another leader. */
+  /** Called when a local replica learns of a leader change. */
   wake(partitionId: number): void {
     this.home.forget();
     this.#directory.wake(partitionId);
@@ -139,9 +145,9 @@ export class PartitionRouter {
   }
 
   /**
-   * Has a request carried out by the leader, wherever it is.
+   * Sends a request to the leader, on this node or another.
    *
-   * @param isRepeated a leader may have taken the request before
+   * @param isRepeated a leader may have accepted the request before
    */
   submit(
     partitionId: number,
@@ -165,7 +171,7 @@ export class PartitionRouter {
     });
   }
 
-  /** Puts a question to the leader of a partition, wherever it is. */
+  /** Sends a query to the leader of a partition, on this node or another. */
   ask<Request extends Asked, Answer>(
     question: LeaderQuestion<Request, Answer>,
     request: Request & Patience,
@@ -185,14 +191,14 @@ export class PartitionRouter {
     });
   }
 
-  /** Hands messages of an outbox to the leader of their receiver, wherever it is. */
+  /** Sends outbox messages to the leader of the receiving partition, on this node or another. */
   deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): Handover {
     const processor = this.#options.processor(partitionId);
     if (processor?.isLeader) return processor.deliver(command, outcome) ? "ordered" : "refused";
     return this.#deliveries.deliver(partitionId, command, outcome) ? "alone" : "refused";
   }
 
-  /** Tables of a partition that is led elsewhere. */
+  /** Returns the tables of a partition that another node leads. */
   remoteTables(partitionId: number, contents?: ContentReader): PartitionTables {
     const read = (request: RowsRequest) => this.ask(ROWS, request);
     return new ForwardTables(new RemoteTables(partitionId, read), partitionId, contents);
@@ -208,15 +214,15 @@ export class PartitionRouter {
         timeoutMs: DIGEST_TIMEOUT_MS,
       });
       const { digest, build } = decode(digestReplyCodec, answer);
-      // In the middle of an upgrade a new field of a row is no damage.
+      // During an upgrade, rows may differ by a new field without being corrupt.
       return build === peers.build ? digest : undefined;
     } catch {
-      // A replica that does not answer has no vote.
+      // A replica that does not respond has no vote.
       return undefined;
     }
   }
 
-  /** Takes a replica out of use; the next comparison does so again if it cannot be reached. */
+  /** Takes a replica out of use. If it is unreachable, the next comparison tries again. */
   async quarantine(node: number, state: DigestRequest): Promise<void> {
     const { peers, processor } = this.#options;
     if (node === peers.nodeId) {
@@ -226,17 +232,17 @@ export class PartitionRouter {
     const target = { nodeId: node, service: SERVICES.quarantine };
     const options = { timeoutMs: QUARANTINE_TIMEOUT_MS };
     await peers.calls.call(target, encode(digestRequestCodec, state), options).catch(() => {
-      // It does not lead as long as it cannot be reached.
+      // An unreachable replica cannot lead anyway.
     });
   }
 }
 
-/** What makes a request safe to send again, and who waits for its answer. */
+/** Options of a submission: how to retry it safely, and the caller that waits for its reply. */
 export interface SubmissionFacts {
   readonly deduplicationId: string | undefined;
   readonly isRepeated: boolean;
   readonly caller: Caller | undefined;
 }
 
-/** Longest time between two looks at whether a partition is led. */
+/** Longest time between two checks of whether a partition has a leader. */
 const LED_POLL_MS = 1_000;

@@ -31,7 +31,6 @@ import type { LeaderDirectory } from "./leader-directory.ts";
 import { LostAnswers } from "./lost-answers.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
-/** What answering other nodes takes. */
 export interface PartitionServiceOptions {
   readonly nodeId: number;
   readonly clock: Clock;
@@ -44,14 +43,14 @@ export interface PartitionServiceOptions {
   readonly caches?: ContentCaches | undefined;
   readonly admission?: Admission | undefined;
   processor(partitionId: number): PartitionProcessor | undefined;
-  /** An answer waits for room on its way to another node, until the returned function is called. */
+  /** Called when a response has to wait for send capacity. The returned function ends the hold. */
   holdAnswer(bytes: number): () => void;
 }
 
-/** How long a request waits here for a leader that is about to take over. */
+/** Longest time that a request waits on this node while the node is about to become the leader. */
 const TAKEOVER_WAIT_MS = 1_000;
 
-/** Answers what other nodes ask of the partitions that this node leads. */
+/** Handles other nodes' requests and queries to the partitions that this node leads. */
 export class PartitionService {
   readonly #options: PartitionServiceOptions;
   readonly #answers: LostAnswers;
@@ -84,7 +83,7 @@ export class PartitionService {
     calls.register(SERVICES.quarantine, (payload) => this.#quarantine(payload));
   }
 
-  /** New invocations wait for their turn; all other requests pass them. */
+  /** Applies admission control to new invocations. All other requests bypass it. */
   #admit(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
     const { partitionId, request } = forwarded;
     checkRequest(request);
@@ -104,7 +103,7 @@ export class PartitionService {
     }
     if (turn === undefined) return this.#request(forwarded, caller);
     return turn.then(() => {
-      // Another leader may have taken a repetition of it meanwhile.
+      // Another leader may have accepted a retry of this request meanwhile.
       const isSame = processor(partitionId)?.leader === leader;
       return this.#request(
         isSame ? forwarded : { ...forwarded, request: notFresh(request) },
@@ -115,11 +114,12 @@ export class PartitionService {
 
   #request(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
     const { partitionId, request: asked } = forwarded;
-    // The id of a plain call tells it, and may come again.
+    // A plain call has no deduplication id: its invocation id identifies its retries.
     const plain = asked.kind === "append-invocation" ? "" : undefined;
     const { deduplicationId = plain } = forwarded;
     this.#options.observer.onServed();
-    // One that has to wait for the leadership may have been repeated, and taken, meanwhile.
+    // A request that must wait for this node to lead may meanwhile be retried and accepted
+    // elsewhere.
     const isOnTime = this.#options.processor(partitionId)?.isLeader === true;
     const request = isOnTime ? asked : notFresh(asked);
     const name = this.#answers.nameOf(request, deduplicationId);
@@ -199,15 +199,18 @@ export class PartitionService {
 }
 
 /**
- * True if no other call has the same id. Nodes of earlier builds do not tell a call that comes
- * again from another one with the same key.
+ * Returns true if no other call can have the same id. Nodes of earlier versions do not distinguish
+ * a retried call from another call with the same key.
  */
 function isOneCall(asked: PartitionRequest): boolean {
   if (asked.kind !== "append-invocation") return false;
   return asked.fresh || deriveInvocationId(asked.request) === undefined;
 }
 
-/** What a former leader took of an invocation is found under its id, if the leader looks. */
+/**
+ * Clears a request's `fresh` flag, so the leader checks whether a former leader already accepted
+ * the invocation.
+ */
 export function notFresh(request: PartitionRequest): PartitionRequest {
   const isFresh = request.kind === "append-invocation" && request.fresh;
   return isFresh ? { ...request, fresh: false } : request;

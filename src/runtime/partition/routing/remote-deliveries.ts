@@ -9,7 +9,7 @@ import type { LeaderDirectory } from "./leader-directory.ts";
 export class RemoteDeliveries {
   readonly #calls: NodeCalls;
   readonly #directory: LeaderDirectory;
-  /** Nodes that did not lead, by partition, since the last one that did. */
+  /** By partition, the nodes that were tried in vain since a leader last responded. */
   readonly #tried = new Map<number, Set<number>>();
 
   constructor(calls: NodeCalls, directory: LeaderDirectory) {
@@ -17,7 +17,7 @@ export class RemoteDeliveries {
     this.#directory = directory;
   }
 
-  /** Sends messages to the likely leader of a partition; false if no other node may be it. */
+  /** Sends messages to the likely leader of a partition. Returns false if no candidate is left. */
   deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): boolean {
     const tried = this.#tried.get(partitionId);
     const node = this.#directory.candidate(partitionId, tried ?? NONE);

@@ -4,17 +4,17 @@ import type { KeyRange, KeyValueReader, KeyValueRow, ScanOptions } from "#engine
 import { PartitionTables } from "#runtime/partition-store/index";
 import type { RowsPage, RowsRequest } from "../inspection/rows-question.ts";
 
-/** Rows of one page; the answering node bounds its bytes. */
+/** Most rows in one page. The responding node limits its bytes. */
 const PAGE_ROWS = 256;
 /** No node has this id. */
 const NOT_FLUSHED = 0;
-/** The end of a journal that is held while it is read. */
+/** Limits on the tail of a journal that is kept in memory while the journal is read. */
 const LATEST_ENTRIES_MAX = 2_048;
 const LATEST_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The tables of a partition over `RemoteTables`, which cannot be read backwards. */
+/** Partition tables on top of `RemoteTables`, which can only be scanned forwards. */
 export class ForwardTables extends PartitionTables {
-  /** Reads the whole journal, and returns only its end. */
+  /** Reads the whole journal, and yields only its last entries, newest first. */
   override async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
     const latest: JournalEntry[] = [];
     let bytes = 0;
@@ -30,14 +30,15 @@ export class ForwardTables extends PartitionTables {
 }
 
 /**
- * Reads the engine of the node that leads a partition, page by page. Pages are of different
- * moments, and may come from different leaders: a scan sees each row as it was lately.
+ * Reads the engine of the node that leads a partition, page by page. A scan is not a snapshot:
+ * pages are read at different times and possibly from different leaders, so each row is merely
+ * recent.
  */
 export class RemoteTables implements KeyValueReader {
   readonly #partitionId: number;
   readonly #read: (request: RowsRequest) => Promise<RowsPage>;
 
-  /** @param read asks the leader for a page */
+  /** @param read requests a page from the leader */
   constructor(partitionId: number, read: (request: RowsRequest) => Promise<RowsPage>) {
     this.#partitionId = partitionId;
     this.#read = read;
@@ -63,7 +64,7 @@ export class RemoteTables implements KeyValueReader {
     return rows;
   }
 
-  /** Forwards only; values are always read. */
+  /** Iterates forwards only, and always reads the values. */
   async *iterate(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<KeyValueRow> {
     assert(options.reverse !== true, "rows of another node are read forwards");
     let remaining = options.limit ?? Number.POSITIVE_INFINITY;

@@ -1,16 +1,16 @@
-/** How a try to reach a leader on another node ended. */
+/** The outcome of one try to reach a leader on another node. */
 export type ForwardOutcome = "answered" | "not-leader" | "unreachable" | "refused" | "abandoned";
 
-/** What is counted of requests between nodes. */
+/** Hooks for the metrics of requests between nodes. */
 export interface RoutingObserver {
-  /** A request goes to the leader on another node. */
+  /** A request is being forwarded to the leader on another node. */
   onForwarded(): void;
-  /** It was answered, or has to be sent elsewhere. */
+  /** A forwarded request got its response, or has to be sent elsewhere. */
   onForwardFinished(outcome: ForwardOutcome, durationMs: number): void;
-  /** A request of another node was taken. */
+  /** This node has received a request from another node. */
   onServed(): void;
-  /** A request goes to another leader, or to the same one again. */
+  /** A request is being retried, with the same leader or another. */
   onRerouted(reason: "not_leader" | "no_leader"): void;
-  /** A request that had lost its leader, or found none, was taken by one after that time. */
+  /** A request that had lost its leader, or found none, reached a leader after `waitMs`. */
   onLeaderFound(waitMs: number): void;
 }

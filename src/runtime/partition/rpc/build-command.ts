@@ -27,7 +27,9 @@ import { findOpenPermits } from "./open-permits.ts";
 import { findOpenWriters } from "./open-writers.ts";
 import { findRerunFlow } from "./rerun-flow.ts";
 
-/** What the leader looks up while it builds a command; nothing is looked up when it is applied. */
+/**
+ * The sources that the leader consults to build a command, so that applying it needs none of them.
+ */
 export interface BuildContext {
   read<T>(question: (state: PartitionState) => T): T | Promise<T>;
   readonly schema: SchemaView;
@@ -35,24 +37,24 @@ export interface BuildContext {
   readonly builtIn?: BuiltInCalls | undefined;
   readonly clock: Clock;
   readonly random: Random;
-  /** Stored format in which records may be written. */
+  /** The storage format in which records may be written. */
   readonly format: number;
-  /** The time that this leader has given to the last trigger of a schedule. */
+  /** The timestamp that this leader assigned to its last schedule trigger. */
   readonly triggers: { lastMs: number };
-  /** Whether another node may lead next. */
+  /** Returns true if the partition has other replicas, which may lead next. */
   isReplicated(): boolean;
   /** Whether a step of an invocation is running, or its result is on its way to the log. */
   isInStep(id: InvocationId): boolean;
 }
 
 export interface CommandOrigin {
-  /** The caller that waits for the answer. */
+  /** Identifies the caller that waits for the reply. */
   readonly requestId: RequestId;
-  /** What tells a repeated request; undefined where the id of the invocation does. */
+  /** Identifies retries of a request. Undefined if the invocation id already does. */
   readonly deduplicationId: string | undefined;
 }
 
-/** A command that lacks only its origin, or the answer when no command is needed. */
+/** A command that lacks only its origin, or the reply if no command is needed. */
 export type BuiltCommand =
   | ((origin: CommandOrigin) => Command)
   | { readonly reply: PartitionReply };
@@ -70,7 +72,7 @@ export function buildCommand(
       const { mode } = request;
       const content = withKnownTrace(request.request, context.format);
       const isFresh = request.fresh ? true : undefined;
-      // A node that is alone asks itself, and no answer can get lost.
+      // With a single replica the request is local, so no reply can get lost.
       const plain = context.isReplicated() ? "" : undefined;
       const isNoted = allows(context.format, "submissions");
       return ({ requestId, deduplicationId = plain }) => {
@@ -167,7 +169,7 @@ function buildRestart(
   const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
   const newInvocationId = withUuid(invocationId, uuid);
   const retention = restartRetention(schema, status.metadata);
-  // Only an invocation of the format `flow-control` has claims.
+  // Only invocations created with the `flow-control` format have claims.
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;
   const builtIn = from > 0 && allows(context.format, "streams") ? context.builtIn : undefined;
   const open = context.read((state) => ({
@@ -254,7 +256,10 @@ function buildPatchState(
   });
 }
 
-/** Earlier builds pass a trace context on only if it is a `traceparent` alone. */
+/**
+ * Reduces the trace context to a bare `traceparent` while the format requires it, since earlier
+ * versions propagate nothing else.
+ */
 function withKnownTrace(request: InvocationRequest, format: number): InvocationRequest {
   const { traceParent } = request;
   if (traceParent === undefined || allows(format, "trace-contexts")) return request;

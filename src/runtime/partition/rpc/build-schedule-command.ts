@@ -9,12 +9,12 @@ import type { BuildContext, BuiltCommand } from "./build-command.ts";
 
 type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
 
-/** Creates or replaces a schedule, which begins with the first due time from now on. */
+/** Builds the command that creates or replaces a schedule, starting with its next due time. */
 export function buildPutSchedule(
   { definition, expected }: RequestOf<"put-schedule">,
   { clock, format, schema, encryption }: BuildContext,
 ): BuiltCommand {
-  // Nodes of the build before an upgrade could not read it.
+  // Nodes of the previous version could not read this command.
   if (!allows(format, "schedules")) return refuse("upgrade-unfinished");
   const scheduleId = scheduleIdOf(definition.name);
   const next = nextDueOf(definition, clock.nowMs());
@@ -24,7 +24,10 @@ export function buildPutSchedule(
   return (origin) => ({ ...put, isStrict: true, callee, ...origin });
 }
 
-/** Resolves what an operator asks of a schedule against registry and calendar. */
+/**
+ * Builds the command for an operator's change to a schedule, resolved against registry and
+ * calendar.
+ */
 export function buildChange(
   { kind, scheduleId, change }: RequestOf<"change-schedule">,
   context: BuildContext,
@@ -58,14 +61,17 @@ export function buildChange(
   }
 }
 
-/** The row does not show the triggers that are on their way to the log. */
+/**
+ * Picks an unused trigger time. The leader tracks the last one, since the row lacks triggers that
+ * are not applied yet.
+ */
 function takeTriggerTime({ clock, triggers }: BuildContext, status: ScheduleStatus): number {
   triggers.lastMs = unusedTriggerTime(status, Math.max(clock.nowMs(), triggers.lastMs + 1));
   return triggers.lastMs;
 }
 
 function planResume({ definition, pause, next: left }: ScheduleStatus, nowMs: number) {
-  // Failures may have paused it while a jitter delayed a due time.
+  // Failures may have paused the schedule while jitter delayed a due time, so include that time.
   const fromMs = Math.min(pause?.atMs ?? nowMs, (left?.dueMs ?? nowMs) - 1);
   const missed = pause && dueBetween(definition, fromMs, nowMs);
   return { kind: "resume", next: nextDueOf(definition, nowMs), missed } as const;

@@ -1,4 +1,7 @@
-/** Encrypts the contents of requests, as they go into a record. All may throw `KEY_DESTROYED`. */
+/**
+ * Encrypts the contents of requests before they go into a record. All functions may throw
+ * `KEY_DESTROYED`.
+ */
 import {
   contentScopeOf,
   decodeInput,
@@ -30,8 +33,8 @@ export function encryptSignal(
 }
 
 /**
- * Submits a signal, and then refuses it if the key of its scope is destroyed. Nobody can read its
- * value, but the record wakes the handler, which fails and so frees its callers.
+ * Submits a signal, and then refuses it if the key of its scope is destroyed. The value is
+ * unreadable, but the record still wakes the handler, which fails and so unblocks its callers.
  */
 export async function submitSignal<Reply>(
   request: RequestOf<"append-signal">,
@@ -72,7 +75,10 @@ export function encryptCall<Call extends { readonly request: InvocationRequest }
   return { ...call, request: encryption.for(scope).request(call.request) };
 }
 
-/** What an operator has entered for an invocation. A new input keeps the headers of the old one. */
+/**
+ * Encrypts the result or input that an operator has entered for an invocation. A new input keeps
+ * the headers of the old input.
+ */
 export function encryptGiven(
   request: RequestOf<"resume-invocation" | "restart-invocation">,
   encryption: Encryption,
@@ -110,8 +116,8 @@ export function encryptGiven(
 }
 
 /**
- * Clients say which state they expect by a fingerprint of what they can read; replicas compare that
- * of the encrypted values.
+ * Encrypts a state patch, and translates its expected version. Clients compute the version from the
+ * plaintext, but replicas compare the version of the encrypted values.
  */
 export function encryptPatch(
   request: RequestOf<"patch-state">,

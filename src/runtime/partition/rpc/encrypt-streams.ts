@@ -4,7 +4,10 @@ import type { PartitionRequest } from "../client.ts";
 
 type Batch = Extract<PartitionRequest, { readonly kind: "write-streams" }>;
 
-/** A write to a scope whose key is destroyed is refused alone, and its batch goes on. */
+/**
+ * Encrypts a batch of stream writes. A write to a scope whose key is destroyed is refused, and the
+ * rest of the batch proceeds.
+ */
 export function encryptStreamWrites(batch: Batch, encryption: Encryption): Batch {
   const encrypt = ({ address: { scope }, write }: AddressedWrite): AddressedWrite["write"] => {
     const problem = write.kind === "delete" ? undefined : encryption.problemOf(scope);

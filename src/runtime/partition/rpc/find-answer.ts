@@ -2,7 +2,7 @@ import { instanceOf, resultExpiresAtMs } from "#core/model/index";
 import { type PartitionState, wasRefused } from "#core/state-machine/index";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 
-/** A request that the tables answer, without a record. */
+/** A request that is served from the tables, without a record. */
 export type ReadRequest = Extract<
   PartitionRequest,
   { readonly kind: "get-invocation-output" | "peek-promise" }

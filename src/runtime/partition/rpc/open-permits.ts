@@ -1,4 +1,4 @@
-/** The permits that the beginning of a journal has acquired and not released. */
+/** Finds the permits that a journal prefix has acquired and not released. */
 import {
   decodeNotification,
   type JournalEntry,
@@ -14,7 +14,11 @@ import { decodeCall } from "./decode-call.ts";
 
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
-/** @param state with decrypted journals, which replicas do not see when they apply the restart */
+/**
+ * Returns the permits that are open at the end of the prefix that a restart keeps.
+ *
+ * @param state with decrypted journals, which replicas do not see when they apply the restart
+ */
 export function findOpenPermits(
   state: PartitionState,
   { invocationId, from, given }: Restart,
@@ -28,7 +32,7 @@ export function findOpenPermits(
     const { request, completionId } = readPermitCall(entry) ?? {};
     if (request?.kind === "release") open.delete(request.permit);
     const result = completionId === undefined ? undefined : results.get(completionId);
-    // The handler gets another result in place of that permit.
+    // Skip a permit whose result the operator replaces with a given result.
     if (request?.kind !== "acquire" || result === undefined || index === given?.index) continue;
     const name = nameIn(result);
     if (name === undefined) continue;
@@ -50,7 +54,10 @@ function readPermitCall(entry: JournalEntry) {
   return { request: readPermitRequest(command.request, mode).request, completionId: undefined };
 }
 
-/** The values with which calls have succeeded. They may come after the prefix, which takes them. */
+/**
+ * Returns the results of successful calls by completion id. A result may follow the prefix, and
+ * still belongs to it.
+ */
 function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Uint8Array> {
   const results = new Map<number, Uint8Array>();
   for (const { type, body } of entries) {
@@ -63,7 +70,10 @@ function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Ui
   return results;
 }
 
-/** Undefined for what an operator entered in an earlier rerun, which has to stay encrypted. */
+/**
+ * Extracts a permit's name from a result. Returns undefined for a value that an operator entered in
+ * an earlier rerun, which must stay encrypted.
+ */
 function nameIn(result: Uint8Array): string | undefined {
   return /^"(inv_\w{1,64}\.\d{1,10})"$/.exec(
     new TextDecoder().decode(result.subarray(0, 100)),

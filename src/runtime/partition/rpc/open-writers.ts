@@ -1,4 +1,4 @@
-/** The writers of streams that the beginning of a journal has opened and not ended. */
+/** Finds the stream writers that a journal prefix has opened and not ended. */
 import {
   decodeNotification,
   formatStreamAddress,
@@ -17,7 +17,7 @@ import { decodeCall } from "./decode-call.ts";
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
 /**
- * The calls that open them again, under the ids that their paths in the journal have.
+ * Returns the calls that reopen those writers, under the same ids as in the journal.
  *
  * @param state with decrypted journals, which replicas do not see when they apply the restart
  */

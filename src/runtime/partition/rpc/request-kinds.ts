@@ -1,4 +1,4 @@
-/** What every kind of request says of itself. A new kind does not compile without its row. */
+/** A table of the properties of each request kind. A new kind does not compile without its row. */
 
 import { ServerError } from "#core/errors/index";
 import type { IfContents, InvocationId } from "#core/model/index";
@@ -25,26 +25,33 @@ type Encrypt<Of> = (
   store: Pick<PartitionStore, "readStored">,
 ) => LoggedRequest | Promise<LoggedRequest>;
 
-/** A feature of the stored format, and what the refusal calls it. */
+/** A feature of the storage format, and its description in the refusal. */
 type Need = readonly [feature: Feature, what: string];
 
-/** What a token with limits is checked against: a target, the invocation, or nothing it may use. */
+/**
+ * The subject that a restricted token is checked against: a target, an invocation, or the whole
+ * cluster, which such a token may not use.
+ */
 export type Owner = Belongings | { readonly invocationId: InvocationId } | "cluster";
 
 interface RequestKind<Of> {
-  /** Encrypts what users have said. */
+  /** Encrypts the user data in the request. */
   readonly contents: IfContents<Of, Encrypt<Of>, "none">;
   /**
-   * What nodes of earlier releases would not understand, or only in part. `first`: all do.
-   * `leader`: the leader refuses it with a reply of its own, when it builds the command.
+   * Returns the format feature that a request needs, which earlier versions would not fully
+   * understand. `first` means that all versions understand it. `leader` means that the leader
+   * checks it while building the command, and refuses with a specific reply.
    */
   readonly format: ((request: Of) => Need | undefined) | "first" | "leader";
-  /** The ids to check before a request of another node goes into the log. */
+  /** Returns the ids to validate before a request from another node goes into the log. */
   ids(request: Of): readonly InvocationId[];
   owner(request: Of): Owner;
-  /** It calls, signals or waits for its owner, so a paused cluster refuses it. */
+  /** True if the request calls, signals or waits for its owner, so a paused cluster refuses it. */
   readonly isHeld: boolean;
-  /** It can be repeated without an id of its own; others could take effect twice. */
+  /**
+   * Returns true if the request can be retried without a deduplication id. Other requests could
+   * take effect twice.
+   */
   isRepeatable(request: Of): boolean;
 }
 
@@ -149,7 +156,8 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
       ids: ({ promisesOf }) => (promisesOf === undefined ? [] : [promisesOf]),
       owner: (request) => request,
     },
-    // Their names say nothing of what they call.
+    // Schedule requests belong to the cluster, since a schedule's name does not reveal what it
+    // calls.
     "put-schedule": {
       ...OF_CLUSTER,
       contents: encryptSchedule,
@@ -191,7 +199,11 @@ export const encryptRequest: Encrypt<LoggedRequest> = (request, encryption, stor
   return contents === "none" ? request : contents(request, encryption, store);
 };
 
-/** @throws ServerError `UPGRADE_UNFINISHED` */
+/**
+ * Checks that the cluster's storage format supports a request.
+ *
+ * @throws ServerError `UPGRADE_UNFINISHED`
+ */
 export function requireFormat(request: PartitionRequest, released: number): void {
   const { format } = kindOf(request);
   const need = typeof format === "string" ? undefined : format(request);

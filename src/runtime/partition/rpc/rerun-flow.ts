@@ -1,4 +1,7 @@
-/** The limit, cost and group of a rerun with a new input, or by a token for some keys. */
+/**
+ * Computes the limit, cost and group of a rerun that has a new input, or that is requested with a
+ * token restricted to some keys.
+ */
 import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";
 import { allows } from "#core/records/formats";
@@ -17,7 +20,8 @@ interface RerunSources {
 }
 
 /**
- * Undefined if the rerun keeps those of the ended invocation.
+ * Returns the rerun's limit, cost and group, or undefined if it keeps those of the ended
+ * invocation.
  *
  * @throws ServerError `INVALID_ARGUMENT` if a call with the new input would be refused
  */
@@ -42,6 +46,6 @@ export function findRerunFlow(
   if (request.input === undefined) return before && { ...before, group: flow?.group };
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);
   if (flow === undefined && before === undefined) return undefined;
-  // The priority may be that of the handler which made the first call.
+  // Keep the earlier priority as a fallback: it may come from the handler that made the first call.
   return { cost: [], ...flow, priority: flow?.priority ?? before?.priority };
 }

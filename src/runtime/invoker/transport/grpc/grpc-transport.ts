@@ -10,12 +10,12 @@ import {
 } from "../transport.ts";
 import { PieceReader, pieceHead } from "./piece-reader.ts";
 
-/** Path of the one method. */
+/** Path of the service's only method. */
 export const EXCHANGE_PATH = "/stet.deployment.v1.Deployment/Exchange";
 
 type Headers = NonNullable<OpenRequest["staticHeaders"]>;
 
-/** gRPC has its own of these. */
+/** Headers that gRPC uses itself, so ours are sent with the prefix `stet-`. */
 const OWN_NAMES: ReadonlySet<string> = new Set(["content-type", "accept"]);
 const GRPC_HEADERS: Headers = [
   ["content-type", "application/grpc"],
@@ -23,13 +23,18 @@ const GRPC_HEADERS: Headers = [
 ];
 const UNIMPLEMENTED = "12";
 const OK = "0";
-/** In place of a head, these say that nothing ran: permission denied, unauthenticated. */
+/**
+ * gRPC statuses that mean, in a response head, that nothing ran: permission denied,
+ * unauthenticated, unimplemented.
+ */
 const REFUSALS: ReadonlySet<string> = new Set(["7", "16", UNIMPLEMENTED]);
 
-/** A transport on top of one for HTTP/2. */
+/** A transport that wraps requests in gRPC calls, on top of an HTTP/2 transport. */
 export class GrpcTransport implements Transport {
   readonly #inner: Transport;
-  /** By the originals: what the inner transport is given has to be the same every time, too. */
+  /**
+   * Mapped headers by the caller's array, since the inner transport also caches by array identity.
+   */
   readonly #staticHeaders = new WeakMap<Headers, Headers>();
 
   constructor(inner: Transport) {
@@ -73,7 +78,7 @@ function renamed([name, value]: Headers[number]): Headers[number] {
   return OWN_NAMES.has(name) ? [`stet-${name}`, value] : [name, value];
 }
 
-/** Puts what is written into messages. */
+/** Wraps the written bytes in gRPC messages. */
 class GrpcRequest implements RequestStream {
   readonly #inner: RequestStream;
 
@@ -108,12 +113,12 @@ class GrpcRequest implements RequestStream {
   }
 }
 
-/** Takes the response out of its messages. */
+/** Unwraps the response from its gRPC messages. */
 class GrpcResponse implements StreamHandlers {
   request: RequestStream | undefined;
   readonly #handlers: StreamHandlers;
   readonly #reader: PieceReader;
-  /** The server that answers does not speak gRPC: it is heard as it is. */
+  /** True if the response is not gRPC. It is then passed on unchanged. */
   #isPlain = false;
   #failure: TransportError | undefined;
 
@@ -184,7 +189,10 @@ class GrpcResponse implements StreamHandlers {
   }
 }
 
-/** gRPC percent-encodes the messages of statuses; who does not is shown as it is. */
+/**
+ * Decodes a percent-encoded gRPC status message, or returns it unchanged if it is not validly
+ * encoded.
+ */
 function readable(message: string): string {
   try {
     return decodeURIComponent(message);

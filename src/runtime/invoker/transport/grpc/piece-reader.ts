@@ -1,17 +1,17 @@
-/** Takes the bytes out of the messages of gRPC, each of which has one field with some. */
+/** Extracts the payload from gRPC messages, each of which has a single bytes field. */
 
 const PREFIX_BYTES = 5;
 /** Tag of the field `data`. */
 const DATA = 0x0a;
 const LENGTH_BYTES_MAX = 5;
 
-/** What arrived is not what was agreed on. */
+/** The received bytes are not a valid message of the deployment protocol. */
 export class PieceError extends Error {}
 
-/** Reads in place: bytes are handed on as they arrive, in parts if need be. */
+/** Parses gRPC messages without copying, and passes on payload bytes as they arrive. */
 export class PieceReader {
   readonly #onData: (part: Uint8Array) => void;
-  /** Beginning of a message, up to where its bytes start. */
+  /** The beginning of the current message, up to the start of its payload. */
   #head = Buffer.alloc(PREFIX_BYTES + 1 + LENGTH_BYTES_MAX);
   #headBytes = 0;
   #restBytes = 0;
@@ -20,7 +20,7 @@ export class PieceReader {
     this.#onData = onData;
   }
 
-  /** True if nothing of a message is missing. */
+  /** True if no message is partly read. */
   get isComplete(): boolean {
     return this.#headBytes === 0 && this.#restBytes === 0;
   }
@@ -77,7 +77,7 @@ export class PieceReader {
   }
 }
 
-/** What stands before the bytes of a message. */
+/** Returns the bytes that precede a message's payload: gRPC prefix, field tag and length. */
 export function pieceHead(dataBytes: number): Buffer {
   const head = Buffer.alloc(PREFIX_BYTES + 1 + LENGTH_BYTES_MAX);
   let at = PREFIX_BYTES;

@@ -1,19 +1,19 @@
-/** A request as the event that a function gets, and the function's result as a response. */
+/** Converts a request to a Lambda event, and the function's result to a response. */
 import { promisify } from "node:util";
 import { zstdCompress, zstdDecompress } from "node:zlib";
 import type { FetchedResponse } from "../fetch-once.ts";
 import { type OpenRequest, TransportError } from "../transport.ts";
 
-/** What AWS takes in a synchronous call, in each direction, with base64 and JSON. */
+/** The largest payload of a synchronous call in either direction, including base64 and JSON. */
 export const LAMBDA_PAYLOAD_BYTES_MAX = 6 * 1024 * 1024;
-/** A body before its compression, or after its decompression. */
+/** Maximum size of an uncompressed body. */
 export const LAMBDA_BODY_BYTES_MAX = 128 * 1024 * 1024;
 
 /**
- * Builds the event, which looks like one of API Gateway.
- *
+ * Builds the event, in the format of API Gateway.
  * @param compressFromBytes size from which the body is compressed; undefined if the SDK cannot
- * @throws TransportError BODY_TOO_LARGE if AWS would refuse it
+ *   decompress
+ * @throws TransportError BODY_TOO_LARGE if AWS would refuse the event
  */
 export async function encodeEvent(
   { method, path, staticHeaders = [], headers }: OpenRequest,
@@ -53,9 +53,8 @@ function tooLarge(bytes: number, canCompress: boolean): TransportError {
 }
 
 /**
- * Reads what the function has returned.
- *
- * @throws TransportError LAMBDA_FAILED if it is not what an SDK returns
+ * Decodes the function's result.
+ * @throws TransportError LAMBDA_FAILED if the result is not in an SDK's format
  */
 export async function decodeResult(payload: Uint8Array): Promise<FetchedResponse> {
   try {

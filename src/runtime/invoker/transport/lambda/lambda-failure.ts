@@ -1,10 +1,13 @@
-/** Explains the answers of Lambda that contain no result; the texts begin as the original's. */
+/** Builds errors for Lambda responses without a result. The messages begin like Restate's. */
 import type { FetchedResponse } from "../fetch-once.ts";
 import { REFUSAL_STATUSES, TransportError } from "../transport.ts";
 import { LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
 
 const PRINTED_BYTES_MAX = 2_000;
-/** Tells the answers of Lambda from those of a proxy, which may give up while a function runs. */
+/**
+ * Distinguishes Lambda's own errors from those of a proxy, which may time out while a function
+ * runs.
+ */
 const ERROR_HEADER = "x-amzn-errortype";
 
 const SERVICE_ADVICE: ReadonlyMap<string, string> = new Map([
@@ -39,7 +42,7 @@ export function errorNameOf({ status, headers }: FetchedResponse): string {
   return headers.get(ERROR_HEADER)?.split(":", 1)[0] ?? `status ${status}`;
 }
 
-/** Why an answer has no result; `undefined` if it has one. */
+/** Returns the error for a response without a result, or `undefined` if it has a result. */
 export function failureOf(answer: FetchedResponse): TransportError | undefined {
   const { status, headers, body } = answer;
   if (status === 200 && !headers.has("x-amz-function-error")) return undefined;
@@ -50,7 +53,8 @@ export function failureOf(answer: FetchedResponse): TransportError | undefined {
     return new TransportError("LAMBDA_FAILED", withAdvice(reason, advice));
   }
   const name = errorNameOf(answer);
-  // Only its first line: after a wrong signature, AWS quotes the request with its session token.
+  // Keep only the first line: after a wrong signature, AWS quotes the request with its session
+  // token.
   const [message = ""] = (messageOf(body) ?? text).split(/\n|\\n/, 1);
   const reason = `lambda service returned error: service error: ${name}: ${message}`;
   // 409: the function is still being created or updated.

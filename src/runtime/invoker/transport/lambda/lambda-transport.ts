@@ -26,7 +26,7 @@ export interface LambdaTransportOptions {
   readonly region: string;
   /** Address of the Lambda service. */
   readonly endpoint: string;
-  /** Makes the connections to it. */
+  /** Creates the transport to the Lambda service. */
   connect(endpoint: string): Transport;
   /** @throws CredentialsError */
   credentials(): CredentialProvider;
@@ -34,7 +34,7 @@ export interface LambdaTransportOptions {
   readonly compressFromBytes: number | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Gives numbers from 0 to 1. */
+  /** Returns random numbers from 0 to 1. */
   readonly jitter: () => number;
 }
 
@@ -43,7 +43,10 @@ const SENDS_MAX = 8;
 /** A function runs for 15 minutes at most. */
 const CALL_MS_MAX = 16 * 60_000;
 const THROTTLED = 429;
-/** Failures that callers treat in their own way; their advice for others is about users' hosts. */
+/**
+ * Error codes that are passed on, since callers handle them specially. Others are replaced, since
+ * callers' advice for them is about users' own hosts.
+ */
 const KEPT_CODES = new Set([
   "ADDRESS_FORBIDDEN",
   "BODY_TOO_LARGE",
@@ -55,7 +58,7 @@ export class LambdaTransport implements Transport {
   readonly #options: LambdaTransportOptions;
   readonly #throttle: Throttle;
   readonly #streams = new Set<WholeStream>();
-  /** Made with the first call, where a wrong endpoint becomes the error of that call. */
+  /** Created by the first call, so that an invalid endpoint becomes the error of that call. */
   #service:
     | { readonly transport: Transport; readonly host: string; readonly path: string }
     | undefined;
@@ -107,7 +110,8 @@ export class LambdaTransport implements Transport {
       const failure = failureOf(answer);
       if (failure === undefined) return await decodeResult(answer.body);
       if (answer.status !== THROTTLED) throw failure;
-      // While Lambda finishes other calls, pauses are short and this call was only unlucky.
+      // Restart the count if Lambda finished other calls meanwhile, since this call was then just
+      // unlucky.
       refusals = finishedCount === this.#throttle.finishedCount ? refusals + 1 : 1;
       finishedCount = this.#throttle.finishedCount;
       if (refusals < SENDS_MAX) continue;
@@ -138,7 +142,7 @@ export class LambdaTransport implements Transport {
     const answer = await fetchOnce(transport, {
       ...{ method: "POST", path, headers: Object.entries(signed), body, signal, scheduler },
       timeoutMs: CALL_MS_MAX,
-      // AWS allows results a few bytes more.
+      // AWS allows results to be a few bytes larger.
       bodyBytesMax: LAMBDA_PAYLOAD_BYTES_MAX + 1024,
     });
     stream.hidesSteps = answer.status === 200;

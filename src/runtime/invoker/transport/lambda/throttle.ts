@@ -3,18 +3,19 @@ import { CONNECTIONS_MAX } from "../http1-transport.ts";
 
 const FIRST_PAUSE_MS = 50;
 const PAUSE_MS_MAX = 2_000;
-/** How much more is tried after each pause. */
+/** Factor by which the concurrency limit grows after each pause. */
 const GROWTH = 1.25;
 
 /** A call that waits for its turn. */
 type Waiter = PromiseWithResolvers<void>;
 
 /**
- * Keeps the calls of a function within what Lambda accepts, which only its refusals tell.
+ * Limits the concurrent calls of a function to what Lambda accepts, which only its refusals reveal.
  *
- * After a refusal, no more calls run than were running then, and the others queue. After each
- * pause, a few more are tried; pauses double while Lambda finishes no call. Once the queue is
- * empty, only the connections limit them: a call that waited for one would use up its time there.
+ * After a refusal, the limit drops to the number of calls that were running, and further calls
+ * queue. After each pause the limit grows a little. Pauses double while Lambda finishes no call.
+ * Once the queue is empty, only the number of connections limits calls, since a call that waited
+ * for a connection would use up its timeout there.
  */
 export class Throttle {
   readonly #scheduler: Scheduler;
@@ -27,10 +28,10 @@ export class Throttle {
   #pauseMs = FIRST_PAUSE_MS;
   #pause: ScheduledCall | undefined;
   #wasRefused = false;
-  /** The calls that have ended without a refusal. */
+  /** Number of calls that have ended without a refusal. */
   finishedCount = 0;
 
-  /** @param jitter gives numbers from 0 to 1, so that nodes do not try in step */
+  /** @param jitter returns random numbers from 0 to 1, so that nodes do not retry in lockstep */
   constructor(scheduler: Scheduler, jitter: () => number) {
     this.#scheduler = scheduler;
     this.#jitter = jitter;
@@ -68,7 +69,10 @@ export class Throttle {
     }
   }
 
-  /** A call has given up. If Lambda runs none at all, the queue fails for the same reason. */
+  /**
+   * Called when a call gives up. If no call is running at all, the queued calls fail with the same
+   * error.
+   */
   giveUp(error: Error): void {
     if (this.#running > 0) return;
     for (const queue of [this.#refused, this.#fresh]) {

@@ -1,4 +1,7 @@
-/** A stream whose request is sent when it is complete, and whose response comes in one piece. */
+/**
+ * A stream that sends its request only when that is complete, and receives its response in one
+ * piece.
+ */
 import type { FetchedResponse } from "../fetch-once.ts";
 import type { RequestStream, StreamHandlers, TransportError } from "../transport.ts";
 
@@ -22,7 +25,7 @@ export class WholeStream implements RequestStream {
   readonly #abandon = new AbortController();
   /** Undefined once the request has ended. */
   #written: Uint8Array[] | undefined = [];
-  /** What is left of the response. */
+  /** The part of the response that is not delivered yet. */
   #unread: Uint8Array | undefined;
   #isPaused = false;
   #isOver = false;
@@ -88,7 +91,7 @@ export class WholeStream implements RequestStream {
     }
   }
 
-  /** False if it was over before. */
+  /** Returns false if the stream was already over. */
   #finish(): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;

@@ -47,21 +47,21 @@ import { KeepAlive } from "./keep-alive.ts";
 import { type ResponseHead, responseHeadDecoder } from "./response-head.ts";
 import type { Http2Stream } from "./stream.ts";
 
-/** A near peer that returns nothing of its window for so long does not read. */
+/** A nearby peer that sends no window update for this long counts as not reading. */
 const STALLED_MS = 100;
-/** How long a peer that refused a stream is left alone, if there is another connection. */
+/** Time for which a connection is avoided after it refused a stream, if there is another. */
 const REFUSAL_PAUSE_MS = 100;
 /** Unproductive frames that a peer may send per stream and per DATA frame of ours. */
 const FLOOD_EARNED_PER_STREAM = 16;
 const FLOOD_EARNED_PER_DATA_FRAME = 4;
 const EMPTY = Buffer.alloc(0);
 
-/** What the pool hears; none of it is called from within a call of the pool's. */
+/** The pool's callbacks. None is called synchronously from a call that the pool makes. */
 export interface ConnectionOwner {
   onReady(connection: Http2Connection): void;
   /** A slot may be free, or the number of slots changed. */
   onSlotsChanged(connection: Http2Connection): void;
-  /** Takes no more streams. */
+  /** The connection accepts no more streams. */
   onDraining(connection: Http2Connection): void;
   /** Called once; `error` says why if it never became ready. */
   onClosed(connection: Http2Connection, error: TransportError | undefined): void;
@@ -76,7 +76,7 @@ export type OpenSocket = (hooks: {
 type ConnectionState = "connecting" | "ready" | "draining" | "closed";
 
 export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
-  /** What the peer allows us to send over all streams. */
+  /** Bytes that the peer's connection window allows us to send, over all streams. */
   sendWindow = DEFAULT_WINDOW_BYTES;
 
   readonly #owner: ConnectionOwner;
@@ -99,13 +99,13 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
   readonly #waiting = new WaitingSenders();
   /** Streams that are receiving something large at the moment. */
   #bulkCount = 0;
-  /** When the peer's window was used up, for as long as it is. */
+  /** The time at which the peer's window ran out. Only meaningful while the window is empty. */
   #blockedAtMs = 0;
   #refusedAtMs = Number.NEGATIVE_INFINITY;
   #connectedAtMs = 0;
   #socketError: Error | undefined;
 
-  /** Something has come from the peer. */
+  /** True once any bytes have arrived from the peer. */
   #isHeard = false;
   streamsOpened = 0;
 
@@ -113,7 +113,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     readonly owner: ConnectionOwner;
     readonly transport: TransportOptions;
     readonly openSocket: OpenSocket;
-    /** Sets connections apart whose keep-alive pings would otherwise coincide. */
+    /** The connection's number, which staggers the keep-alive pings of different connections. */
     readonly serial: number;
     readonly nowMs: () => number;
   }) {
@@ -162,7 +162,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     return this.#state === "ready" ? this.slots - this.#streams.size : 0;
   }
 
-  /** Streams this connection may carry at once, as far as is known. */
+  /** Maximum of concurrent streams on this connection, as far as it is known. */
   get slots(): number {
     return Math.min(this.#options.streamsPerConnectionMax, this.#peerStreamsMax);
   }
@@ -175,19 +175,20 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     return this.#state === "connecting";
   }
 
-  /** Whether the peer is there, and how far away. */
+  /** The liveness and round-trip time of the peer. */
   get path(): KeepAlive {
     return this.#keepAlive;
   }
 
-  /** What the peer lets a new stream send at most before it answers. */
+  /** The peer's initial stream window: the bytes that a new stream may send without an update. */
   get peerWindowBytes(): number {
     return this.#peerWindowBytes;
   }
 
   /**
-   * True if a new stream would wait behind others: a large answer is under way, the peer takes no
-   * more of what is sent, or it has just refused a stream. Another connection serves it better.
+   * True if a new stream would wait behind others: a large response is arriving, the peer's window
+   * is used up, or the peer has just refused a stream. Another connection would serve the stream
+   * better.
    */
   isBusy(nowMs: number): boolean {
     if (this.#bulkCount > 0 || nowMs - this.#refusedAtMs < REFUSAL_PAUSE_MS) return true;
@@ -195,7 +196,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     return this.path.isFar || nowMs - this.#blockedAtMs >= STALLED_MS;
   }
 
-  /** True if this connection will soon take streams that wait now, or say that it does not. */
+  /** True if this connection is connecting or being probed, so it may soon take queued streams. */
   isPromising(nowMs: number): boolean {
     if (this.#state === "connecting") return true;
     return this.freeSlots > 0 && this.path.isAsked && !this.path.isOverdue(nowMs);
@@ -220,8 +221,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
   }
 
   /**
-   * Ends the connection: streams that are open fail with `error`, and the peer is told.
-   * Without an error the connection must be idle.
+   * Closes the connection with GOAWAY, and fails open streams with `error`. Without an error, the
+   * connection must be idle.
    */
   close(error: TransportError | undefined): void {
     if (this.#state === "closed") return;
@@ -251,7 +252,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     return Math.min(this.sendWindow, this.#writer.roomBytes);
   }
 
-  /** Writes one DATA frame; the caller keeps to `sendRoomBytes` and its own window. */
+  /** Writes one DATA frame. The caller must stay within `sendRoomBytes` and its own window. */
   sendData(stream: Http2Stream, range: ByteRange): void {
     const bytes = range.end - range.start;
     this.sendWindow -= bytes;
@@ -268,7 +269,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     this.#writer.schedule();
   }
 
-  /** The stream has something to send and waits for the connection's window or output. */
+  /** Queues a stream that has data to send, until the connection has window and output capacity. */
   park(stream: Http2Stream): void {
     this.#waiting.add(stream);
   }
@@ -283,7 +284,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     this.#writer.schedule();
   }
 
-  /** Bytes of a stream that were held have been read, or are dropped. */
+  /** Returns window for bytes that a stream had buffered, and has now read or dropped. */
   releaseHeld(bytes: number): void {
     this.#receiveWindow.hold(-bytes);
     this.#returnCredit();
@@ -331,8 +332,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
   }
 
   onSettingsAck(): void {
-    // Our settings only loosen limits (windows) or ask for less (table, header list): whether the
-    // peer has seen them yet makes no difference to what we accept.
+    // Our settings only raise limits (windows) or request less (table, header list), so what we
+    // accept does not depend on whether the peer has seen them.
     this.path.noteAnswer(this.#connectedAtMs);
   }
 
@@ -369,8 +370,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
   }
 
   onReset(streamId: number, http2Code: number): void {
-    // Said by a peer whose memory for this connection is used up (Node's does not always get it
-    // back): every later stream would hear the same, so they go to another connection.
+    // The peer's memory for this connection is exhausted, and Node's server does not always recover
+    // it. Later streams would get the same error, so they go to another connection.
     if (http2Code === HTTP2_ERROR.ENHANCE_YOUR_CALM) this.#drain();
     if (http2Code === HTTP2_ERROR.REFUSED_STREAM) this.#refusedAtMs = this.path.heardAtMs;
     this.#streams.get(streamId)?.receiveReset(http2Code);
@@ -475,7 +476,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
       if (wasAsked && this.freeSlots > 0) this.#owner.onSlotsChanged(this);
     } catch (error) {
       if (!(error instanceof ConnectionFault)) {
-        // A defect of ours or of a handler: the connection's state is not known any more.
+        // A bug here or in a callback has left the connection in an unknown state.
         this.#fail(new TransportError("CONNECTION_LOST", "Handler failed", { cause: error }));
         throw error;
       }
@@ -505,7 +506,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     if (this.#state !== "ready") return;
     this.#state = "draining";
     this.#owner.onDraining(this);
-    // With streams open, the last of them ends the connection; without, nothing else would.
+    // The last open stream closes a draining connection. If there is none, close it here.
     if (this.#streams.size === 0) this.#finish(undefined, true);
   }
 
@@ -513,7 +514,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
     this.#finish(error, false);
   }
 
-  /** The one way into the closed state. */
+  /** The only transition into the closed state. */
   #finish(error: TransportError | undefined, isFlushed: boolean): void {
     if (this.#state === "closed") return;
     const wasConnecting = this.#state === "connecting";

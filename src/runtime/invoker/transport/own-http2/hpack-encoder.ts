@@ -1,14 +1,14 @@
 /**
- * Encodes request heads: what is the same for all requests of a handler (pseudo header fields and
- * the static fields) is encoded once and copied afterwards.
+ * Encodes request heads with HPACK. The fields that all requests of a handler share (pseudo headers
+ * and static fields) are encoded once, and then copied.
  */
 
 import { FieldWriter, InvalidHeadError } from "#platform/http2/field-writer";
 import type { OpenRequest } from "../transport.ts";
 
-/** Cached heads; when full, the cache starts again empty. */
+/** Maximum of cached heads. When the cache is full, it is cleared. */
 const CACHED_HEADS_MAX = 4096;
-/** Places in the static table (RFC 7541, appendix A). */
+/** Indexes in the static table (RFC 7541, appendix A). */
 const METHOD_GET = 2;
 const METHOD_POST = 3;
 const SCHEME_HTTP = 6;
@@ -22,7 +22,7 @@ interface CachedHead {
   readonly bytes: Buffer;
 }
 
-/** One per transport: the cache is keyed by request path. */
+/** Each transport has its own encoder, since the cache is keyed only by request path. */
 export class HpackEncoder {
   readonly #scheme: "http" | "https";
   readonly #authority: string;

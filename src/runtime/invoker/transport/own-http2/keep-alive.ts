@@ -1,10 +1,10 @@
 /**
- * Knows whether the peer is still there at the other end of a connection, and how far away.
+ * Tracks whether the peer of a connection is alive, and the round-trip time to it.
  *
- * Load balancers and address tables forget connections without telling either side. So a connection
- * that was quiet is asked before it is used again (`isTrusted`, `probe`), one with open streams is
- * asked while it is quiet, and one that is not used is closed. One timer, whatever the number of
- * streams; times that are set to zero never come.
+ * Load balancers and NAT tables drop connections without notifying either side. So a quiet
+ * connection is pinged before it is reused (`isTrusted`, `probe`), a quiet connection with open
+ * streams is pinged periodically, and an unused connection is closed. There is one timer, whatever
+ * the number of streams. A time that is set to zero disables its check.
  */
 
 import { backgroundScheduler } from "#async/timers";
@@ -17,33 +17,37 @@ const JITTER = 0.2;
 /** Spreads consecutive serials evenly over [0, 1). */
 const GOLDEN_RATIO = 0.618_033_988_749_895;
 /**
- * A quiet connection counts as alive for so many round trips: asking costs one, which is little
- * beside the time that nothing happened.
+ * A quiet connection counts as alive for this many round trips. A ping costs one, which is little
+ * compared with that idle time.
  */
 const TRUSTED_ROUND_TRIPS = 25;
 const TRUSTED_MS_MIN = 20;
 const TRUSTED_MS_MAX = 500;
-/** From here on a round trip is dearer than another connection. */
+/**
+ * From this round-trip time on, opening another connection is cheaper than waiting a round trip.
+ */
 const FAR_MS_MIN = 5;
 /**
- * How long an answer may take before another connection is tried beside this one: this, and twice
- * what answers took lately, since a busy peer is not a lost one.
+ * A ping is overdue after this time plus twice the recent ping time, since a busy peer is not a
+ * dead one. Another connection is then tried.
  */
 const PATIENCE_MS_MIN = 10;
 const PATIENCE_MS_MAX = 1000;
-/** Peers that count pings forgive so many that come early. */
+/** Peers that limit the rate of pings tolerate this many early ones. */
 const EARLY_PINGS_MAX = 2;
-/** Weight of the latest answer in that. */
+/** Weight of the latest ping in the moving average of ping times. */
 const LATEST_SHARE = 0.25;
 
 export class KeepAlive {
   /** Set by the connection when its first stream opens and its last one ends. */
   hasStreams = false;
-  /** Shortest time in which the peer answered anything; infinite before its first answer. */
+  /**
+   * Shortest time in which the peer has responded to anything; infinite before its first response.
+   */
   roundTripMs = Number.POSITIVE_INFINITY;
-  /** True once a ping was answered: then `roundTripMs` is that of the path. */
+  /** True once a ping was acknowledged. From then on, `roundTripMs` is the network's round trip. */
   hasAnswered = false;
-  /** When bytes arrived last. */
+  /** The time at which bytes last arrived. */
   heardAtMs: number;
 
   readonly #nowMs: () => number;
@@ -58,10 +62,10 @@ export class KeepAlive {
   #usualAnswerMs = 0;
   #check: ScheduledCall | undefined;
   #deadline: ScheduledCall | undefined;
-  /** When the ping that is not answered yet was sent. */
+  /** The time at which the outstanding ping was sent. */
   #askedAtMs: number | undefined;
   #pingedAtMs = Number.NEGATIVE_INFINITY;
-  /** Pings that came early, since the peer last had data. */
+  /** Early pings since the peer last sent anything on a stream. */
   #earlyPings = 0;
 
   constructor(options: {
@@ -86,8 +90,9 @@ export class KeepAlive {
   }
 
   /**
-   * The peer's settings have arrived. They say nothing about the round trip: the peer sends them
-   * unasked, and they may be there already when a busy node notices that it is connected.
+   * Starts the checks when the peer's settings arrive. They do not measure a round trip: the peer
+   * sends them unprompted, and they may have arrived before a busy node notices that it is
+   * connected.
    */
   start(connectedAtMs: number): void {
     this.#usualAnswerMs = this.heardAtMs - connectedAtMs;
@@ -99,10 +104,10 @@ export class KeepAlive {
     this.#deadline?.cancel();
   }
 
-  /** True while there is no reason to ask before the connection is used. */
+  /** True if the connection can be used without a ping first. */
   isTrusted(nowMs: number): boolean {
     if (!this.isAsked && !this.#mayPing(nowMs)) return true;
-    // Before the first ping nothing tells a long way from a peer that was just starting.
+    // Before the first ping, a long round trip may only mean that the peer was starting up.
     const trustedMs = this.hasAnswered ? this.roundTripMs * TRUSTED_ROUND_TRIPS : 0;
     return nowMs - this.heardAtMs < clamp(trustedMs, TRUSTED_MS_MIN, TRUSTED_MS_MAX);
   }
@@ -111,22 +116,22 @@ export class KeepAlive {
     return this.roundTripMs >= FAR_MS_MIN;
   }
 
-  /** True while an answer to `probe` is awaited. */
+  /** True while a ping is outstanding. */
   get isAsked(): boolean {
     return this.#askedAtMs !== undefined;
   }
 
-  /** How long the answer to `probe` is waited for before another connection is tried. */
+  /** Time to wait for the acknowledgement of `probe` before another connection is tried. */
   get patienceMs(): number {
     return Math.min(PATIENCE_MS_MIN + 2 * this.#usualAnswerMs, PATIENCE_MS_MAX);
   }
 
-  /** True if the peer was asked, has not answered, and had its time. */
+  /** True if the outstanding ping has exceeded its time. */
   isOverdue(nowMs: number): boolean {
     return this.#askedAtMs !== undefined && nowMs - this.#askedAtMs >= this.patienceMs;
   }
 
-  /** Asks the peer for a sign of life, unless an answer is awaited already. */
+  /** Sends a ping, unless one is outstanding. */
   probe(): void {
     if (this.#askedAtMs !== undefined) return;
     const nowMs = this.#nowMs();
@@ -138,12 +143,12 @@ export class KeepAlive {
     this.#deadline = backgroundScheduler.after(this.#timeoutMs, () => this.#onDeadline());
   }
 
-  /** Bytes arrived. */
+  /** Records that bytes have arrived. */
   heard(): void {
     this.heardAtMs = this.#nowMs();
   }
 
-  /** The peer sent something on a stream. */
+  /** Records that the peer sent something on a stream. */
   heardStream(): void {
     this.#earlyPings = 0;
   }
@@ -158,12 +163,12 @@ export class KeepAlive {
     return !this.hasStreams || nowMs - this.#pingedAtMs < this.#pingPauseMs;
   }
 
-  /** The peer answered something that was sent at `sentAtMs`; `heard` was called for it. */
+  /** Records a response to something that was sent at `sentAtMs`. Call `heard` first. */
   noteAnswer(sentAtMs: number): void {
     this.roundTripMs = Math.min(this.roundTripMs, this.heardAtMs - sentAtMs);
   }
 
-  /** The peer answered a ping; only the answer to the latest counts. */
+  /** Handles a ping's acknowledgement. Only that of the latest ping counts. */
   onPong(payload: Buffer): void {
     if (this.#askedAtMs === undefined || !this.#payload.equals(payload)) return;
     this.hasAnswered = true;
@@ -175,7 +180,10 @@ export class KeepAlive {
     this.#deadline = undefined;
   }
 
-  /** An answer may stand behind much else: only silence since the question counts. */
+  /**
+   * The acknowledgement may be queued behind much data, so only total silence since the ping is a
+   * timeout.
+   */
   #onDeadline(): void {
     const silentMs = this.#nowMs() - Math.max(this.heardAtMs, this.#askedAtMs ?? 0);
     if (silentMs >= this.#timeoutMs) this.#onTimeout();

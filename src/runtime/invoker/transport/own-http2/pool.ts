@@ -1,9 +1,10 @@
 /**
- * The HTTP/2 transport to one deployment: connections, and the streams that wait for one.
+ * The HTTP/2 transport to one deployment: a pool of connections, and the streams that wait for one.
  *
- * A stream goes to the first connection with a free slot that is not busy with something large and
- * has been heard of lately. A quiet one is asked first, and if it does not answer at once, another
- * connection is opened beside it. While there is none to use, streams wait in order of arrival.
+ * A stream goes to the first connection that has a free slot, is not busy with a large transfer,
+ * and has received data recently. A quiet connection is pinged first, and if it does not respond
+ * quickly, another connection is opened. While no connection is usable, streams queue in order of
+ * arrival.
  */
 
 import { systemScheduler } from "#async/timers";
@@ -24,11 +25,13 @@ import { HpackEncoder } from "./hpack-encoder.ts";
 import { openSocket } from "./socket.ts";
 import { Http2Stream, type StreamQueue } from "./stream.ts";
 
-/** Connections that are opened to spread the load, and not for want of slots. */
+/** Maximum of connections that are opened to spread load, rather than because slots ran out. */
 const SPREAD_CONNECTIONS_MAX = 64;
-/** Requests for which one connection is opened when the peer takes so little at a time. */
+/**
+ * For a distant peer, one connection is opened per this many peer windows of queued request data.
+ */
 const PEER_WINDOWS_PER_CONNECTION = 2;
-/** After a failed attempt to add a connection, how long the existing ones have to do alone. */
+/** After a failure to add a connection, no other is opened for this long. */
 const RECONNECT_PAUSE_MS = 1000;
 
 /** Our own HTTP/2 client over TCP (prior knowledge) or TLS (ALPN must answer h2). */
@@ -43,11 +46,13 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   #queue: Http2Stream[] = [];
   #queueHead = 0;
   #queuedCount = 0;
-  /** What the latest connection turned out to carry; how many more are needed depends on it. */
+  /**
+   * Stream slots of the latest connection, used to estimate how many more connections are needed.
+   */
   #slotsExpected: number;
-  /** Set while no connection is added, since the latest attempt failed. */
+  /** Set while connecting is paused, since the latest attempt to connect failed. */
   #connectPause: ScheduledCall | undefined;
-  /** Set while a quiet connection that was asked has time to answer. */
+  /** The timer that runs while a pinged connection still has time to respond. */
   #patience: ScheduledCall | undefined;
   #serial = 0;
   #isClosed = false;
@@ -109,7 +114,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   }
 
   onQueuedReset(stream: Http2Stream): void {
-    // It stays in the array, finished, and is skipped; the bound counts only live ones.
+    // The stream stays in the array and is skipped later. The bound counts only live streams.
     if (stream.queued) this.#queuedCount -= 1;
     stream.queued = false;
   }
@@ -128,7 +133,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   onDraining(connection: Http2Connection): void {
     this.#connections = this.#connections.filter((each) => each !== connection);
     this.#closing.add(connection);
-    // One that never took a stream closes at once, which is looked at then.
+    // A connection that never had a stream closes immediately, and `onClosed` handles that.
     if (this.#queuedCount > 0 && connection.streamsOpened > 0) this.#connectIfNeeded();
   }
 
@@ -144,7 +149,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     else this.#failQueued(error);
   }
 
-  /** A peer that takes connections and no streams would be connected to without end. */
+  /** Avoids reconnecting endlessly to a peer that accepts connections but no streams. */
   #onUseless(): void {
     if (this.#hasOthersToTry()) {
       this.#pauseConnecting();
@@ -154,19 +159,19 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     this.#failQueued(new TransportError("GOAWAY", message, { retrySafe: true }));
   }
 
-  /** False if all that is left are connections that do not answer. */
+  /** False if all remaining connections have an overdue ping. */
   #hasOthersToTry(): boolean {
     const nowMs = this.#nowMs();
     return this.#connections.some(({ path }) => !path.isOverdue(nowMs));
   }
 
-  /** Streams that wait must not wait for good because one attempt failed. */
+  /** Pauses connecting and then tries again, so that one failure does not strand queued streams. */
   #pauseConnecting(): void {
     this.#connectPause ??= systemScheduler.after(RECONNECT_PAUSE_MS, () => {
       this.#connectPause = undefined;
       if (this.#queuedCount > 0) this.#connectIfNeeded();
     });
-    // What is busy has to do for now.
+    // Meanwhile, use even the busy connections.
     this.#dispatch();
   }
 
@@ -184,7 +189,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     for (const connection of this.#connections) {
       if (connection.freeSlots <= 0) continue;
       if (!connection.path.isTrusted(nowMs)) {
-        // Asking many busy ones in turn takes so long that the first is quiet again.
+        // Skip it: pinging many busy connections in turn takes so long that the first is quiet
+        // again.
         if (mayConnect && connection.isBusy(nowMs)) continue;
         if (!connection.path.isOverdue(nowMs)) {
           this.#ask(connection);
@@ -194,7 +200,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
         continue;
       }
       if (!connection.isBusy(nowMs)) return connection;
-      // Its first answer may have been late because the peer was just starting.
+      // Measure the round trip, since the first response may have been late while the peer started
+      // up.
       if (!connection.path.hasAnswered) this.#ask(connection);
       if (spare === undefined || connection.streamsActive < spare.streamsActive) spare = connection;
     }
@@ -202,12 +209,15 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     return this.#connectPause === undefined ? undefined : spare;
   }
 
-  /** Its answer dispatches the queue; so does the end of our patience. */
+  /**
+   * Pings a connection. The queue is dispatched on the acknowledgement, or when that is overdue.
+   */
   #ask(connection: Http2Connection): void {
     connection.path.probe();
     this.#patience ??= systemScheduler.after(Math.ceil(connection.path.patienceMs), () => {
       this.#patience = undefined;
-      // Timers come before input: the answer may have arrived while this process was busy.
+      // Timers fire before I/O, and the acknowledgement may have arrived while this process was
+      // busy.
       setImmediate(() => {
         if (this.#queuedCount > 0) this.#dispatch();
       });
@@ -265,7 +275,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     return stream;
   }
 
-  /** Drops what is behind the head, in steps that cost O(1) per stream. */
+  /** Drops the consumed entries of the queue, at an amortised cost of O(1) per stream. */
   #compactQueue(): void {
     if (this.#queuedCount === 0) this.#queue = [];
     else if (this.#queueHead * 2 > this.#queue.length) this.#queue.splice(0, this.#queueHead);
@@ -295,7 +305,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       if (connection.freeSlots > 0) hasSlots = true;
       if (!connection.isPromising(nowMs)) continue;
       expected += Math.max(this.#slotsExpected, 1);
-      // Streams now wait for its answer, which may never come.
+      // Streams depend on this ping, which may never be acknowledged, so make sure that the timer
+      // runs.
       if (!connection.isConnecting) this.#ask(connection);
     }
     const connectionsMax = hasSlots ? this.#spreadMax : this.#options.connectionsMax;
@@ -305,7 +316,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     }
   }
 
-  /** How many of the waiting streams one more connection serves. */
+  /** Estimates how many of the queued streams one more connection would serve. */
   #streamsPerConnection(): number {
     const slots = Math.max(this.#slotsExpected, 1);
     const known = this.#connections.find(({ isConnecting }) => !isConnecting);
@@ -327,7 +338,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     this.#connections.push(connection);
   }
 
-  /** Handlers are never called from within a call of the user's. */
+  /** Fails a stream on the next tick, since callbacks must never run inside a call by the user. */
   #failLater(stream: Http2Stream, error: TransportError): void {
     this.#options.metrics.streamsFailed.add();
     process.nextTick(() => stream.fail(error));

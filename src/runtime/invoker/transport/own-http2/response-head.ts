@@ -1,4 +1,4 @@
-/** Response heads of HTTP/2, checked. */
+/** Decodes and validates HTTP/2 response heads. */
 import {
   CONNECTION_FIELDS,
   HeadDecoder,
@@ -9,12 +9,15 @@ import type { ResponseHeaders } from "../transport.ts";
 
 /** A decoded block: the head of a response, an interim head, or trailers. */
 export interface ResponseHead {
-  /** 0 if there is no `:status`: trailers. */
+  /** 0 for trailers, which have no `:status`. */
   readonly status: number;
   readonly headers: ResponseHeaders;
   /** -1 if not declared. */
   readonly contentLength: number;
-  /** Why the block is malformed (RFC 9113, 8.1.1): a stream error. Undefined if it is fine. */
+  /**
+   * The reason why the block is malformed, which is a stream error (RFC 9113, 8.1.1). Undefined if
+   * it is valid.
+   */
   readonly fault: string | undefined;
 }
 

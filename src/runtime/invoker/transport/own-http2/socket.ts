@@ -17,13 +17,13 @@ import { connectToProxy, isForwarding, ProxyTunnel } from "../proxy-tunnel.ts";
 import { TransportError } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 
-/** One read of the socket; the buffer is reused, so this is memory per connection. */
+/** Size of one socket read. The buffer is reused, so each connection allocates this once. */
 const READ_BUFFER_BYTES = 64 * 1024;
 
-/** What the connection wants to hear; "error" and "close" it takes from the socket. */
+/** The connection's callbacks. It listens for "error" and "close" on the socket itself. */
 export interface SocketHooks {
   readonly onRead: (buffer: Buffer, bytes: number) => void;
-  /** Connected, with TLS and ALPN settled; or connected and unusable. */
+  /** Called when connected, after TLS and ALPN. `error` is set if the connection is unusable. */
   readonly onConnect: (error?: TransportError) => void;
 }
 
@@ -88,7 +88,7 @@ function readFrom<T extends Duplex>(socket: T, hooks: SocketHooks): T {
   return socket;
 }
 
-/** Reading some hundred certificates takes 30 ms, so it is done once and not per connection. */
+/** Caches TLS contexts, since parsing about a hundred certificates takes 30 ms. */
 const contexts = new WeakMap<TransportOptions["tls"], SecureContext>();
 
 /** TLS settings that every transport shares. */

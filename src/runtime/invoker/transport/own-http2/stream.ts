@@ -26,13 +26,13 @@ import { WRITE_HIGH_WATER_BYTES } from "../transport-options.ts";
 import type { Http2Connection } from "./connection.ts";
 import type { ResponseHead } from "./response-head.ts";
 
-/** A stream that has received so much and still gets full frames has a large answer under way. */
+/** A stream that has received this much and still gets large frames counts as a bulk transfer. */
 const BULK_BYTES_MIN = 256 * 1024;
 const BULK_FRAME_BYTES_MIN = 8 * 1024;
 
-/** What queues streams until a connection takes them. */
+/** The pool, which queues streams until a connection takes them. */
 export interface StreamQueue {
-  /** The user reset a stream that still waits. */
+  /** Called when a stream is reset while it is still queued. */
   onQueuedReset(stream: Http2Stream): void;
 }
 
@@ -40,19 +40,22 @@ export class Http2Stream implements RequestStream {
   readonly request: OpenRequest;
   /** Set by the connection; 0 while queued. */
   id = 0;
-  /** What the peer allows us to send on this stream; may be negative (section 6.9.2). */
+  /** Bytes that the peer allows us to send on this stream. May be negative (section 6.9.2). */
   sendWindow = 0;
-  /** When the stream began to wait for a connection; undefined if it did not have to. */
+  /** The time at which the stream began to wait for a connection; undefined if it never waited. */
   queuedAtMs: number | undefined;
-  /** When a connection took the stream. */
+  /** The time at which a connection took the stream. */
   startedAtMs = 0;
   /** True while the pool has this stream on its queue. */
   queued = false;
   /** True while the connection has this stream on its list of waiting senders. */
   isParked = false;
-  /** True while the connection counts this stream among those with a large answer under way. */
+  /** True while the connection counts this stream as a bulk transfer. */
   isBulk = false;
-  /** Where the latest HEADERS or DATA frame lies, so that END_STREAM can ride on it. */
+  /**
+   * Position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set on
+   * it.
+   */
   readonly lastFrame: FramePlace = { block: undefined, offset: 0, epoch: -1 };
 
   readonly #handlers: StreamHandlers;
@@ -64,7 +67,9 @@ export class Http2Stream implements RequestStream {
   #finished = false;
 
   #waiting: Uint8Array[] = [];
-  /** First chunk of `#waiting` not sent, and how much of it is. */
+  /**
+   * Index of the first chunk of `#waiting` that is not fully sent, and the bytes of it that are.
+   */
   #waitingHead = 0;
   #waitingOffset = 0;
   #waitingBytes = 0;
@@ -84,7 +89,7 @@ export class Http2Stream implements RequestStream {
   #heldHead = 0;
   #drainScheduled = false;
   #terminal: "end" | TransportError | undefined;
-  /** Gives held bytes back to the connection's window, also after this stream is detached. */
+  /** The connection whose window gets held bytes back, even after this stream is detached. */
   #creditTo: Http2Connection | undefined;
 
   constructor(options: {
@@ -116,7 +121,8 @@ export class Http2Stream implements RequestStream {
   // --- the request side -------------------------------------------------------------------------
 
   write(data: Uint8Array | readonly Uint8Array[]): boolean {
-    // With the response complete, or the stream lost, no peer waits for more of the request.
+    // Drop the data if the response is complete or the stream is lost, since the peer needs no
+    // more.
     if (this.#finished || this.#endRequested || this.#terminal !== undefined) return true;
     if (data instanceof Uint8Array) this.#writeChunk(data);
     else for (const chunk of data) this.#writeChunk(chunk);
@@ -154,7 +160,7 @@ export class Http2Stream implements RequestStream {
     else if (this.#endRequested) this.#sendEnd(connection);
   }
 
-  /** Sends what waits, as far as windows and output allow. */
+  /** Sends buffered data, as far as the windows and the output buffer allow. */
   pump(): void {
     const connection = this.#connection;
     if (connection === undefined || this.#waitingBytes === 0) return;
@@ -194,7 +200,7 @@ export class Http2Stream implements RequestStream {
     this.#waitingBytes += chunk.length - sent;
   }
 
-  /** Writes frames until the chunk, a window or the output's room is used up (S2). */
+  /** Writes frames until the chunk, a window or the output buffer is used up (S2). */
   #sendChunk(connection: Http2Connection, chunk: Uint8Array, offset: number): number {
     let start = offset;
     while (start < chunk.length) {
@@ -211,7 +217,10 @@ export class Http2Stream implements RequestStream {
     return start - offset;
   }
 
-  /** With its own window open, the stream waits for the connection; else for WINDOW_UPDATE. */
+  /**
+   * If the stream's window is open, it waits for the connection. Otherwise it waits for
+   * WINDOW_UPDATE.
+   */
   #parkUnlessWindowClosed(connection: Http2Connection): void {
     if (this.sendWindow > 0) connection.park(this);
   }
@@ -314,16 +323,16 @@ export class Http2Stream implements RequestStream {
     return heldBytes;
   }
 
-  /** True if this frame is part of an answer that keeps the connection occupied. */
+  /** True if this frame is part of a large response that keeps the connection occupied. */
   isReceivingBulk({ flowBytes, endStream }: ReceivedData): boolean {
     return flowBytes >= BULK_FRAME_BYTES_MIN && !endStream && this.#receivedBytes >= BULK_BYTES_MIN;
   }
 
   /**
-   * The peer reset the stream. Behind a complete response (not delivered yet) that only says that
-   * the rest of the request is not wanted: `fail` leaves the earlier end in place.
+   * Handles a reset by the peer. After a complete response that is not delivered yet, a reset only
+   * means that the rest of the request is not needed, and `fail` keeps the successful end.
    *
-   * A peer that is short of memory says ENHANCE_YOUR_CALM instead of REFUSED_STREAM.
+   * A peer that is short of memory sends ENHANCE_YOUR_CALM instead of REFUSED_STREAM.
    */
   receiveReset(http2Code: number): void {
     const isRefused =
@@ -336,7 +345,7 @@ export class Http2Stream implements RequestStream {
     this.fail(new TransportError(isRefused ? "STREAM_REFUSED" : "STREAM_RESET", message, options));
   }
 
-  /** The stream is over on the wire; data that came before is still delivered first. */
+  /** Fails a stream that is over on the wire. Data that arrived earlier is delivered first. */
   fail(error: TransportError): void {
     this.#detach();
     if (this.#finished || this.#terminal !== undefined) return;
@@ -373,7 +382,7 @@ export class Http2Stream implements RequestStream {
     this.#detach();
   }
 
-  /** The peer broke the rules on this stream only (section 5.4.2). */
+  /** Resets the stream after a protocol violation that affects only this stream (section 5.4.2). */
   violate(http2Code: number, message: string): void {
     this.#violate(message, http2Code);
   }
@@ -382,11 +391,11 @@ export class Http2Stream implements RequestStream {
     this.#abandon(http2Code, new TransportError("PROTOCOL_ERROR", message, { http2Code }));
   }
 
-  /** Resets the stream for a reason that the handler has to hear. */
+  /** Resets the stream, and reports the error through `onError`. */
   #abandon(http2Code: number, error: TransportError): void {
     this.#connection?.resetStream(this, http2Code);
     if (this.id === 0) this.#queue.onQueuedReset(this);
-    // Not from within a call of the user's: `write` may be what overflowed.
+    // The error is delivered on a later tick, since this may run inside the user's call of `write`.
     if (this.#finished || this.#terminal !== undefined) {
       this.#detach();
       return;

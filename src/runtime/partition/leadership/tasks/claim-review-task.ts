@@ -8,23 +8,27 @@ import { CLAIMS } from "#runtime/partition-store/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 import type { UnusedGrants } from "../paused-services.ts";
 
-/** Rows that the task reads between two pauses, and so the most that one record reviews. */
+/** Rows read between two pauses, which is also the most that one record reviews. */
 const PAGE_ROWS = 256;
 const PAGE_PAUSE_MS = 10;
 
-/** A row from the index of running invocations has no claims. */
+/** An invocation with its claims. Rows from the index of running invocations have no claims. */
 type Row = readonly [InvocationId, Claims | undefined];
 
 /**
- * Walks the claims of a partition when it gets a leader, other limits or a release, and proposes
- * those that the present rules would change; see `flow-control/claim-review.ts`.
+ * Scans a partition's claims after an election, a change of limits, or when paused services resume.
+ * Proposes a review of the claims that the current rules would change; see
+ * `flow-control/claim-review.ts`.
  */
 export class ClaimReviewTask implements LeaderTask {
   readonly effectKinds = ["limits-changed"] as const;
   readonly #context: TaskContext;
   readonly #unusedGrants: UnusedGrants;
   #isWalking = false;
-  /** The walk that is under way may have passed rows that a later change concerns. */
+  /**
+   * True if another scan is needed, since the running scan may have passed rows that a change
+   * affects.
+   */
   #isDue = false;
   #isClosed = false;
 
@@ -84,11 +88,14 @@ export class ClaimReviewTask implements LeaderTask {
     return page;
   }
 
-  /** Resolves with false if the log does not take the record now. */
+  /**
+   * Proposes the review of one page. Resolves with false if the log does not accept the record now.
+   */
   async #review(page: readonly Row[]): Promise<boolean> {
     const { store, paused, apply } = this.#context;
     const holders = paused() === undefined || this.#isClosed ? [] : await this.#findHolders(page);
-    // No release comes between this look and the proposal, so no attempt loses its slots.
+    // No service can resume between this check and the proposal, so no running attempt loses its
+    // slots.
     const released = paused()?.released;
     const held = holders.flatMap(([id, service]) => (released?.has(service) === false ? id : []));
     const reviewed = page.flatMap(([id, claims]) =>
@@ -99,7 +106,9 @@ export class ClaimReviewTask implements LeaderTask {
     return apply({ kind: "review-claims", reviewed, held, neverStarted });
   }
 
-  /** The running and suspended invocations that may have slots of a limit, with their services. */
+  /**
+   * Returns the running and suspended invocations that may hold limit slots, with their services.
+   */
   async #findHolders(page: readonly Row[]) {
     const { store } = this.#context;
     const rows = page.filter(

@@ -4,10 +4,10 @@ import type { Effect } from "#core/state-machine/index";
 import { METERS } from "#runtime/partition-store/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
-/** Longest delay that one system timer is given. */
+/** Longest delay of a system timer. For later due times, the timer is re-armed. */
 const DELAY_MAX_MS = 60_000;
 const RETRY_DELAY_MS = 20;
-/** Meters that one record removes. */
+/** Most idle meters that one record removes. */
 const IDLE_MAX = 256;
 
 /** Wakes the limits of a partition when a block or a wait is due, and removes idle meters. */
@@ -16,7 +16,7 @@ export class LimitTask implements LeaderTask {
   readonly #context: TaskContext;
   #timer: ScheduledCall | undefined;
   #sweep: ScheduledCall | undefined;
-  /** What the timer is set for; 0 while a record is on its way. */
+  /** The time for which the timer is armed; 0 while a record is in flight. */
   #armedForMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
@@ -24,7 +24,10 @@ export class LimitTask implements LeaderTask {
     this.#context = context;
   }
 
-  /** Undefined if nothing is due at any time, or while no service of a paused cluster runs. */
+  /**
+   * The next due time. Undefined if nothing is pending, or while a cluster pause holds all
+   * services.
+   */
   get nextMs(): number | undefined {
     const { store, paused } = this.#context;
     return paused()?.released.size === 0 ? undefined : store.limits.order.firstDue?.dueMs;

@@ -14,16 +14,16 @@ import { ExpiryWindow } from "../expiry-window.ts";
 import type { ExpiryProgress } from "../leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
-/** Objects in one record. */
+/** Most objects in one record. */
 const STEP_OBJECTS = 32;
-/** Of them, those whose rows are read in one turn of the event loop. */
+/** Number of a record's objects whose rows are read in one event loop iteration. */
 const READ_OBJECTS = 8;
-/** Names that a walk reads at a time. */
+/** Number of object names that a walk reads at a time. */
 const WALK_PAGE = 1_000;
 const RETRY_MS = 100;
-/** Longest delay that one system timer is given. */
+/** Longest delay of a system timer. For later due times, the timer is re-armed. */
 const DELAY_MAX_MS = 60_000;
-/** Expiry is stuck when objects have waited this long without the end of any handler. */
+/** Expiry is stuck when objects have waited this long and no expiry handler has ended. */
 const STUCK_MS = 5 * 60_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const EXPIRY_CALL = {
@@ -35,16 +35,22 @@ const EXPIRY_CALL = {
   mayMissOutcome: false,
 } as const;
 
-/** What the leader knows of one service beside its row. */
+/** The leader's in-memory state for one service, in addition to its stored catalogue row. */
 class Tended {
   window = new ExpiryWindow();
-  /** Since when its handlers have had no room, on the monotonic clock. */
+  /** Monotonic time since which no further expiry handler could be started. */
   blockedAtMs: number | undefined;
-  /** The walk whose objects are all in the engine, and the next of them. */
+  /**
+   * The current walk over the service's objects, with the next names. The store was flushed before
+   * it began.
+   */
   walk: { readonly number: number; names: string[]; end: string | undefined } | undefined;
 }
 
-/** Walks the objects of services whose rules have changed, and gives idle objects their turn. */
+/**
+ * Maintains a partition's objects in the background. It walks all objects of a service whose rules
+ * have changed, and expires objects that have been idle for too long.
+ */
 export class ObjectTask implements LeaderTask {
   readonly effectKinds = ["objects-due", "object-expired"] as const;
   readonly #context: TaskContext;
@@ -66,7 +72,9 @@ export class ObjectTask implements LeaderTask {
     return { nextMs: nextMs === NEVER ? undefined : nextMs, doneCount: this.#doneCount };
   }
 
-  /** Each service whose expiry is stuck, with one of the invocations that it waits for. */
+  /**
+   * Describes each service whose expiry is stuck, naming one of the invocations that it waits for.
+   */
   findStuck(): readonly string[] {
     const { store, services } = this.#context;
     return [...this.#tended].flatMap(([name, { blockedAtMs = NEVER }]) => {
@@ -134,7 +142,8 @@ export class ObjectTask implements LeaderTask {
   #work(): void {
     this.#isWorking = true;
     this.#armedForMs = NEVER;
-    // Effects arrive while records are applied, and proposals must not.
+    // Defer the work: effects arrive while records are being applied, when proposing is not
+    // allowed.
     Promise.resolve()
       .then(() => this.#takeTurns())
       .then(() => {
@@ -143,7 +152,7 @@ export class ObjectTask implements LeaderTask {
       }, this.#context.onError);
   }
 
-  /** One step for each service that has something to do. */
+  /** Runs one step for each service that has work due. */
   async #takeTurns(): Promise<void> {
     const { store, services } = this.#context;
     while (findUnfollowed(store).length > 0) await this.#apply({ kind: "follow-rules" }, 0);
@@ -184,11 +193,11 @@ export class ObjectTask implements LeaderTask {
         : findHandler(services.schema(), { service, handler: row.handler });
     const callee = entry && { handler: entry.plainTarget.handler, retention: entry.retention };
     if (!isCurrent || (callee === undefined && row.handler !== undefined)) {
-      // The registry of this node is not the one that the rule came from, for a moment.
+      // This node's registry briefly differs from the registry that the rule came from.
       await this.#pause();
       return;
     }
-    // Set first, since a handler may end while its row is read.
+    // Set this before the read, since a handler that ends during the read must be able to clear it.
     tended.blockedAtMs = services.clock.monotonicMs();
     const running = await store.readStored((state) => runningHandlers(state, row).length);
     const countMax = callee === undefined ? STEP_OBJECTS : EXPIRY_HANDLERS_MAX - running;
@@ -208,8 +217,8 @@ export class ObjectTask implements LeaderTask {
   }
 
   /**
-   * Whether the registry still asks for this expiry. The partition may have missed a change while
-   * it had no leader, and a node that is behind may have proposed an older rule.
+   * Returns true if the registry still configures this expiry. The partition may have missed a
+   * change while it had no leader, and a lagging node may have proposed an older rule.
    */
   async #isCurrent(service: string, row: CataloguedService): Promise<boolean> {
     const { rules } = this.#context.services;
@@ -225,7 +234,10 @@ export class ObjectTask implements LeaderTask {
     );
   }
 
-  /** An object whose key is destroyed goes without its handler, which could only fail. */
+  /**
+   * Builds the call of the expiry handler. If the object's encryption key is destroyed, the object
+   * expires without its handler, which could only fail.
+   */
   #callOf(entry: HandlerEntry | undefined, instance: string): Pick<DueObject, "callId" | "flow"> {
     const { services } = this.#context;
     const { scope, key } = splitInstance(instance);
@@ -239,12 +251,13 @@ export class ObjectTask implements LeaderTask {
     return { callId: id, flow: allows(services.format(), "limited-expiry") ? flow : undefined };
   }
 
-  /** Resolves with false, after a pause, if the log does not take the step. */
+  /** Applies a step. Resolves with false, after a pause, if the log does not accept it. */
   async #apply(step: TendStep, objectCount: number): Promise<boolean> {
     const { signal } = this.#closed;
     signal.throwIfAborted();
     const apply = async () => {
-      // Once the step is in the log, the calls behind it would wait for these reads.
+      // Load the rows first. Once the step is in the log, later calls would have to wait for these
+      // reads.
       await readTended(step, this.#context.store, READ_OBJECTS);
       signal.throwIfAborted();
       return this.#context.apply({ kind: "tend-objects", step });

@@ -7,7 +7,7 @@ export interface ScheduleTask extends LeaderTask {
   readonly troubles: ScheduleTroubles;
 }
 
-/** Makes the calls of schedules whose timers fire, and knows which schedules cannot call. */
+/** Makes the calls of schedules whose timers fire, and tracks the schedules that cannot call. */
 export function scheduleTask(context: TaskContext): ScheduleTask {
   const { partitionId, store, services, onError } = context;
   const troubles = new ScheduleTroubles();

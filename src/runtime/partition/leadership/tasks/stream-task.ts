@@ -1,10 +1,12 @@
 import type { Logger } from "#base/logger";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
-/** A handler may send thousands of appends to a stream that is closed. */
+/**
+ * Minimum time between warnings, since a handler may send thousands of appends to a closed stream.
+ */
 const QUIET_MS = 10_000;
 
-/** Tells operators of sends to streams that were refused, since their handlers never hear of it. */
+/** Logs a warning when a stream refuses a one-way send, since the sending handler gets no error. */
 export function streamTask({ services }: TaskContext, logger: Logger): LeaderTask {
   let quietUntilMs = 0;
   return {

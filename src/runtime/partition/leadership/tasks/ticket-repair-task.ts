@@ -6,21 +6,27 @@ import type { RowLayout } from "#runtime/partition-store/row-layout";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 const FIRST_ROUND_MS = 5_000;
-/** No leader knows when another partition is set back, so rounds go on. */
+/**
+ * Pause between rounds. They never stop, because a leader cannot tell when another partition is
+ * rolled back.
+ */
 const ROUND_PAUSE_MS = 60_000;
 const PAGE_PAUSE_MS = 1_000;
-/** Rows of each table that one page reads, and tickets after which it ends. */
+/**
+ * A page of a table ends after this many rows. A row with several tickets counts once per ticket.
+ */
 const PAGE_SIZE = 256;
 
-/** Where a round has got to in a table. */
+/** A round's position in one table. */
 interface Cursor<Name> {
   after: Name | undefined;
   isAtEnd: boolean;
 }
 
 /**
- * Slowly repeats the tickets that this partition shares with others; see `flow-control/repair.ts`.
- * A ticket whose home and invocation are in one partition cannot get lost.
+ * Slowly resends the tickets that this partition shares with other partitions; see
+ * `flow-control/repair.ts`. A ticket cannot get lost if its coordinator and its invocation are in
+ * the same partition.
  */
 export class TicketRepairTask implements LeaderTask {
   readonly #context: TaskContext;
@@ -54,7 +60,7 @@ export class TicketRepairTask implements LeaderTask {
     });
   }
 
-  /** Resolves with the time until the next page. */
+  /** Resends one page of tickets. Resolves with the delay before the next page. */
   async #repeatPage(): Promise<number> {
     const { store, apply } = this.#context;
     const [claims, tickets] = [{ ...this.#claims }, { ...this.#tickets }];
@@ -67,7 +73,7 @@ export class TicketRepairTask implements LeaderTask {
       place === undefined && !store.isLocal(ticket.invocationId) ? 1 : 0,
     );
     const command = { kind: "wake-limits", idle: [], claimants, granted } as const;
-    // While a partition takes no messages, repeats would only pile up for it.
+    // Wait while the outbox is backed up: resent tickets would only pile up in it.
     const isDone =
       claimants.length + granted.length === 0 || (!this.#isBehind() && (await apply(command)));
     if (!isDone) return PAGE_PAUSE_MS;
@@ -81,7 +87,9 @@ export class TicketRepairTask implements LeaderTask {
     return this.#context.outboxWaiting() > 16 * PAGE_SIZE;
   }
 
-  /** The names of the next rows that have tickets to repeat. Moves the cursor behind them. */
+  /**
+   * Returns the names of the next rows that have tickets to resend, and moves the cursor past them.
+   */
   async #readPage<Name, Row>(
     layout: RowLayout<Name, Row>,
     cursor: Cursor<Name>,

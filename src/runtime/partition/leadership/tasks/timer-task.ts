@@ -28,13 +28,16 @@ export class TimerTask implements LeaderTask {
       queue.set(effect.timer);
       return;
     }
-    // After a further release, the new queue finds the timer in the store.
+    // If more services resume meanwhile, the new queue finds the timer in the store.
     paused
       .select([effect.timer])
       .then(([timer]) => timer && queue.set(timer), this.#context.onError);
   }
 
-  /** The old queue lacks the timers that were held. One that it has just fired may fire again. */
+  /**
+   * Replaces the queue, which lacks the timers that were held. A timer that just fired may fire
+   * again.
+   */
   onRelease(): void {
     this.queue.close();
     this.queue = this.#newQueue();
@@ -62,7 +65,10 @@ export class TimerTask implements LeaderTask {
     });
   }
 
-  /** Proposes sleeps and starts as they are. A schedule first has to find out what is due. */
+  /**
+   * Proposes ordinary timers directly. Schedule timers go to the runner, which works out what is
+   * due.
+   */
   #fire(timers: readonly Timer[]): boolean {
     const others = timers.filter((timer) => timer.kind !== "schedule");
     const command = { kind: "fire-timers", timers: others } as const;

@@ -7,15 +7,16 @@ const TIMERS_MAX = 256;
 const RETRY_MS = 20;
 
 /**
- * Runs the open debounces and batches of a handler that no longer has that mode. Their input
- * must not run after that of its new calls. The task fires the timers of those groups early: when
- * the partition gets a leader, after each change of the registry, and when a call that was accepted
- * before the change arrives after it.
+ * Runs the open debounces and batches of a handler that no longer has that mode, so that their
+ * input does not run after the handler's newer calls.
+ *
+ * The task fires the timers of those groups early: after an election, after each registry change,
+ * and when a call that was accepted before the change arrives after it.
  */
 export class WindowReviewTask implements LeaderTask {
   readonly effectKinds = ["window-opened"] as const;
   readonly #context: TaskContext;
-  /** The version of the registry for which the last walk was queued. */
+  /** The registry version for which the last walk was queued. */
   #version: number | undefined;
   #walks = Promise.resolve();
   #isClosed = false;
@@ -60,7 +61,8 @@ export class WindowReviewTask implements LeaderTask {
       if (window === undefined || handler === undefined) continue;
       const mode = waiting[0]?.call === undefined ? "debounce" : "batch";
       if (this.#gathers({ service, handler, mode })) continue;
-      // The first timer only moves itself to the end of a window that later calls have extended.
+      // Fire both times: if later calls extended the window, the first timer only reschedules
+      // itself.
       for (const timeMs of new Set([window.wakeMs, window.dueMs])) {
         timers.push({ kind: "group", timeMs, groupId });
       }
@@ -70,7 +72,10 @@ export class WindowReviewTask implements LeaderTask {
     if (timers.length > 0) await this.#fire(timers);
   }
 
-  /** A handler that is not registered may only be unknown to this node so far. */
+  /**
+   * Returns true if the handler still has this mode. Also true for an unregistered handler, which
+   * this node may just not know yet.
+   */
   #gathers({ service, handler, mode }: Record<"service" | "handler" | "mode", string>): boolean {
     const found = this.#context.services.schema().resolveHandler(service, handler);
     return found === undefined || found.flow?.group?.policy.mode === mode;
