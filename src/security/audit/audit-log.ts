@@ -8,39 +8,52 @@ import { RefusalBudget } from "./refusal-budget.ts";
 import { Repeats } from "./repeats.ts";
 
 export interface AuditLogOptions extends AuditQueueOptions {
-  /** False: nothing is recorded, and requests wait for nothing. */
+  /** While this returns false, nothing is recorded and requests do not wait for the log. */
   isOn(): boolean;
-  /** Whether the partition, if it is led here, has something to do without new entries. */
+  /**
+   * Whether this node leads the audit partition, and the partition has maintenance to do even
+   * without new entries.
+   */
   needsCare(keepFromMs: number): boolean;
 }
 
-/** What is known of a request when it has ended. */
+/** The information about a request that is available when it has ended. */
 export interface AuditEnd extends PrintedFacts {
-  /** Who has signed in or out. That gives an entry to a request that anyone may send. */
+  /**
+   * The identity that signed in or out. If it is set, the request gets an entry even though anyone
+   * may send it.
+   */
   readonly identity?: AuditEvent["identity"];
-  /** Code of the error that it was answered with. */
+  /** The error code of the response. */
   readonly error?: string | undefined;
 }
 
-/** What ended, with how it ended. */
+/** A finished request with its outcome. */
 type Ended = AuditEvent & AuditOutcome & { readonly timeMs: number };
 
-/** Statuses of errors that say that somebody may not do something. */
+/** The HTTP statuses that count as refusals. */
 const REFUSED: ReadonlySet<number | undefined> = new Set([401, 403]);
 const REFUSALS_MS = 1_000;
-/** Pages and programs read the same again and again. */
+/** Identical reads are counted together for this long, since pages and programs poll. */
 const READS_MS = 60_000;
 const CARE_MS = 60 * 60_000;
-/** Calls may wait for days, and the partition keeps a list of all that has begun. */
+/**
+ * A call gets its entry after this long at the latest, since calls may wait for days and the
+ * partition keeps a list of all unfinished changes.
+ */
 const CALL_MS_MAX = 60_000;
 
-/** Records in the replicated log who has asked this node for what, and how it ended. */
+/**
+ * Records in the replicated log who sent which request to this node, and how it ended. The ports
+ * call `record` for requests that they carry out, and `refuse` for requests that the authorizer
+ * refuses.
+ */
 export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #queue: AuditQueue;
   readonly #reads: Repeats<Ended>;
   readonly #refusals: Repeats<Ended>;
-  /** Refusals beyond the budget, by port. */
+  /** Counts the refusals that exceed the budget, by port. */
   readonly #others: Repeats<Ended>;
   readonly #budget: RefusalBudget;
   #begunCount = 0;
@@ -58,7 +71,8 @@ export class AuditLog {
       windowMs: REFUSALS_MS,
       tell: (refused, count) => this.#addRefusal(refused, count),
     });
-    // The partition learns that changes of an earlier run of this node will not end.
+    // An empty batch shows the partition that unfinished changes from this node's previous run will
+    // never end.
     if (this.isOn) this.#queue.sendEmpty();
     this.#careForLog();
   }
@@ -68,11 +82,11 @@ export class AuditLog {
   }
 
   /**
-   * Carries out a request that was let in. A change begins when the log knows of it. It is answered
-   * when the log has its entry, and so is an access to payloads. A call that takes long gets its
-   * entry before, with the result `unknown`.
+   * Runs an authorized request and records it. A change starts only after the log has noted its
+   * beginning. Changes and payload reads return only after their entry is in the log. A
+   * long-running call gets its entry early, with the result `unknown`.
    *
-   * @param describe tells what is known of the request at its end
+   * @param describe returns the information about the request when it ends
    */
   async record<T>(
     event: AuditEvent,
@@ -106,7 +120,7 @@ export class AuditLog {
     return value;
   }
 
-  /** Notes a request that the authorizer has not let in. Its answer does not wait for that. */
+  /** Records a request that the authorizer refused. The response does not wait for the entry. */
   refuse({ operation, credentials, identity, code: error }: Refusal): void {
     if (!this.isOn) return;
     const { connection, requestId } = credentials;
@@ -117,7 +131,7 @@ export class AuditLog {
     void this.#refusals.add(kindOf(refused), refused);
   }
 
-  /** Writes what is left, if that is possible in time. */
+  /** Flushes the remaining entries, with a timeout. */
   async close(): Promise<void> {
     this.#care?.cancel();
     for (const repeats of [this.#refusals, this.#reads, this.#others]) repeats.flush();
@@ -147,7 +161,7 @@ export class AuditLog {
     } as const;
     const { access } = event.operation;
     if (access === "change") {
-      // The first token turns the log on, and is in it.
+      // Check `isOn` again: creating the first token turns the log on, and must be recorded.
       if (begunId !== undefined || this.isOn) await this.#add(ended, begunId);
     } else if (isRefused) void this.#refusals.add(kindOf(ended), ended);
     else if (access === "read-payloads" || identity !== undefined) {
@@ -169,7 +183,10 @@ export class AuditLog {
     return this.#queue.add({ entry: { begunId, text } });
   }
 
-  /** Old entries are removed with new ones; without any, somebody has to look. */
+  /**
+   * Schedules the hourly maintenance. Old entries are deleted when a batch arrives, so an idle log
+   * needs an empty batch.
+   */
   #careForLog(): void {
     const { scheduler, clock, retentionMs, needsCare } = this.#options;
     this.#care = scheduler.after(CARE_MS, () => {

@@ -10,7 +10,7 @@ export interface AuditQueueOptions {
   readonly logger: Logger;
   readonly conditions: Conditions;
   readonly nodeId: number;
-  /** Random name of this run of the node. */
+  /** A random id for this run of the node. */
   readonly run: string;
   readonly retentionMs: number;
   readonly bytesMax: number;
@@ -26,19 +26,24 @@ interface Queued {
 }
 
 const BATCH_ITEMS_MAX = 100;
-/** Longest wait of an answer: operators have to be able to repair a cluster. */
+/**
+ * The longest time that a response waits for its entry. It is bounded so that operators can repair
+ * a broken cluster.
+ */
 const PATIENCE_MS = 2_000;
 const RETRY_MS = 1_000;
-/** Entries that wait for their partition; further ones are only in the node's own log. */
+/**
+ * The most entries that may wait for the partition. Further entries go only to the node's own log.
+ */
 const QUEUED_MAX = 10_000;
 
-/** Brings entries into the replicated log, in order: batch by batch. */
+/** Writes audit entries to the replicated log, in order, one batch at a time. */
 export class AuditQueue {
   readonly #options: AuditQueueOptions;
   #queue: Queued[] = [];
   #batch = 0;
   #sending: Promise<void> | undefined;
-  /** The partition takes nothing now, so requests do not wait for it. */
+  /** Set while the partition is not accepting entries in time. Requests then do not wait for it. */
   #isBehind = false;
   #isClosed = false;
 
@@ -47,8 +52,8 @@ export class AuditQueue {
   }
 
   /**
-   * Resolves when the item is in the replicated log. If that takes too long, the node writes it to
-   * its own log, and to the replicated one later.
+   * Resolves when the item is in the replicated log. After a timeout, it writes the item to the
+   * node's own log and resolves, and the item stays queued for the replicated log.
    */
   async add(item: Item): Promise<void> {
     if (this.#queue.length >= QUEUED_MAX || this.#isClosed) {
@@ -64,12 +69,12 @@ export class AuditQueue {
     this.#tell("An entry comes late into the audit log", item);
   }
 
-  /** Lets the partition do what it does with each batch, though there is nothing to add. */
+  /** Sends an empty batch, so that the partition does its per-batch maintenance. */
   sendEmpty(): void {
     this.#sending ??= this.#send({ isEmpty: true });
   }
 
-  /** Sends what waits, if that is possible in time; the node's own log has the rest. */
+  /** Flushes the queue, with a timeout. Remaining items go to the node's own log. */
   async close(): Promise<void> {
     if (this.#sending !== undefined) await this.#isSoon(this.#sending);
     this.#isClosed = true;
@@ -90,7 +95,9 @@ export class AuditQueue {
     this.#isBehind = false;
   }
 
-  /** Tries until the batch is in: its number tells the partition if it has it already. */
+  /**
+   * Retries until the batch is in the log. The partition detects duplicates by the batch number.
+   */
   async #sendBatch(items: readonly Item[]): Promise<void> {
     const { submit, scheduler, clock, nodeId, run, retentionMs, bytesMax } = this.#options;
     const source = { nodeId, run, batch: ++this.#batch };

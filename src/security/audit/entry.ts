@@ -3,27 +3,29 @@ import { hideSignedTokens } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
 import { type PrintedFacts, TEXT_LENGTH_MAX } from "./facts.ts";
 
-/** A request of which the audit log says how it ended. */
+/** A request that the audit log records. */
 export interface AuditEvent extends PrintedFacts {
-  /** Undefined if they did not prove who they are. */
+  /** Undefined if the caller is not authenticated. */
   readonly identity: Pick<Identity, "name" | "proof" | "roles"> | undefined;
   readonly operation: Pick<Operation, "port" | "name" | "access">;
-  /** IP address; undefined for a Unix socket of the node. */
+  /** The client's IP address, or undefined for a Unix socket of the node. */
   readonly address: string | undefined;
   readonly isDryRun?: boolean | undefined;
   readonly requestId?: string | undefined;
 }
 
-/** How a request ended. */
+/** The outcome of a request. */
 export interface AuditOutcome {
-  /** `refused`: the authorizer did not let it in. `unknown`: it has not ended yet. */
+  /**
+   * `refused` means that the request was not authorized, and `unknown` that it has not ended yet.
+   */
   readonly result: "done" | "refused" | "failed" | "unknown";
   readonly error?: string | undefined;
-  /** Such requests that ended like this within a moment; 1 if left out. */
+  /** The number of identical requests that this entry stands for. Defaults to 1. */
   readonly count?: number | undefined;
 }
 
-/** The first members of an entry, before its result is known. */
+/** Returns the first JSON members of an entry, which do not depend on its result. */
 export function eventText(event: AuditEvent, timeMs: number, node: number): string {
   const { identity, operation, address, target, details, isDryRun, requestId } = event;
   return membersOf({
@@ -43,18 +45,21 @@ export function eventText(event: AuditEvent, timeMs: number, node: number): stri
   });
 }
 
-/** What a cluster was restored from. Restores of early releases have left less. */
+/** The source of a cluster's restore. Restores by early versions recorded fewer of these fields. */
 export interface Restore {
-  /** Such as `backup nightly`. */
+  /** The name of the source, such as `backup nightly`. */
   readonly source: string;
   readonly place: string | undefined;
-  /** In ISO 8601: no entry of the cluster before is later. */
+  /** The restored moment, in ISO 8601. No entry from the previous cluster is later. */
   readonly moment: string | undefined;
-  /** The fingerprint of the cluster before. */
+  /** The fingerprint of the previous cluster. */
   readonly cluster: string | undefined;
 }
 
-/** The members of the entry for a restore. Lists and SQL show its target. */
+/**
+ * Returns the JSON members of the entry for a restore. `target` sums up the restore, since lists
+ * and SQL show that member.
+ */
 export function restoreText(restore: Restore, timeMs: number, node: number): string {
   const { source, place, moment, cluster } = restore;
   const parts = [cluster && `of cluster ${cluster}`, moment && `as of ${moment}`];
@@ -73,7 +78,7 @@ export function restoreText(restore: Restore, timeMs: number, node: number): str
   });
 }
 
-/** The members of the entry for a change that the cluster has made by itself. */
+/** Returns the JSON members of the entry for a change that the cluster made by itself. */
 export function decisionText(
   operation: string,
   facts: PrintedFacts,
@@ -89,7 +94,10 @@ export function outcomeText({ result, error, count }: AuditOutcome): string {
   return membersOf({ result, error, count: count === 1 ? undefined : count });
 }
 
-/** With the separators of lines and paragraphs, at which checks of earlier releases would stop. */
+/**
+ * Control characters that JSON leaves unescaped, plus the line and paragraph separators, at which
+ * the verification in earlier versions would stop.
+ */
 const CONTROLS = /[\u007F-\u009F\u2028\u2029]/g;
 
 function escapeControl(character: string): string {
@@ -97,7 +105,7 @@ function escapeControl(character: string): string {
 }
 
 function membersOf(values: Readonly<Record<string, unknown>>): string {
-  // Details have their own bounds.
+  // Only strings are truncated here. Details have their own size limits.
   const members = Object.entries(values).map(([name, value]) => [
     name,
     typeof value === "string" && value.length > TEXT_LENGTH_MAX
@@ -105,6 +113,7 @@ function membersOf(values: Readonly<Record<string, unknown>>): string {
       : value,
   ]);
   const text = hideSignedTokens(JSON.stringify(Object.fromEntries(members)));
-  // Terminals would escape the rest of the controls when they print the line, which has a hash.
+  // Escape the remaining control characters now. If a terminal escaped them when printing, the line
+  // would no longer match its hash.
   return text.slice(1, -1).replace(CONTROLS, escapeControl);
 }

@@ -1,37 +1,41 @@
 import type { AuditRow } from "#core/api-types/audit";
 
 type Plain = string | number | boolean | null | undefined;
-/** A list is printed with spaces between its items. */
+/** A value in an audit entry. A list is printed with spaces between its items. */
 export type Fact = Plain | readonly Plain[];
 
 /**
- * What an operation says of a request in the audit log. That log is not encrypted, so these are
- * names, addresses and choices, and never payloads or secrets.
+ * The fields that an operation records about a request. The audit log is not encrypted, so they may
+ * hold names, addresses and options, but never payloads or secrets.
  */
 export interface AuditFacts {
-  /** What it is about; the parts are printed with slashes between them. */
+  /** The object of the request. Its parts are printed with slashes between them. */
   readonly target?: readonly Fact[];
-  /** `verify-chain.ts` finds restores by this member, also in earlier releases. */
+  /**
+   * This name is reserved: `verify-chain.ts` finds restores by this member, also in earlier
+   * versions.
+   */
   readonly operation?: never;
-  /** All others become the `details` of the entry. */
+  /** All other fields become the `details` of the entry. */
   readonly [name: string]: Fact | readonly Fact[];
 }
 
-/** Facts as an entry has them. */
+/** Audit fields in the printed form that an entry has. */
 export interface PrintedFacts {
   readonly target?: string | undefined;
   readonly details?: AuditRow["details"] | undefined;
 }
 
-/** Clients choose names and addresses: longer ones are cut. */
+/** Longer names and addresses are truncated, since clients choose them. */
 export const TEXT_LENGTH_MAX = 256;
 const DETAIL_LENGTH_MAX = 500;
 const DETAILS_MAX = 16;
-/** Items of a list that are named one by one. */
+/** The most items of a list that are printed individually. */
 const NAMED_MAX = 20;
 
 /**
- * Prints facts within the bounds of an entry. What is no plain value or list of such is left out.
+ * Prints audit fields within the size limits of an entry. Omits anything that is neither a
+ * primitive value nor a list of primitive values.
  */
 export function printFacts({ target = [], ...others }: AuditFacts): PrintedFacts {
   const parts = target.map((part) => printFact(part, TEXT_LENGTH_MAX)).filter(Boolean);
@@ -39,7 +43,7 @@ export function printFacts({ target = [], ...others }: AuditFacts): PrintedFacts
     .map(([name, fact]) => [name, printFact(fact, DETAIL_LENGTH_MAX)] as const)
     .filter(([, text]) => text !== "")
     .slice(0, DETAILS_MAX);
-  // A copy: a part of a text would keep the whole body of its request in memory.
+  // Copy the strings, since a substring would keep the whole request body in memory.
   return structuredClone({
     target: parts.join("/") || undefined,
     details: details.length === 0 ? undefined : Object.fromEntries(details),
@@ -70,15 +74,16 @@ function cut(text: string, lengthMax: number): string {
 }
 
 /**
- * Where a URL leads, without user, password, path and query: the path of a webhook is often its
- * secret.
+ * Returns the origin of a URL, without user, password, path and query. The path of a webhook is
+ * often its secret.
  */
 export function withoutCredentials(address: string | undefined): string | undefined {
   return address === undefined ? undefined : URL.parse(address)?.origin;
 }
 
 /**
- * What a reader of the change feed asks for. Without the cursor itself, its pages share an entry.
+ * Returns the audit fields for a read of the change feed. The cursor's value is left out, so that
+ * successive pages share an entry.
  */
 export function feedFacts(cursor: string, services: readonly string[]): AuditFacts {
   const from = cursor === "now" || cursor === "oldest" ? cursor : "cursor";

@@ -1,9 +1,9 @@
 import type { AuditLog } from "./audit-log.ts";
 
-/** What ports need of the audit log. */
+/** The part of the audit log that the ports use. */
 export type Audit = Pick<AuditLog, "isOn" | "record" | "refuse">;
 
-/** Records nothing. */
+/** An audit log that records nothing. */
 export const NO_AUDIT: Audit = {
   isOn: false,
   record: async (_event, work) => work(),

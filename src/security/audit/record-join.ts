@@ -16,7 +16,8 @@ export async function recordJoin(
     if (certificate === undefined) return undefined;
     const identity = { name: node.name, proof: "token", roles: [] } as const;
     const event = { operation: JOIN, identity, target, address: connection.remoteAddress };
-    // Anyone may ask: only those who have a token cause entries without a bound.
+    // Anyone may send a join request, but only holders of a token cause entries without a rate
+    // limit.
     return await log.record(
       event,
       () => certificate,

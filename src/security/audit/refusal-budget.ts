@@ -1,13 +1,13 @@
 import type { Clock } from "#base/clock";
 
-/** Refusals with an entry of their own at once, and per minute for good. */
+/** The burst size and the sustained rate for refusals that get an individual entry. */
 const AT_ONCE_MAX = 100;
 const PER_MINUTE = 10;
 const MINUTE_MS = 60_000;
 
 /**
- * Bounds the entries that strangers can cause: they would push out those that matter. 10 a minute
- * are some 6 MB a day.
+ * Limits the audit entries that refused requests can cause, which would otherwise push out
+ * important entries. Ten entries a minute are about 6 MB a day.
  */
 export class RefusalBudget {
   readonly #clock: Clock;
@@ -19,7 +19,7 @@ export class RefusalBudget {
     this.#countedAtMs = clock.monotonicMs();
   }
 
-  /** Takes an entry; false if there is none left. */
+  /** Takes one entry from the budget. Returns false if the budget is exhausted. */
   take(): boolean {
     const nowMs = this.#clock.monotonicMs();
     const earned = ((nowMs - this.#countedAtMs) / MINUTE_MS) * PER_MINUTE;

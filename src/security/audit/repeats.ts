@@ -1,9 +1,12 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 
-/** Kinds of events that are counted at a time. */
+/** The most kinds of events that are counted at the same time. */
 const KINDS_MAX = 1_000;
 
-/** Counts equal events, so that the first is told at once and the others together. */
+/**
+ * Coalesces identical events. The first event of a kind is reported immediately, and its repeats
+ * are reported with a count at the end of the window.
+ */
 export class Repeats<Event> {
   readonly #scheduler: Scheduler;
   readonly #windowMs: number;
@@ -23,7 +26,10 @@ export class Repeats<Event> {
     this.#tell = tell;
   }
 
-  /** Resolves when the event is told, if it is the first of its kind in a while; else at once. */
+  /**
+   * Adds an event. For the first of its kind in the window, resolves when it has been reported. For
+   * a repeat, resolves immediately.
+   */
   async add(kind: string, event: Event, count = 1): Promise<void> {
     const known = this.#counts.get(kind);
     if (known !== undefined) {
@@ -36,7 +42,7 @@ export class Repeats<Event> {
     await this.#tell(event, count);
   }
 
-  /** Tells what was counted so far. */
+  /** Reports the repeats that were counted so far. */
   flush(): void {
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -7,10 +7,10 @@ import type { AuditLog } from "./audit-log.ts";
 import { printFacts } from "./facts.ts";
 import { factsOfTool } from "./tool-facts.ts";
 
-/** Where no certificate is needed. */
+/** The identity of callers where no certificate is required. */
 const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };
 
-/** Records what commands ask on the node port, past the admin API. */
+/** Records the requests that commands send directly to the node port, bypassing the admin API. */
 export function toolWitness(log: AuditLog, findHolder: FindHolder): ToolWitness {
   const identityOf = (connection: ToolCall["connection"]): Identity | undefined => {
     const holder = findHolder(connection);
@@ -18,9 +18,10 @@ export function toolWitness(log: AuditLog, findHolder: FindHolder): ToolWitness 
   };
   return {
     carryOut({ operation, connection, request }, run) {
-      // Services without a dry run have refused the word.
+      // Services that have no dry run have already refused this flag.
       const isDryRun = request["isDryRun"] === true;
-      // Every command asks this to find a member. A node with an audit log is one, and refuses it.
+      // Every command sends this dry run to find a cluster member. A node with an audit log is a
+      // member and refuses it, so it gets no entry.
       const isProbe = isDryRun && operation.name === "cluster.provision";
       if (!log.isOn || isProbe) return run();
       const facts = { ...printFacts(factsOfTool(operation.name, request)), isDryRun };

@@ -1,26 +1,32 @@
 import { createHash } from "node:crypto";
 import type { AuditPlace, AuditRow } from "#core/api-types/audit";
 
-/** A place that an earlier check has found. */
+/** A position in the audit log that an earlier verification saw. */
 export interface KnownPlace extends AuditPlace {
-  /** Time of the last restore that the log had then: only later ones can have undone the place. */
+  /**
+   * The time of the last restore in the log at that verification. Only a later restore can have
+   * undone the position.
+   */
   readonly restoredAtMs?: number | undefined;
 }
 
-/** An entry that is not what the cluster has written. */
+/** An entry that differs from what the cluster wrote. */
 export interface AuditFault {
-  /** From 1, in the order in which entries were given. */
+  /** The 1-based position of the entry in the input. */
   readonly line: number;
   readonly problem: string;
 }
 
 const LINE = /^(\{"number":(\d+),"previous":"([0-9a-f]{64})",.*),"hash":"([0-9a-f]{64})"\}$/su;
-/** No text of a client can contain this, since its quotes are escaped. */
+/**
+ * Marks the entry of a restore. Text from a client cannot contain this string, since its quotes are
+ * escaped.
+ */
 const RESTORE = ',"operation":"restore_cluster",';
 
 /**
- * Checks entries of the audit log, each as the text in which it is stored: its hash covers the rest
- * of the text, and so the hash of the entry before.
+ * Verifies the hash chain of the audit log. It takes each entry as its stored text. An entry's hash
+ * covers the rest of its text, which includes the hash of the previous entry.
  */
 export class ChainCheck {
   #first: AuditPlace | undefined;
@@ -28,19 +34,19 @@ export class ChainCheck {
   #count = 0;
   readonly #known: KnownPlace | undefined;
   #fault: AuditFault | undefined;
-  /** The log has another entry in the known place. */
+  /** Set if the log has a different entry at the known position. */
   #replaced: AuditFault | undefined;
   #undoneBy: AuditRow | undefined;
   #restoredAtMs: number | undefined;
-  /** Earliest time of the entries from the known place on. */
+  /** The earliest time among the entries from the known position on. */
   #earliestMs: number | undefined;
 
-  /** @param known a place that the log had earlier, and must still have */
+  /** @param known a position that the log had earlier, and must still have */
   constructor(known?: KnownPlace) {
     this.#known = known;
   }
 
-  /** Place before the first entry: what it says of the entry that it follows. */
+  /** The position before the first entry, as that entry states it in `number` and `previous`. */
   get start(): AuditPlace | undefined {
     return this.#first;
   }
@@ -53,19 +59,19 @@ export class ChainCheck {
     return this.#count;
   }
 
-  /** The first fault; whatever follows it proves nothing. */
+  /** The first fault. The entries after it prove nothing. */
   get fault(): AuditFault | undefined {
     return (this.#undoneBy === undefined ? this.#replaced : undefined) ?? this.#fault;
   }
 
-  /** Time of the last entry for a restore. */
+  /** The time of the last restore entry. */
   get restoredAtMs(): number | undefined {
     return this.#restoredAtMs;
   }
 
   /**
-   * The entry of a restore that explains why the log lacks the known place. That proves nothing
-   * about the place: whoever can write the log anew can add such an entry.
+   * The restore entry that explains why the log lacks the known position. It is no proof: anyone
+   * who can rewrite the log can add such an entry.
    */
   get undoneBy(): AuditRow | undefined {
     const isMissing = (this.#known?.number ?? 0) > (this.#last?.number ?? 0);
@@ -93,19 +99,21 @@ export class ChainCheck {
       const isNew = timeMs > (known?.restoredAtMs ?? -1);
       if (isNew && this.#liesAfter(row)) this.#undoneBy ??= row;
     } else if (row.result !== "unknown") {
-      // Those with this result have the time at which they began, perhaps in the cluster before.
+      // Entries with the result `unknown` are skipped. They carry their start time, which may be
+      // from the previous cluster.
       this.#earliestMs = Math.min(this.#earliestMs ?? timeMs, timeMs);
     }
   }
 
-  /** Whether the known place lies after the moment of a restore. */
+  /** Whether the known position is later than the moment that a restore went back to. */
   #liesAfter({ number, restored_moment: moment = "" }: AuditRow): boolean {
     if (this.#known === undefined) return false;
-    // A cluster that an earlier release has restored gets the entry only with its upgrade.
+    // A cluster that an earlier version restored gets the restore entry only at its upgrade, so
+    // compare the times too.
     return this.#known.number >= number || (this.#earliestMs ?? 0) > Date.parse(moment);
   }
 
-  /** What is wrong with an entry; undefined if it follows the one before. */
+  /** Returns the problem with an entry, or undefined if it correctly follows the previous entry. */
   #check(text: string): string | undefined {
     const [, signed, digits, previous = "", hash = ""] = LINE.exec(text) ?? [];
     if (signed === undefined) return "it is no entry of an audit log, or was changed";

@@ -19,41 +19,44 @@ import {
 import { RequestRates } from "./request-rates.ts";
 
 export interface AuthorizerOptions {
-  /** False: everyone may do everything. */
+  /** While this returns false, everyone may do everything. */
   readonly isProtected: () => boolean;
-  /** Asked in this order; the first that knows who asks decides. */
+  /** The authenticators are tried in order. The first that identifies the caller decides. */
   readonly authenticators: readonly Authenticator[];
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Told of every request that is not let in. */
+  /** Called for every refused request. */
   readonly onRefused?: (refusal: Refusal) => void;
-  /** Without it, no rate applies here. */
+  /** If omitted, requests are not rate limited. */
   readonly rates?: RateOptions | undefined;
 }
 
-/** How often each identity may ask at a port. */
+/** Options for limiting each identity's request rate on a port. */
 export interface RateOptions {
-  /** For those without a rate of their own; undefined: no limit. */
+  /** The default rate for identities that have no rate. Undefined means unlimited. */
   readonly usual: Rate | undefined;
-  /** Told of every request that is refused for its rate. */
+  /** Called for every request that is refused for exceeding its rate. */
   onLimited(): void;
 }
 
-/** A request that the authorizer has not let in. */
+/** A request that the authorizer refused. */
 export interface Refusal {
   readonly operation: Operation;
   readonly credentials: Credentials;
-  /** Undefined if they proved nothing. */
+  /** Undefined if the caller is not authenticated. */
   readonly identity: Identity | undefined;
   readonly code: ErrorCode;
 }
 
 const ANYONE: Proven = { name: "anyone", proof: "open", roles: ["admin"], expiresAtMs: NEVER_MS };
 
-/** Decides about every request of a port, before anything is done for it. */
+/**
+ * Authenticates, authorizes and rate limits every request on a port, before any work is done for
+ * it.
+ */
 export class Authorizer {
   readonly #options: AuthorizerOptions;
-  /** Anyone can be refused, as often as they like. */
+  /** Logs refusals at a limited rate, since anyone can cause any number of them. */
   readonly #refusals: OccasionalLog;
   readonly #rates: RequestRates;
 
@@ -64,10 +67,11 @@ export class Authorizer {
   }
 
   /**
-   * Lets a request in, and notes who changes something. The answer is a promise only if an
-   * authenticator needs time: calls of handlers cannot wait for one each.
+   * Admits a request, and logs who makes a change. Returns a promise only if an authenticator is
+   * asynchronous, since a promise for every handler call would cost too much.
    *
-   * @throws ServerError `UNAUTHENTICATED`, `ROLE_INSUFFICIENT`, `RATE_LIMITED`; also as a rejection
+   * @throws ServerError `UNAUTHENTICATED`, `ROLE_INSUFFICIENT`, `RATE_LIMITED`, either directly or
+   *   as a rejection
    */
   admit(operation: Operation, credentials: Credentials): Proven | Promise<Proven> {
     if (this.#isOpen(operation)) return ANYONE;
@@ -76,7 +80,10 @@ export class Authorizer {
     return identity.then((known) => this.#letIn(operation, credentials, known));
   }
 
-  /** Who asks, if they may use the operation. It refuses, counts and records nothing. */
+  /**
+   * Returns the caller's identity if it may use the operation. Does not refuse, count or record
+   * anything.
+   */
   async peek(operation: Operation, credentials: Credentials): Promise<Identity | undefined> {
     if (this.#isOpen(operation)) return ANYONE;
     const found = Promise.resolve(this.#find(credentials, this.#options.authenticators));
@@ -100,7 +107,10 @@ export class Authorizer {
     })();
   }
 
-  /** Passes on an answer that may go on for days, as long as its token is valid. */
+  /**
+   * Passes on the chunks of a long-lived response, and checks before each chunk that the
+   * credentials are still valid.
+   */
   async *watch(
     chunks: AsyncIterable<Uint8Array>,
     operation: Operation,
@@ -112,7 +122,7 @@ export class Authorizer {
     }
   }
 
-  /** For what an operation itself refuses to somebody whom the authorizer has let in. */
+  /** Reports a refusal that an operation made itself, after the authorizer admitted the request. */
   tellRefusal(refusal: Refusal): void {
     this.#options.onRefused?.(refusal);
   }
@@ -123,7 +133,7 @@ export class Authorizer {
 
   #letIn(operation: Operation, credentials: Credentials, identity: Proven): Proven {
     const rate = this.#rateOf(identity);
-    // Handlers that dial in send a request for each call that they are given.
+    // Handlers that dial in are exempt, since they send a request for each call that they receive.
     if (rate !== undefined && operation !== INGRESS_OPERATIONS.serve) {
       const waitMs = this.#count(identity, rate);
       const refusal = { operation, credentials, identity, code: "RATE_LIMITED" } as const;
@@ -136,14 +146,20 @@ export class Authorizer {
     return identity;
   }
 
-  /** The socket has no limit: it is how operators get in when nothing else works. */
+  /**
+   * Returns the rate for an identity. The Unix socket is unlimited, since operators use it when
+   * nothing else works.
+   */
   #rateOf({ rate, proof }: Identity): Rate | undefined {
     const { rates } = this.#options;
     if (rates === undefined || proof === "socket" || proof === "open") return undefined;
     return rate ?? rates.usual;
   }
 
-  /** A token that is created again with another rate starts anew. */
+  /**
+   * The key includes the rate, so a token that is recreated with another rate starts with a fresh
+   * count.
+   */
   #count({ proof, name }: Identity, rate: Rate): number {
     return this.#rates.waitMsOf(`${rate.count} ${rate.periodMs} ${proof} ${name}`, rate);
   }
@@ -159,7 +175,7 @@ export class Authorizer {
     throw new ServerError("RATE_LIMITED", text, { details: { retryAfterSeconds } });
   }
 
-  /** Who asks, if they may. */
+  /** Returns the caller's identity, or throws if the caller may not use the operation. */
   #identify(operation: Operation, credentials: Credentials): Proven | Promise<Proven> {
     const found = this.#find(credentials, this.#options.authenticators);
     return found instanceof Promise

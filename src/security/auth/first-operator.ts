@@ -2,7 +2,10 @@ import { isFromHere } from "#platform/listener/connection-facts";
 import { type Authenticator, NEVER_MS } from "./identity.ts";
 import type { TokenRegistry } from "./token-registry.ts";
 
-/** Lets this machine in as long as there are no tokens: somebody has to create the first one. */
+/**
+ * Admits requests from this machine while there are no tokens, so that an operator can create the
+ * first token.
+ */
 export function firstOperator(tokens: Pick<TokenRegistry, "isProtected">): Authenticator {
   return {
     identify: ({ connection }) =>

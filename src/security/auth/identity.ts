@@ -6,52 +6,61 @@ import type { Grant } from "#security/permissions/grants";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
 
-/** What says who asks. */
+/** The parts of a request that identify its caller. */
 export interface Credentials {
   readonly headers: Pick<IncomingHttpHeaders, "authorization" | "cookie">;
   readonly connection: ConnectionFacts;
-  /** For the audit log: what the request is about, such as the id of an invocation, and its id. */
+  /**
+   * For the audit log: the object of the request, such as an invocation id, and the request's id.
+   */
   readonly target?: string | undefined;
   readonly requestId?: string | undefined;
 }
 
-/** Who asks, and what they may do. */
+/** A caller and its permissions. */
 export interface Identity {
-  /** Names them in the log: the name of a token, for example. */
+  /** The caller's name in logs, such as the name of a token. */
   readonly name: string;
-  /** How they have proved it; `open`: nothing was asked, since the cluster has no tokens. */
+  /**
+   * The authentication method. `open` means that none was required, since the cluster has no
+   * tokens.
+   */
   readonly proof: "token" | "provider" | "certificate" | "socket" | "open";
   readonly roles: readonly Role[];
-  /** What they see and change; undefined: everything that their roles allow. */
+  /** Restricts what the caller may see and change. If undefined, only the roles restrict it. */
   readonly limits?: TokenRestrictions | undefined;
   /**
-   * Further roles, each within limits. The authorizer makes `roles` and `limits` of them per
-   * request.
+   * Additional roles, each with its own restrictions. The authorizer derives `roles` and `limits`
+   * from them for each request.
    */
   readonly grants?: readonly Grant[] | undefined;
-  /** Of a token; it replaces the usual rate of the port. */
+  /** The token's request rate, which replaces the port's default rate. */
   readonly rate?: Rate | undefined;
-  /** The text in the headers that was accepted as proof. Handlers and journals never get it. */
+  /** The header text that was accepted as proof. It never reaches handlers or journals. */
   readonly secret?: Secret | undefined;
 }
 
-/** The end of a proof that has none, such as the Unix socket. */
+/** The expiry time for a proof that never expires, such as the Unix socket. */
 export const NEVER_MS = Number.POSITIVE_INFINITY;
 
 /**
- * An identity that an authenticator has checked. It names the secret that was accepted, unless the
- * connection is the proof.
+ * An identity that an authenticator has verified. It includes the accepted secret, unless the
+ * connection itself is the proof.
  */
 export type Proven = Identity & {
-  /** When the proof ends, or `NEVER_MS`. Nothing that the identity signs lasts longer. */
+  /**
+   * The time when the proof expires, or `NEVER_MS`. Nothing that the identity signs is valid for
+   * longer.
+   */
   readonly expiresAtMs: number;
 } & ({ readonly secret: Secret } | { readonly proof: "certificate" | "socket" | "open" });
 
-/** One way to prove who asks. */
+/** One method of authenticating a caller. */
 export interface Authenticator {
   /**
-   * Who shows these credentials; undefined if they prove nothing in this way. A promise may reject
-   * with a `ServerError` that says what is wrong with them: then nobody else is asked.
+   * Returns the identity for these credentials, or undefined if this method does not recognize
+   * them. A returned promise may reject with a `ServerError` that says why they are invalid. No
+   * other authenticator is tried then.
    */
   identify(credentials: Credentials): Proven | undefined | Promise<Proven | undefined>;
 }

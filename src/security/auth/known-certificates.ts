@@ -3,7 +3,7 @@ import type { RolesByName } from "#core/model/role-names";
 import { matchRights } from "#security/permissions/grants";
 import type { Authenticator } from "./identity.ts";
 
-/** Knows people and programs by the names in the certificates that they show. */
+/** Authenticates users and programs by the names in their client certificates. */
 export function knownCertificates(rolesByName: RolesByName, clock: Clock): Authenticator {
   return {
     identify({ connection: { certificate } }) {

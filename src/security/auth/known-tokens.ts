@@ -2,13 +2,17 @@ import { Secret } from "#base/secret";
 import { type Authenticator, type Credentials, NEVER_MS, type Proven } from "./identity.ts";
 import type { TokenRegistry } from "./token-registry.ts";
 
-/** Where the console keeps its token: requests of pages for changes cannot set headers. */
+/**
+ * The cookie in which the console keeps its token, since its `EventSource` requests cannot set
+ * headers.
+ */
 export const TOKEN_COOKIE = "stet-token";
 
-/** Knows who asks by the tokens of the cluster. */
+/** Authenticates callers by the cluster's tokens. */
 export function knownTokens(tokens: Pick<TokenRegistry, "find">): Authenticator {
   return {
-    // A proxy in front of the console may add a token of its own to that of the browser.
+    // Try both, since a proxy in front of the console may add its own token to the browser's
+    // cookie.
     identify: ({ headers }) => find(bearerIn(headers)) ?? find(keptIn(headers)),
   };
 

@@ -1,6 +1,9 @@
 import { type Authenticator, NEVER_MS } from "./identity.ts";
 
-/** Only the user of this process can open a socket in the data directory. */
+/**
+ * Treats callers on the Unix socket as admins. Only the user of this process can open a socket in
+ * the data directory.
+ */
 export const LOCAL_SOCKET: Authenticator = {
   identify: ({ connection }) =>
     connection.localPort === undefined

@@ -1,22 +1,30 @@
 import type { Clock } from "#base/clock";
 import type { Rate } from "#security/permissions/rate";
 
-/** The sum of the intervals of a period may be longer than the period, by rounding. */
+/**
+ * Tolerance for rounding, which can make the intervals of a period add up to more than the period.
+ */
 const ROUNDING_MS = 1e-5;
-/** Clients that are remembered; with more, those are forgotten that were quiet for longest. */
+/** The most clients to track. Beyond that, the clients that have been idle longest are evicted. */
 const CLIENTS_MAX = 100_000;
 
-/** Bounds how many requests each client may send: a token bucket for each. */
+/** Limits the request rate of each client with a token bucket. */
 export class RequestRates {
   readonly #clock: Clock;
-  /** When the requests of each client would have ended, had they come evenly; latest last. */
+  /**
+   * For each client, the time at which its requests would end if they were spaced evenly. The most
+   * recently active client is last.
+   */
   readonly #busyUntilMs = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Counts a request; tells after how long the client may send one, and 0 if it may now. */
+  /**
+   * Counts a request and returns 0 if the client is within its rate. Otherwise returns how long the
+   * client must wait.
+   */
   waitMsOf(client: string, { count, periodMs }: Rate): number {
     const intervalMs = periodMs / count;
     const nowMs = this.#clock.monotonicMs();

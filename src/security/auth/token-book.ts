@@ -5,9 +5,9 @@ import { ROLE_NAMES, type Role } from "#core/model/role-names";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
 
-/** A token as the cluster keeps it: without its secret. */
+/** A token as the cluster stores it, without its secret. */
 export interface StoredToken {
-  /** Names its owner in the log. */
+  /** The name that identifies the token's owner in logs. */
   readonly name: string;
   readonly roles: readonly Role[];
   readonly limits?: TokenRestrictions | undefined;
@@ -15,18 +15,18 @@ export interface StoredToken {
   /** SHA-256 of the secret, in hexadecimal. */
   readonly hash: string;
   readonly createdAtMs: number;
-  /** Left out for one that stays valid. */
+  /** Omitted if the token never expires. */
   readonly expiresAtMs?: number | undefined;
 }
 
-/** All tokens; the admin API is open as long as there are none. */
+/** All tokens of the cluster. The admin API is open while the list is empty. */
 export type TokenBook = readonly StoredToken[];
 
 const TOKENS_MAX = 1_000;
 const SECRET_BYTES = 32;
-/** Lets people and scanners of secrets tell what it is. */
+/** Lets people and secret scanners recognize a token. */
 export const PREFIX = "stet_";
-/** Finds the secret of a sign-in, wherever it stands in a header. */
+/** Matches the secret of a sign-in session anywhere in a header. */
 export const SESSION_SECRET = /\bstet_session_[\w-]+/;
 
 const role = z.enum(ROLE_NAMES);
@@ -40,7 +40,7 @@ const tokenSchema = z.looseObject({
   createdAtMs: z.number(),
   expiresAtMs: z.number().optional(),
 });
-/** Tokens had one role at first. */
+/** The first stored form of a token, which had a single role. */
 const firstTokenSchema = tokenSchema
   .omit({ roles: true })
   .extend({ role })
@@ -50,7 +50,7 @@ const documentSchema = z.object({
   tokens: z.array(z.union([tokenSchema, firstTokenSchema])),
 });
 
-/** How the metadata store keeps the tokens. */
+/** The format of the token document in the metadata store. */
 export const TOKEN_FORMAT = {
   name: "access/tokens" as const,
   empty: [] as TokenBook,
@@ -61,9 +61,9 @@ export const TOKEN_FORMAT = {
 };
 
 /**
- * Makes a secret that cannot be guessed.
+ * Creates a random secret.
  *
- * @param kind stands at its start
+ * @param kind a label that follows the prefix
  */
 export function createSecret(kind = ""): string {
   return PREFIX + kind + randomBytes(SECRET_BYTES).toString("base64url");
@@ -74,7 +74,7 @@ export function hashOf(secret: string): string {
 }
 
 /**
- * Adds a token; the first one has to be that of an admin, who adds the others.
+ * Adds a token. The first token must be an admin's, so that it can create the other tokens.
  *
  * @throws ServerError `TOKEN_EXISTS`, `TOKEN_NEEDED`, `TOKENS_FULL`
  */
@@ -96,7 +96,8 @@ export function addToken(book: TokenBook, token: StoredToken): TokenBook {
 /**
  * Revokes a token.
  *
- * @param opens the last token of an admin may go, with all others: the admin API is open again
+ * @param opens allows revoking the last admin token, which removes all tokens and opens the admin
+ *   API again
  * @throws ServerError `NOT_FOUND`, `TOKEN_NEEDED`
  */
 export function removeToken(book: TokenBook, name: string, opens: boolean): TokenBook {
@@ -112,7 +113,10 @@ export function removeToken(book: TokenBook, name: string, opens: boolean): Toke
   throw new ServerError("TOKEN_NEEDED", text);
 }
 
-/** One with an end could leave the cluster without any, and one with limits creates none. */
+/**
+ * Whether there is an admin token without limits or expiry. An expiring token could leave the
+ * cluster without an admin, and a limited token cannot create tokens.
+ */
 function hasAdmin(tokens: TokenBook): boolean {
   return tokens.some(
     ({ roles, limits, expiresAtMs }) =>

@@ -11,22 +11,24 @@ import {
   type TokenBook,
 } from "./token-book.ts";
 
-/** What keeping the tokens of a cluster takes. */
 export interface TokenRegistryOptions {
-  /** `Metadata` of `#cluster`. */
+  /** The cluster's metadata store (`Metadata` of `#cluster`). */
   readonly documents: DocumentStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Told whether there are tokens, at first and after each change. */
+  /** Called initially and after each change, with whether any tokens exist. */
   readonly onChange?: (isProtected: boolean) => void;
 }
 
-/** The tokens of the cluster, as this node knows them. */
+/** This node's copy of the cluster's tokens. */
 export class TokenRegistry {
   readonly #clock: Clock;
   readonly #document: VersionedDocument<TokenBook>;
   #byHash: ReadonlyMap<string, StoredToken> = new Map();
-  /** Those that were shown since the last change: hashing takes longer than a small call may. */
+  /**
+   * Caches the tokens that were presented since the last change, since hashing is too slow for a
+   * small call.
+   */
   #bySecret = new Map<string, StoredToken>();
 
   private constructor({ documents: store, clock, logger, onChange }: TokenRegistryOptions) {
@@ -50,7 +52,7 @@ export class TokenRegistry {
     return registry;
   }
 
-  /** False as long as there are no tokens: everyone may do everything. */
+  /** False while there are no tokens, in which case everyone may do everything. */
   get isProtected(): boolean {
     return this.#byHash.size > 0;
   }
@@ -67,14 +69,14 @@ export class TokenRegistry {
   }
 
   #findByHash(secret: string): StoredToken | undefined {
-    // Those of identity providers come with every request, too.
+    // Avoid hashing the tokens of identity providers, which also arrive with every request.
     if (!secret.startsWith(PREFIX)) return undefined;
     const token = this.#byHash.get(hashOf(secret));
     if (token !== undefined) this.#bySecret.set(secret, token);
     return token;
   }
 
-  /** @throws ServerError as `addToken` */
+  /** @throws ServerError any error of `addToken` */
   async add(token: Omit<StoredToken, "createdAtMs">): Promise<void> {
     const created = { ...token, createdAtMs: this.#clock.nowMs() };
     await this.#document.change((book) => ({
@@ -83,7 +85,7 @@ export class TokenRegistry {
     }));
   }
 
-  /** @throws ServerError as `removeToken` */
+  /** @throws ServerError any error of `removeToken` */
   async remove(name: string, opens: boolean): Promise<void> {
     await this.#document.change((book) => ({
       content: removeToken(book, name, opens),

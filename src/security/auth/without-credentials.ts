@@ -5,26 +5,28 @@ import { SESSION_SECRET } from "./token-book.ts";
 /** Finds a token in an `authorization` header that an identity provider issued for this cluster. */
 export type FindProviderToken = (authorization: string) => string | undefined;
 
-/** What is known about the credentials in a request. */
+/** The information needed to recognize the credentials in a request. */
 export interface KnownCredentials {
-  /** What the authorizer has accepted: `secret` of the identity. */
+  /** The secret that the authorizer accepted, which is the identity's `secret`. */
   readonly accepted: Secret | undefined;
-  /** Undefined on nodes that know no identity provider. */
+  /** Undefined if the node has no identity provider configured. */
   readonly findProviderToken: FindProviderToken | undefined;
 }
 
 const OWN_TOKEN = /^Bearer +(stet_\S*)/i;
 /** Browsers send the cookies of the console to all ports of its host. */
 const OWN_COOKIE = /^\s*stet-(?:token|name|sign-in|problem)=/;
-/** No credential is shorter, and a shorter text may be in other headers by chance. */
+/**
+ * No credential is shorter than this, and a shorter text could appear in other headers by chance.
+ */
 const SECRET_LENGTH_MIN = 32;
 
 /**
- * Removes the secret that the authorizer has accepted from all headers, since proxies make copies.
- * It also removes credentials that no authorizer has asked for: callers send their tokens before
- * `ingress.require-token` is on, and these already work on the admin port.
+ * Removes the secret that the authorizer accepted from all headers, since proxies make copies. Also
+ * removes credentials that no authorizer has checked: callers send their tokens before
+ * `ingress.require-token` is on, and those tokens already work on the admin port.
  *
- * @param headers names in lower case, alternating with values
+ * @param headers a flat list of lower-case names and values
  */
 export function withoutCredentials(
   headers: readonly string[],
@@ -52,9 +54,9 @@ export function withoutCredentials(
   return kept;
 }
 
-/** What remains of the value of a header; undefined if nothing does. */
+/** Returns a header's value without credentials, or undefined if nothing remains. */
 function restOf(name: string, value: string, secrets: readonly string[]): string | undefined {
-  // Handlers that dial in prove themselves with this header.
+  // Handlers that dial in authenticate with this header.
   if (name === "stet-secret") return undefined;
   if (name !== "cookie") return hasAny(value, secrets) ? undefined : value;
   const others = value

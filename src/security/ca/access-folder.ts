@@ -15,21 +15,24 @@ import { findKey, readAuthorities } from "./authorities.ts";
 /** Files of a node's access folder. */
 export const ACCESS_FILES = {
   authority: "ca.crt",
-  /** Only on the node that issues certificates. During a renewal it has both keys. */
+  /** Exists only on the node that issues certificates. During a renewal, it holds both keys. */
   authorityKey: "ca.key",
   invitations: "invitations.json",
   certificate: "node.crt",
   key: "node.key",
-  /** How far the last join has come: a join token is used once. */
+  /** The progress of the last join, which is needed because a join token works only once. */
   join: "join.json",
 } as const;
 
 type AccessFile = keyof typeof ACCESS_FILES;
 
-/** What everyone may read: the others are for their owner only. */
+/** The files that everyone may read. All other files are readable only by their owner. */
 const PUBLIC: ReadonlySet<AccessFile> = new Set(["authority", "certificate"]);
 
-/** Where a node keeps certificates that `stet access` has made, and their private keys. */
+/**
+ * The folder in which a node keeps the certificates that `stet access` created, and their private
+ * keys.
+ */
 export class AccessFolder {
   readonly path: string;
 
@@ -41,7 +44,7 @@ export class AccessFolder {
     return join(this.path, ACCESS_FILES[file]);
   }
 
-  /** Undefined if there is no such file. */
+  /** Returns the contents of a file, or undefined if it does not exist. */
   read(file: AccessFile): string | undefined {
     try {
       return readFileSync(this.pathOf(file), "utf8");
@@ -51,17 +54,17 @@ export class AccessFolder {
     }
   }
 
-  /** Replaces a file as a whole. */
+  /** Replaces a file atomically and durably. */
   write(file: AccessFile, text: string): void {
     mkdirSync(this.path, { recursive: true, mode: 0o700 });
     const path = this.pathOf(file);
     const draft = `${path}.new`;
     const mode = PUBLIC.has(file) ? 0o644 : 0o600;
     writeFileSync(draft, text, { mode, flush: true });
-    // One that an interrupted start left behind keeps its mode.
+    // A draft left by an interrupted write would otherwise keep its old mode.
     chmodSync(draft, mode);
     renameSync(draft, path);
-    // Other nodes rely on what this one has written, also after a power failure.
+    // Sync the folder too: other nodes rely on this write, even after a power failure.
     const folder = openSync(this.path, "r");
     try {
       fsyncSync(folder);
@@ -71,7 +74,7 @@ export class AccessFolder {
   }
 }
 
-/** Certificate and key of the authority that issues; undefined unless both are there. */
+/** Returns the certificate and key of the issuing authority, or undefined if either is missing. */
 export function readAuthority(
   folder: AccessFolder,
 ): { readonly cert: string; readonly key: string } | undefined {
@@ -80,7 +83,7 @@ export function readAuthority(
   return key === undefined ? undefined : { cert: String(issuer), key };
 }
 
-/** The authorities of the cluster that this node trusts; the one that issues comes first. */
+/** Returns the cluster's authorities that this node trusts, with the issuing authority first. */
 export function readTrusted(folder: AccessFolder): readonly X509Certificate[] {
   return readAuthorities(folder.read("authority"))?.all ?? [];
 }

@@ -1,29 +1,30 @@
 /**
- * What `ca.crt` says: it has one authority, or two while a renewal is under way. The first one
- * issues certificates. That order is all the state that a renewal has.
+ * Parses `ca.crt`, which holds one certificate authority, or two during a renewal. The first
+ * authority issues certificates. This order is the only state that a renewal has.
  */
 import { createPrivateKey, sign, verify, X509Certificate } from "node:crypto";
 
 /**
+ * The current step of an authority's renewal.
  * - `none`: there is one authority.
- * - `trusting`: nodes trust a new one as well, and the old one still issues.
- * - `switching`: the new one issues, and the old one is still trusted.
+ * - `trusting`: nodes also trust a new authority, but the old one still issues certificates.
+ * - `switching`: the new authority issues certificates, and the old one is still trusted.
  */
 export type RenewalStep = "none" | "trusting" | "switching";
 
 export interface Authorities {
   readonly step: RenewalStep;
-  /** The one that issues certificates. */
+  /** The authority that issues certificates. */
   readonly issuer: X509Certificate;
   readonly oldest: X509Certificate;
   readonly newest: X509Certificate;
-  /** The issuer first. */
+  /** The cluster's one or two authorities, with the issuer first. */
   readonly all: readonly X509Certificate[];
-  /** What somebody else has added to the file; it stays there. */
+  /** Other certificates that were added to the file. Stet preserves them. */
   readonly others: readonly X509Certificate[];
 }
 
-/** The authorities that nodes are to trust, signed with the key of the first one. */
+/** The list of authorities that nodes should trust, signed with the key of the first authority. */
 export interface Announcement {
   readonly authorities: string;
   readonly signature: string;
@@ -33,27 +34,32 @@ const NAME = "Stet authority";
 const SUBJECT = new RegExp(`^CN=${NAME}(?: (\\d+))?$`);
 const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const PEM_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE KEY-----/g;
-/** Keeps a signature of an announcement from being one of anything else. */
+/**
+ * A prefix for the signed text, so that an announcement's signature is valid for no other purpose.
+ */
 const PURPOSE = "The authorities of a Stet cluster\n";
 const STEPS: readonly RenewalStep[] = ["trusting", "switching", "none"];
 
-/** The name of the authority with this number. */
+/** Returns the name of the authority of a generation. */
 export function authorityName(generation: number): string {
   return generation === 1 ? NAME : `${NAME} ${generation}`;
 }
 
-/** Counts the authorities of a cluster from 1; undefined for one that no cluster has created. */
+/**
+ * Returns an authority's generation, counted from 1, or undefined if Stet did not create the
+ * authority.
+ */
 export function generationOf({ subject }: X509Certificate): number | undefined {
   const found = SUBJECT.exec(subject);
   return found === null ? undefined : Number(found[1] ?? 1);
 }
 
-/** @throws Error if one of them is damaged */
+/** @throws Error if a certificate is damaged */
 export function splitCertificates(pem: string): X509Certificate[] {
   return (pem.match(PEM_CERTIFICATE) ?? []).map((part) => new X509Certificate(part));
 }
 
-/** Undefined if the text has no certificate, or a damaged one. */
+/** Parses `ca.crt`. Returns undefined if the text has no certificate, or a damaged one. */
 export function readAuthorities(pem = ""): Authorities | undefined {
   let certificates: readonly X509Certificate[];
   try {
@@ -74,13 +80,13 @@ export function readAuthorities(pem = ""): Authorities | undefined {
     : { ...both, step: "switching", oldest: second, newest: issuer };
 }
 
-/** The key of an authority among those in a text; undefined if it is not there. */
+/** Finds an authority's private key in a PEM text. Returns undefined if it is missing. */
 export function findKey(authority: X509Certificate, keys = ""): string | undefined {
   const key = keys.match(PEM_KEY)?.find((each) => {
     try {
       return authority.checkPrivateKey(createPrivateKey(each));
     } catch {
-      // A copy that was damaged, for example.
+      // The key is unreadable, for example because a copy was damaged.
       return false;
     }
   });
@@ -98,8 +104,9 @@ export function announce({ all }: Authorities, key: string): Announcement {
 }
 
 /**
- * The authorities of an announcement, if they are a later step and an authority that the node
- * trusts has signed them. Being a node is not enough: a stolen one could never be locked out.
+ * Returns the announced authorities if they are a later step, and are signed by an authority that
+ * this node trusts. A node's signature is not enough, since a stolen node could then never be
+ * locked out.
  */
 export function readLater(present: Authorities, announced: Announcement): Authorities | undefined {
   const text = Buffer.from(PURPOSE + announced.authorities);

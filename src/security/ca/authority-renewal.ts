@@ -22,37 +22,52 @@ import {
 export interface AuthorityRenewalOptions {
   readonly folder: AccessFolder;
   readonly clock: Clock;
-  /** False while nodes of the release before may run, which would not follow. */
+  /**
+   * Returns false while nodes of the previous version may be running, since they would not follow a
+   * renewal.
+   */
   isAllowed(): boolean;
-  /** Asks all nodes, this one included, what they trust. They follow an announcement first. */
+  /**
+   * Queries all nodes, including this one, for the authorities that they trust. The nodes first
+   * apply the announcement, if there is one.
+   */
   askNodes(announcement: Announcement | undefined): Promise<readonly NodeAnswer[]>;
 }
 
-/** The authorities of a node that has the key of the one that issues. */
+/** The cluster's authorities together with the issuing authority's private key. */
 interface Held extends Authorities {
   readonly key: string;
 }
 
 /**
- * Replaces the authority of a running cluster in three steps: `begin`, `switch` and `retire`. Each
- * can be repeated, and is refused until all nodes have taken the one before.
+ * Replaces the certificate authority of a running cluster in three steps: `begin`, `switch` and
+ * `retire`. Each step can be repeated, and is refused until all nodes have completed the previous
+ * step.
  */
 export class AuthorityRenewal {
   readonly #options: AuthorityRenewalOptions;
   readonly #turns = new Semaphore();
-  /** The authorities that all nodes have followed. */
+  /** The PEM text of the last announcement that all nodes have applied. */
   #followed = "";
 
   constructor(options: AuthorityRenewalOptions) {
     this.#options = options;
   }
 
-  /** Works on every node, and changes nothing. @throws ServerError */
+  /**
+   * Returns the status of the renewal. Works on every node, and changes nothing.
+   *
+   * @throws ServerError
+   */
   async status(): Promise<RenewalStatus> {
     return this.#describe(this.#read(), await this.#options.askNodes(undefined));
   }
 
-  /** Creates the next authority, which nodes trust beside the present one. @throws ServerError */
+  /**
+   * Creates the next authority, which nodes trust in addition to the current one.
+   *
+   * @throws ServerError
+   */
   begin(): Promise<RenewalStatus> {
     return this.#inTurn(async (held) => {
       if (this.#keyOf(held.newest) === undefined) await this.#requireKeyLost(held);
@@ -60,13 +75,18 @@ export class AuthorityRenewal {
       const { createAuthority } = await import("./authority.ts");
       const generation = (generationOf(held.newest) ?? 1) + 1;
       const next = await createAuthority(generation, this.#options.clock);
-      // First: a key without its certificate counts for nothing, and the next attempt replaces it.
+      // Write the key first. A key without its certificate is harmless, and the next attempt
+      // replaces it.
       this.#options.folder.write("authorityKey", held.key + next.key);
       this.#write(held, [held.issuer, next.cert]);
     });
   }
 
-  /** Lets the new authority issue; the nodes get its certificates. @throws ServerError */
+  /**
+   * Makes the new authority the issuer. The nodes then get certificates from it.
+   *
+   * @throws ServerError
+   */
   switch(): Promise<RenewalStatus> {
     return this.#inTurn(async (held) => {
       if (held.step === "switching") return;
@@ -81,9 +101,9 @@ export class AuthorityRenewal {
   }
 
   /**
-   * Ends the trust in the old authority, and deletes its key on this node.
+   * Stops trusting the old authority, and deletes its key on this node.
    *
-   * @param isForced also if tools still use its certificates
+   * @param isForced proceeds even if tools still use certificates of the old authority
    * @throws ServerError
    */
   retire(isForced: boolean): Promise<RenewalStatus> {
@@ -100,7 +120,10 @@ export class AuthorityRenewal {
     });
   }
 
-  /** Tells the nodes that have missed a step, if this one has the key. Costs nothing otherwise. */
+  /**
+   * Repeats the announcement if this node has the key and some node may have missed a step.
+   * Otherwise it sends nothing.
+   */
   async catchUp(): Promise<void> {
     const present = readAuthorities(this.#options.folder.read("authority"));
     if (present === undefined || isFirstAlone(present) || !this.#options.isAllowed()) return;
@@ -108,7 +131,7 @@ export class AuthorityRenewal {
     if (key !== undefined) await this.#spread({ ...present, key });
   }
 
-  /** Takes one step at a time, and tells the nodes. */
+  /** Runs one step at a time, and then announces the result to all nodes. */
   #inTurn(step: (held: Held) => Promise<void>): Promise<RenewalStatus> {
     return this.#turns.run(async () => {
       await step(this.#hold());
@@ -123,7 +146,10 @@ export class AuthorityRenewal {
     return status;
   }
 
-  /** A renewal whose new key is lost may begin again, as long as no node depends on that key. */
+  /**
+   * Checks that a renewal whose new key is lost may begin again, which requires that no node
+   * depends on that key.
+   */
   async #requireKeyLost(held: Held): Promise<void> {
     const answers = await this.#options.askNodes(announce(held, held.key));
     const findNode = (fact: "hasKey" | "isIssuer") =>
@@ -177,7 +203,7 @@ export class AuthorityRenewal {
   }
 }
 
-/** The cluster has never begun a renewal. */
+/** Whether the cluster has never begun a renewal. */
 function isFirstAlone({ newest }: Authorities): boolean {
   return (generationOf(newest) ?? 1) === 1;
 }

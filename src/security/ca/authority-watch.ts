@@ -11,11 +11,11 @@ export interface AuthorityWatchOptions {
   readonly conditions: Conditions;
   readonly logger: Logger;
   readonly intervalMs: number;
-  /** Tells the nodes that have missed a step of a renewal. */
+  /** Repeats the announcement for nodes that have missed a step of a renewal. */
   catchUp(): Promise<void>;
 }
 
-/** A renewal needs the owners of all clients and tools. */
+/** Warn early, since a renewal involves the owners of all clients and tools. */
 const WARNING_MS = 90 * 86_400_000;
 const INTERVAL_MS_MAX = 5_000;
 
@@ -24,7 +24,10 @@ const NEXT_STEPS = {
   switching: 'replace the certificates of tools, then run "stet access authority retire"',
 } as const;
 
-/** Warns before the authority expires, and keeps a renewal going. Returns how to stop. */
+/**
+ * Warns before the authority expires, and keeps a renewal going. Returns a function that stops the
+ * watch.
+ */
 export function watchAuthority(options: AuthorityWatchOptions): () => void {
   const { folder, clock, scheduler, conditions, logger } = options;
   const intervalMs = Math.min(INTERVAL_MS_MAX, options.intervalMs);

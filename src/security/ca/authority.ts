@@ -18,17 +18,18 @@ import {
   type Validity,
 } from "./x509.ts";
 
-/** What issuing certificates takes. */
 export interface AuthorityOptions {
   readonly folder: AccessFolder;
   readonly clock: Clock;
-  /** How long the certificates of nodes and tools are valid. */
+  /** The validity period of the certificates for nodes and tools. */
   readonly lifetimeMs: number;
-  /** When certificates of this name were last revoked; undefined: never. */
+  /**
+   * Returns the time when the certificates of this name were last revoked, or undefined if never.
+   */
   revokedAtMs(name: string): number | undefined;
 }
 
-/** A new node, as it introduces itself. */
+/** The join request of a new node. */
 export interface NewNode {
   readonly secret: string;
   readonly name: string;
@@ -36,26 +37,29 @@ export interface NewNode {
   readonly request: string;
 }
 
-/** A node that is expected. */
+/** An invitation for a node to join, stored when its join token is created. */
 interface Invitation {
   readonly node: string;
   /** SHA-256 of the secret. */
   readonly hash: string;
   readonly expiresAtMs: number;
-  /** SHA-256 of the key that it was used for: an answer may get lost, and the node asks again. */
+  /**
+   * SHA-256 of the public key that the invitation was used for. The same node may retry if the
+   * response is lost.
+   */
   readonly usedFor?: string;
 }
 
 const DAY_MS = 86_400_000;
 const ROOT_LIFETIME_MS = 3_650 * DAY_MS;
-/** Clocks of other nodes may be behind by so much. */
+/** The clocks of other nodes may be behind by this much. */
 const SKEW_MS = 300_000;
 const SECRET_BYTES = 24;
 const INVITATIONS_MAX = 1_000;
 const HOSTS_MAX = 50;
 const HOST_NAME = /^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$/i;
 
-/** Makes the certificate and the key of the authority with this number. */
+/** Creates the certificate and key for the authority of a generation. */
 export function createAuthority(generation: number, clock: Clock): Promise<KeyedCertificate> {
   const nowMs = clock.nowMs();
   const validity = { fromMs: nowMs - SKEW_MS, untilMs: nowMs + ROOT_LIFETIME_MS };
@@ -72,18 +76,20 @@ export class CertificateAuthority {
     this.#root = root;
   }
 
-  /** Undefined if the key of the authority is not on this node. */
+  /** Returns the authority, or undefined if its key is not on this node. */
   static open(options: AuthorityOptions): CertificateAuthority | undefined {
     const root = readAuthority(options.folder);
     return root === undefined ? undefined : new CertificateAuthority(options, root);
   }
 
-  /** Creates the authority, or one in place of a lost one, and gives its node a certificate. */
+  /**
+   * Creates the cluster's authority, or replaces a lost one, and issues a certificate to this node.
+   */
   static async found(options: AuthorityOptions, node: Pick<Subject, "name" | "hosts">) {
     const { folder, clock } = options;
     const root = await createAuthority(1, clock);
     const authority = new CertificateAuthority(options, root);
-    // With the key that it has, the node can start wherever this is interrupted.
+    // Reuse the node's key, so that the node can start no matter where this is interrupted.
     const key = folder.read("key") ?? createKey();
     const request = await createRequest(key, node.name);
     const certificate = await authority.#issue(request, { ...node, kind: "node" });
@@ -91,12 +97,12 @@ export class CertificateAuthority {
     folder.write("certificate", certificate);
     folder.write("authorityKey", root.key);
     folder.write("invitations", "[]");
-    // Last: with it, all is there.
+    // Write this file last: its presence means that all other files are complete.
     folder.write("authority", root.cert);
     return authority;
   }
 
-  /** SHA-256 of its certificate. */
+  /** SHA-256 of the authority's certificate. */
   get fingerprint(): string {
     return new X509Certificate(this.#root.cert).fingerprint256;
   }
@@ -106,7 +112,7 @@ export class CertificateAuthority {
     return this.#root.cert;
   }
 
-  /** Expects a new node; returns the secret by which it is known. */
+  /** Creates an invitation for a new node, and returns the secret that the node must present. */
   invite(node: string, lifetimeMs: number): { readonly secret: string; expiresAtMs: number } {
     const invitations = this.#readInvitations();
     if (invitations.length >= INVITATIONS_MAX) {
@@ -120,7 +126,8 @@ export class CertificateAuthority {
   }
 
   /**
-   * Gives a new node its certificate, once, followed by the authorities that it has to trust.
+   * Redeems an invitation. Returns the new node's certificate, followed by the authorities that it
+   * must trust.
    *
    * @throws ServerError `JOIN_TOKEN_INVALID`, `INVALID_ARGUMENT`
    */
@@ -140,21 +147,21 @@ export class CertificateAuthority {
       const text = "Another node has used this join token, or this one before it lost its disk";
       throw new ServerError("JOIN_TOKEN_INVALID", text);
     }
-    // First: another node may ask with the same token meanwhile.
+    // Mark the token as used before issuing, since another node may present it meanwhile.
     const used = { ...invitation, usedFor: key };
     this.#writeInvitations(invitations.map((each) => (each === invitation ? used : each)));
     const others = readTrusted(this.#options.folder).slice(1).join("");
     return (await this.#issue(request, { name, hosts, kind: "node" })) + others;
   }
 
-  /** Gives a tool a certificate; who may ask for it is the caller's business. */
+  /** Issues a certificate to a tool. The caller must have authorized the request. */
   certifyTool(name: string, request: string, roles: readonly Role[] = []): Promise<string> {
     return this.#issue(request, { name, hosts: [], kind: "tool", roles });
   }
 
   /**
-   * Signs a valid certificate of this authority, or of the one that it replaces, again. That needs
-   * no proof of who asks: only the owner of its private key can use the new one.
+   * Renews a valid certificate of this authority, or of the authority that it replaces. The request
+   * needs no authentication, since only the owner of the private key can use the new certificate.
    *
    * @throws ServerError `CERTIFICATE_REFUSED`
    */
@@ -165,7 +172,8 @@ export class CertificateAuthority {
       throw new ServerError("CERTIFICATE_REFUSED", "Another authority has issued the certificate");
     }
     const name = commonNameOf(present);
-    // The node with the key may have been off for long, and nobody else could help it.
+    // This node may renew its own expired certificate: it may have been down for long, and no other
+    // node has the key.
     const isOwn = folder.read("certificate") === pem;
     if (!isOwn && Date.parse(present.validTo) < clock.nowMs()) {
       throw new ServerError("CERTIFICATE_REFUSED", `The certificate of "${name}" has expired`);
@@ -181,7 +189,8 @@ export class CertificateAuthority {
     const subject = { ...owner, hosts: checkHosts(hosts) };
     const asked = await understand(request);
     const validity = this.#validityFor(name, ...hosts);
-    // Servers show the authority as well: new nodes know it by its hash.
+    // Append the authority's certificate. Servers present it too, so that new nodes can check it
+    // against its hash.
     return (await issue(this.#root, asked, subject, validity)) + this.#root.cert;
   }
 
@@ -189,12 +198,13 @@ export class CertificateAuthority {
     const { clock, lifetimeMs, revokedAtMs } = this.#options;
     const nowMs = clock.nowMs();
     const earlyMs = nowMs - Math.min(SKEW_MS, lifetimeMs / 10);
-    // Certificates have whole seconds; a new one has to begin behind those that are revoked.
+    // Certificate times are in whole seconds, and a new certificate must begin after the
+    // revocation.
     const fromMs = Math.max(earlyMs, ...names.map((name) => (revokedAtMs(name) ?? 0) + 1_000));
     return { fromMs, untilMs: nowMs + lifetimeMs };
   }
 
-  /** Those that have not expired. */
+  /** Returns the invitations that have not expired. */
   #readInvitations(): readonly Invitation[] {
     const text = this.#options.folder.read("invitations") ?? "[]";
     const nowMs = this.#options.clock.nowMs();

@@ -10,7 +10,6 @@ import type { AuthorityRenewal } from "./authority-renewal.ts";
 import { printJoinToken } from "./join-token.ts";
 import type { RevocationRegistry, RevokedName } from "./revocation-registry.ts";
 
-/** What answering questions about certificates takes. */
 export interface CertificateServiceOptions {
   readonly folder: AccessFolder;
   readonly clock: Clock;
@@ -18,21 +17,24 @@ export interface CertificateServiceOptions {
   readonly nodeName: string;
   /** Host names and addresses of this node. */
   hosts(): readonly string[];
-  /** Files of authorities that the configuration names. */
+  /** The CA files that the configuration names. */
   readonly caFiles: readonly string[];
-  /** The node has a certificate that `stet access` has not made. */
+  /** Whether the node has a certificate that `stet access` did not create. */
   readonly hasForeignCertificate: boolean;
 }
 
-/** Where this node is, and what is revoked: known once it belongs to a cluster. */
+/** The dependencies that are available only once the node belongs to a cluster. */
 export interface ServiceSurroundings {
   /** Undefined while this node runs without a certificate. */
   readonly revocations: RevocationRegistry | undefined;
-  /** Reads the list for such a node: a restored cluster has one before it has certificates. */
+  /**
+   * Reads the revocation list while the node has no certificate. A restored cluster has such a list
+   * before it has certificates.
+   */
   readRevocations?(): Promise<RevocationRegistry>;
   /** URL of the node port. */
   address(): string;
-  /** Lets the node use the certificate in its folder at once. */
+  /** Makes the node use the certificate in its folder immediately. */
   reload?(): void;
   readonly renewal?: AuthorityRenewal;
 }
@@ -43,7 +45,7 @@ export interface Invited {
   readonly expiresAtMs: number;
 }
 
-/** What operators and new nodes ask of this node about certificates. */
+/** Handles this node's certificate requests from operators and from new nodes. */
 export class CertificateService {
   readonly #options: CertificateServiceOptions;
   #surroundings: ServiceSurroundings | undefined;
@@ -52,7 +54,7 @@ export class CertificateService {
     this.#options = options;
   }
 
-  /** The node is part of a cluster. */
+  /** Called once the node belongs to a cluster. */
   open(surroundings: ServiceSurroundings): void {
     this.#surroundings = surroundings;
   }
@@ -72,11 +74,11 @@ export class CertificateService {
   }
 
   /**
-   * Creates an authority on this node in place of the one that has certified it. The other nodes
-   * need a join token then.
+   * Creates an authority on this node to replace the one that issued its certificate. The other
+   * nodes then need a join token.
    *
    * @returns the file with the certificate that clients have to trust from now on
-   * @throws ServerError if the cluster has no authority of its own
+   * @throws ServerError if `stet access` did not create the cluster's authority
    */
   async replace(): Promise<string> {
     const { folder, hasForeignCertificate, nodeName } = this.#options;
@@ -89,14 +91,18 @@ export class CertificateService {
     return resolve(folder.pathOf("authority"));
   }
 
-  /** What replaces the authority while the cluster runs. @throws ServerError */
+  /**
+   * Returns the object that renews the authority of the running cluster.
+   *
+   * @throws ServerError
+   */
   renewal(): AuthorityRenewal {
     const { renewal } = this.#surroundings ?? {};
     if (renewal !== undefined) return renewal;
     throw new ServerError("AUTHORITY_MISSING", "This node runs without certificates");
   }
 
-  /** Whether this node has the key to sign a certificate again; cheap, unlike `renew`. */
+  /** Whether this node has the key to renew a certificate. Unlike `renew`, this is cheap. */
   canRenew(certificate: string): boolean {
     const { folder } = this.#options;
     if (readAuthority(folder) === undefined) return false;
@@ -113,7 +119,9 @@ export class CertificateService {
     return { token, expiresAtMs };
   }
 
-  /** Gives a new node its certificate; undefined if this node issues none. */
+  /**
+   * Issues a new node's certificate. Returns undefined if this node does not issue certificates.
+   */
   async admit(node: NewNode): Promise<string | undefined> {
     return await (await this.#findAuthority())?.admit(node);
   }
@@ -123,12 +131,20 @@ export class CertificateService {
     return await (await this.#requireAuthority()).certifyTool(name, request, roles);
   }
 
-  /** Signs a certificate again; undefined if this node issues none. @throws ServerError */
+  /**
+   * Renews a certificate. Returns undefined if this node does not issue certificates.
+   *
+   * @throws ServerError
+   */
   async renew(certificate: string): Promise<string | undefined> {
     return await (await this.#findAuthority())?.renew(certificate);
   }
 
-  /** Revokes all certificates of a name. @throws ServerError if this node has one of them */
+  /**
+   * Revokes all certificates of a name.
+   *
+   * @throws ServerError if this node's own certificate has that name
+   */
   async revoke(name: string): Promise<void> {
     const own = this.#options.folder.read("certificate");
     const { subject, subjectAltName = "" } = own === undefined ? {} : new X509Certificate(own);
@@ -162,7 +178,10 @@ export class CertificateService {
     await CertificateAuthority.found(await this.#authorityOptions(), node);
   }
 
-  /** Loads what can issue certificates only where the key is, which may come and go. */
+  /**
+   * Returns the authority if this node has its key, and loads the issuing code only then. The key
+   * file may appear or disappear at any time.
+   */
   async #findAuthority(): Promise<CertificateAuthority | undefined> {
     if (this.#options.folder.read("authorityKey") === undefined) return undefined;
     const { CertificateAuthority } = await import("./authority.ts");

@@ -16,7 +16,10 @@ interface Question {
   readonly announcement?: Announcement | undefined;
 }
 
-/** Lets this node follow a renewal, and returns what leads one from here. */
+/**
+ * Registers the service through which this node follows a renewal, and returns the object that
+ * drives a renewal from this node.
+ */
 export function openAuthorityRenewal(
   cluster: Cluster,
   options: NodeTrustOptions & { readonly clock: Clock },
@@ -31,7 +34,8 @@ export function openAuthorityRenewal(
       const nodes = cluster.membership.nodes().filter((node) => node.storageState !== "gone");
       const askAll = (some: readonly NodeInfo[]) =>
         Promise.all(some.map((node) => ask(cluster, node, { announcement })));
-      // The first node of a machine writes the files that the others read.
+      // Query each machine's first node first, since it writes the files that the machine's other
+      // nodes read.
       const firsts = await askAll(nodes.filter(isFirst));
       const others = await askAll(nodes.filter((node) => !isFirst(node)));
       return [...firsts, ...others].sort((a, b) => a.name.localeCompare(b.name));

@@ -8,20 +8,20 @@ import { hasIssued, splitCertificates } from "./authorities.ts";
 import { type JoinToken, readJoinToken } from "./join-token.ts";
 import { createKey, createRequest } from "./x509.ts";
 
-/** What a new node needs for its first certificate. */
+/** The options with which a new node gets its first certificate. */
 export interface JoinOptions {
-  /** As `stet access invite` has printed it. */
+  /** The join token, as `stet access invite` printed it. */
   readonly token: string;
   readonly folder: AccessFolder;
   readonly nodeName: string;
   readonly hosts: readonly string[];
   readonly logger: Logger;
-  /** How long to try. */
+  /** The time after which to stop retrying. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** How far a join has come, as a file. */
+/** The progress of a join, which is stored in a file. */
 interface JoinState {
   /** SHA-256 of the token. */
   readonly token: string;
@@ -34,14 +34,14 @@ const ANSWER_MS_MAX = 10_000;
 const ANSWER_BYTES_MAX = 64 * 1024;
 const NEW_TOKEN = 'Start this node with a new token of "stet access invite"';
 
-/** An answer that will not change by itself. */
+/** An error that a retry cannot fix. */
 class Refusal extends Error {}
 
 /**
- * Gets the certificate of this node with a join token, unless it was used before. The private key
- * stays here.
+ * Gets this node's certificate with a join token, unless the node has already used that token. The
+ * private key never leaves the node.
  *
- * @throws Error that says why there is none
+ * @throws Error that says why the node got no certificate
  */
 export async function joinWithToken(options: JoinOptions): Promise<void> {
   const { token: text, folder, nodeName, hosts, logger, timeoutMs, signal } = options;
@@ -53,7 +53,8 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
   const before = JSON.parse(folder.read("join") ?? "{}") as Partial<JoinState>;
   if (before.token === hash && before.key === undefined) return;
   const key = (before.token === hash ? before.key : undefined) ?? createKey();
-  // The token works for this key only, also if the node stops before it has the answer.
+  // Save the key first. The token will work only for this key, even if the node stops before it
+  // gets the response.
   folder.write("join", JSON.stringify({ token: hash, key } satisfies JoinState));
   const question = {
     secret: token.secret,
@@ -83,14 +84,17 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
   }
 }
 
-/** Sends the secret only to a node whose certificate the authority of the token has issued. */
+/**
+ * Sends the join request. The secret is sent only after checking that the token's authority issued
+ * the server's certificate.
+ */
 function ask({ address, authority }: JoinToken, body: string): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const asked = request(new URL("/join", address), {
     method: "POST",
     headers: { "content-type": "application/json", "content-length": Buffer.byteLength(body) },
     agent: false,
-    // Who has issued it is checked below: this node does not know the authority yet.
+    // This node does not trust the authority yet, so the issuer is checked below.
     rejectUnauthorized: false,
     signal: AbortSignal.timeout(ANSWER_MS_MAX),
   });
@@ -116,7 +120,7 @@ function ask({ address, authority }: JoinToken, body: string): Promise<string> {
     response.on("end", () => {
       const text = Buffer.concat(chunks).toString();
       const { statusCode = 0 } = response;
-      // A node that is starting, for example, can answer later.
+      // A server error is retried, since the node may be starting, for example.
       if (statusCode >= 500) return reject(new Error(text.trim()));
       if (statusCode !== 200) return reject(new Refusal(`${text.trim()}. ${NEW_TOKEN}`));
       resolve(text);

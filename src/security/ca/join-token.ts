@@ -1,13 +1,15 @@
-/** What a new node needs to get a certificate; it is given to the node as text. */
+/**
+ * The contents of a join token, which a new node receives as text and uses to get its certificate.
+ */
 export interface JoinToken {
   /** Node port of the node that issues certificates. */
   readonly address: string;
-  /** SHA-256 of the authority's certificate, by which the new node knows the cluster. */
+  /** SHA-256 of the authority's certificate, by which the new node recognizes the cluster. */
   readonly authority: string;
   readonly secret: string;
 }
 
-/** Lets people and scanners of secrets tell what it is. */
+/** Lets people and secret scanners recognize a join token. */
 const PREFIX = "stet-join_";
 
 export function printJoinToken({ address, authority, secret }: JoinToken): string {
@@ -15,7 +17,7 @@ export function printJoinToken({ address, authority, secret }: JoinToken): strin
   return PREFIX + Buffer.from(content).toString("base64url");
 }
 
-/** Reads a token; undefined if it is none, or incomplete. */
+/** Parses a join token. Returns undefined if the text is not a complete token. */
 export function readJoinToken(text: string): JoinToken | undefined {
   if (!text.startsWith(PREFIX)) return undefined;
   try {

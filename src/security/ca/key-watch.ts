@@ -1,26 +1,28 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Conditions } from "#core/conditions/condition-table";
 
-/** Options of `watchAuthorityKey`. */
 export interface KeyWatchOptions {
   readonly scheduler: Scheduler;
   readonly conditions: Conditions;
-  /** Time between two looks while the key is there. */
+  /** The time between checks while the key is available. */
   readonly intervalMs: number;
-  /** Whether a running node has the key that has signed the certificate of this one. */
+  /** Whether a running node has the key that signed this node's certificate. */
   isKeyThere(): Promise<boolean>;
 }
 
-/** Before the first look, when connections have to be made, and while the key is missing. */
+/**
+ * The delay before the first check, which lets connections come up, and between checks while the
+ * key is missing.
+ */
 const SOON_MS = 5_000;
 
-/** Warns as soon as no node can issue certificates. Returns how to stop. */
+/** Warns as soon as no node can issue certificates. Returns a function that stops the watch. */
 export function watchAuthorityKey(options: KeyWatchOptions): () => void {
   const { scheduler, conditions, intervalMs, isKeyThere } = options;
   const soonMs = Math.min(SOON_MS, intervalMs);
   let next: ScheduledCall | undefined = scheduler.after(soonMs, () => void look());
   async function look(): Promise<void> {
-    // The first request may have timed out because this node stood still.
+    // Retry once, since the first request may have timed out because this node stalled.
     const isThere = await isKeyThere()
       .catch(isKeyThere)
       .catch(() => false);

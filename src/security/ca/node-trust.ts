@@ -1,4 +1,7 @@
-/** The part of each node in a renewal of the authority: it follows, and says how far it is. */
+/**
+ * Each node's part in a renewal of the authority: it applies announcements, and reports its
+ * progress.
+ */
 import { X509Certificate } from "node:crypto";
 import type { Logger } from "#base/logger";
 import type { AccessFolder } from "./access-folder.ts";
@@ -16,33 +19,38 @@ import {
 export interface TrustedAuthority {
   readonly fingerprint: string;
   readonly generation: number;
-  /** The certificate that the node shows comes from it. */
+  /** Whether this authority issued the node's certificate. */
   readonly isIssuer: boolean;
   readonly hasKey: boolean;
-  /** The tools that have shown the node a certificate of it. */
+  /** The tools that have presented a certificate of this authority to the node. */
   readonly tools: readonly string[];
 }
 
-/** What a node uses on its ports, whatever its files say. */
+/** The authorities that a node actually uses on its ports, which may differ from its files. */
 export interface NodeTrust {
   readonly trusted: readonly TrustedAuthority[];
-  /** Why it could not follow. */
+  /** The reason why the node could not apply the announcement. */
   readonly failure?: string | undefined;
 }
 
 export interface NodeTrustOptions {
   readonly folder: AccessFolder;
   readonly logger: Logger;
-  /** The node writes the files: `stet access` has made them, and it is the first of its machine. */
+  /**
+   * Whether this node writes the files. That is so if `stet access` created them and the node is
+   * the first of its machine.
+   */
   readonly isOwner: boolean;
-  /** Lets the node use what its files have now, and returns that as PEM. */
+  /** Makes the node use the current contents of its files, and returns them as PEM. */
   reload(): { readonly cert: string | undefined; readonly ca: readonly string[] | undefined };
   toolsOf(authority: X509Certificate): readonly string[];
-  /** Lets the authority sign a certificate again, on whichever node it is. */
+  /** Renews a certificate on whichever node has the authority's key. */
   renew(certificate: string): Promise<string>;
 }
 
-/** Follows an announcement, if there is one, and tells what the node trusts then. */
+/**
+ * Applies an announcement, if there is one, and returns the authorities that the node then trusts.
+ */
 export async function answerTrust(
   options: NodeTrustOptions,
   announcement: Announcement | undefined,
@@ -78,7 +86,7 @@ async function follow(options: NodeTrustOptions, announcement: Announcement): Pr
   const own = new X509Certificate(certificate);
   const later = readLater(before, announcement);
   if (later !== undefined) {
-    // It would shut itself out.
+    // Applying this announcement would lock the node out.
     if (!later.all.some((authority) => hasIssued(authority, own))) {
       throw new Error("Its certificate comes from an authority that is no longer trusted");
     }
@@ -87,6 +95,6 @@ async function follow(options: NodeTrustOptions, announcement: Announcement): Pr
   }
   if (hasIssued((later ?? before).issuer, own)) return;
   const renewed = await options.renew(certificate);
-  // Another renewal may have been faster.
+  // Another renewal may have replaced the certificate meanwhile.
   if (folder.read("certificate") === certificate) folder.write("certificate", renewed);
 }

@@ -10,7 +10,7 @@ export function ownHosts({ node, ingress, admin }: StetConfiguration): readonly 
   });
   const addresses = Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])
-    // Those of a link are valid on it only.
+    // Link-local addresses are valid only on their own link.
     .filter(({ address }) => !address.startsWith("fe80:"))
     .map(({ address }) => address);
   const names = [node.nodeName, hostname(), "localhost", ...advertised, ...addresses];

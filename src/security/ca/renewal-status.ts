@@ -1,25 +1,25 @@
-/** How far a renewal of the authority is, from what the nodes say. */
+/** Computes the progress of an authority's renewal from the nodes' responses. */
 import { type Authorities, authorityName, generationOf, type RenewalStep } from "./authorities.ts";
 import type { NodeTrust } from "./node-trust.ts";
 
-/** What a node has answered, or why it has not. */
+/** A node's response, or a string that says why it did not respond. */
 export interface NodeAnswer {
   readonly name: string;
   readonly trust: NodeTrust | string;
 }
 
-/** As the admin API has it. */
+/** The status of an authority's renewal, as the admin API returns it. */
 export interface RenewalStatus {
   readonly step: RenewalStep;
-  /** The file that clients have to trust, on the machine of the node that answers. */
+  /** The path of the file that clients have to trust, on the machine of the responding node. */
   readonly ca: string;
-  /** The one that issues certificates comes first. */
+  /** The issuing authority comes first. */
   readonly authorities: readonly {
     readonly name: string;
     readonly fingerprint: string;
     readonly expires_at: string;
   }[];
-  /** `pending` says what a node lacks for this step. */
+  /** `pending` says what a node still needs to complete this step. */
   readonly nodes: readonly { readonly name: string; readonly pending?: string | undefined }[];
   /** Tools that the nodes have seen with a certificate of the old authority, and no new one. */
   readonly tools_to_replace: readonly string[];
@@ -51,18 +51,24 @@ export function describeRenewal(
   };
 }
 
-/** The nodes that lack something, each with what; empty if there are none. */
+/**
+ * Lists the nodes that have not completed the step, each with the reason. Returns an empty string
+ * if all have.
+ */
 export function listPending({ nodes }: Pick<RenewalStatus, "nodes">): string {
   return nodes.flatMap(({ name, pending }) => (pending ? `"${name}" ${pending}` : [])).join("; ");
 }
 
-/** A node that is a step ahead lacks nothing: a node with a copy of the key may have missed it. */
+/**
+ * Returns what a node still needs for the current step. A node that is a step ahead needs nothing,
+ * since this node may hold a copy of the key and have missed that step.
+ */
 function findLack({ step, all, issuer, oldest, newest }: Authorities, { trusted }: NodeTrust) {
   const known = new Set(trusted.map(({ fingerprint }) => fingerprint));
   const needed = step === "switching" ? [issuer] : all;
   const unknown = needed.find(({ fingerprint256 }) => !known.has(fingerprint256));
   if (unknown !== undefined) return `does not trust ${unknown.subject.replace(/^CN=/, "")} yet`;
-  // A node with a certificate of somebody else's authority keeps it.
+  // A node keeps a certificate that an external authority issued.
   const own = trusted.find(({ isIssuer }) => isIssuer);
   const issuers = [issuer.fingerprint256, newest.fingerprint256];
   if (own !== undefined && !issuers.includes(own.fingerprint)) {

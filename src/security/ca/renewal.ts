@@ -3,18 +3,17 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { AccessFolder } from "./access-folder.ts";
 
-/** What keeping the certificate of this node valid takes. */
 export interface RenewalOptions {
   readonly folder: AccessFolder;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
-  /** Lets the authority sign the certificate again, on whichever node it is. */
+  /** Renews the certificate on whichever node has the authority's key. */
   renew(certificate: string): Promise<string>;
 }
 
 const HOUR_MS = 3_600_000;
-/** Times that a certificate is looked at in its life, if that is short. */
+/** A short-lived certificate is checked this many times during its lifetime. */
 const LOOKS = 30;
 
 /** Renews the certificate of this node after two thirds of its life. */
@@ -45,7 +44,7 @@ export class Renewal {
       const leftMs = Date.parse(validTo) - clock.nowMs();
       if (leftMs < lifeMs / 3) {
         const renewed = await this.#options.renew(present);
-        // A certificate of a new authority may have come meanwhile.
+        // A certificate from a new authority may have arrived meanwhile.
         if (folder.read("certificate") === present) folder.write("certificate", renewed);
         logger.info("Renewed the certificate of this node");
       }

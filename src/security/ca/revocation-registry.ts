@@ -3,7 +3,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 
-/** Certificates with this name do not count any more, if they were issued until then. */
+/** Revokes the certificates with this name that were issued up to `atMs`. */
 export interface RevokedName {
   readonly name: string;
   readonly atMs: number;
@@ -24,17 +24,16 @@ const FORMAT = {
     documentSchema.parse(JSON.parse(Buffer.from(contents).toString())).revoked,
 };
 
-/** What following revoked certificates takes. */
 export interface RevocationRegistryOptions {
-  /** `Metadata` of `#cluster`. */
+  /** The cluster's metadata store (`Metadata` of `#cluster`). */
   readonly documents: DocumentStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Told of the list, now and whenever it changes. */
+  /** Called with the list initially and after each change. */
   onChange(revoked: readonly RevokedName[]): void;
 }
 
-/** The revoked certificates of the cluster, as this node knows them. */
+/** This node's copy of the cluster's list of revoked certificates. */
 export class RevocationRegistry {
   readonly #clock: Clock;
   readonly #document: VersionedDocument<readonly RevokedName[]>;
@@ -64,12 +63,14 @@ export class RevocationRegistry {
     return this.#revoked;
   }
 
-  /** When certificates of this name were last revoked; undefined: never. */
+  /**
+   * Returns the time when the certificates of this name were last revoked, or undefined if never.
+   */
   revokedAtMs(name: string): number | undefined {
     return this.#revoked.find((each) => each.name === name)?.atMs;
   }
 
-  /** Revokes all certificates of this name that there are. */
+  /** Revokes all existing certificates of this name. */
   async revoke(name: string): Promise<void> {
     const atMs = this.#clock.nowMs();
     await this.#document.change((revoked) => ({

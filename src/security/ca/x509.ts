@@ -1,4 +1,6 @@
-/** The one file that knows the library for X.509: makes certificates, and requests for them. */
+/**
+ * Creates certificates and certificate requests. This is the only file that uses the X.509 library.
+ */
 import "reflect-metadata";
 import {
   createPrivateKey,
@@ -32,20 +34,20 @@ export interface KeyedCertificate {
   readonly key: string;
 }
 
-/** Between these moments a certificate is valid. */
+/** The period in which a certificate is valid. */
 export interface Validity {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-/** Whose certificate it is to be. */
+/** The owner of a certificate that is to be issued. */
 export interface Subject {
   readonly name: string;
   /** Nodes are servers and clients, tools are clients only. */
   readonly kind: "node" | "tool";
-  /** Host names and IP addresses under which clients reach it. */
+  /** The host names and IP addresses under which clients reach the owner. */
   readonly hosts: readonly string[];
-  /** Of a tool. */
+  /** The roles of a tool. */
   readonly roles?: readonly Role[];
 }
 
@@ -61,7 +63,7 @@ export function createKey(): string {
   return privateKey.export({ type: "pkcs8", format: "pem" }) as string;
 }
 
-/** Makes the certificate of an authority, which signs itself. */
+/** Creates the self-signed certificate of an authority. */
 export async function createRoot(
   name: string,
   { fromMs, untilMs }: Validity,
@@ -76,7 +78,7 @@ export async function createRoot(
     signingAlgorithm: ALGORITHM,
     keys,
     extensions: [
-      // It signs certificates of nodes and tools, and no further authority.
+      // The authority signs certificates for nodes and tools, but not for other authorities.
       new BasicConstraintsExtension(true, 0, true),
       new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
@@ -85,7 +87,7 @@ export async function createRoot(
   return { cert: `${certificate.toString("pem")}\n`, key };
 }
 
-/** Asks for a certificate, and proves that the sender has the private key. */
+/** Creates a certificate request, which proves that the sender has the private key. */
 export async function createRequest(key: string, name: string): Promise<string> {
   const request = await Pkcs10CertificateRequestGenerator.create({
     name: [{ CN: [name] }],
@@ -95,7 +97,9 @@ export async function createRequest(key: string, name: string): Promise<string> 
   return `${request.toString("pem")}\n`;
 }
 
-/** Reads a request; undefined if it is none, or does not prove that its sender has the key. */
+/**
+ * Parses a certificate request. Returns undefined if it is malformed or its signature is invalid.
+ */
 export async function readRequest(pem: string): Promise<CertificateRequest | undefined> {
   try {
     const request = new Pkcs10CertificateRequest(pem);
@@ -105,7 +109,7 @@ export async function readRequest(pem: string): Promise<CertificateRequest | und
   }
 }
 
-/** Signs a certificate for whoever has the private key of the request. */
+/** Issues a certificate for the public key in a request. */
 export async function issue(
   root: KeyedCertificate,
   request: CertificateRequest,
@@ -162,7 +166,7 @@ async function sign(
   return `${certificate.toString("pem")}\n`;
 }
 
-/** Positive, and different for each certificate. */
+/** Returns a positive, random serial number. */
 function newSerial(): string {
   return `01${randomBytes(SERIAL_BYTES).toString("hex")}`;
 }

@@ -1,8 +1,9 @@
 /**
- * Drops the caches of opened contents when the key of a scope is destroyed.
+ * Drops the caches of decrypted contents when the key of a scope is destroyed.
  *
- * A node that has dropped its own can fill them again from one that still has the key. So each node
- * that gives up the key has all nodes drop theirs, and the last one leaves nothing behind.
+ * A node that has dropped its caches can refill them from a node that still has the key. So each
+ * node that discards the key makes all nodes drop their caches, and after the last such node
+ * nothing remains.
  */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
@@ -12,7 +13,7 @@ import type { ClusterKeys } from "./index.ts";
 const SERVICE = "encryption.drop-caches";
 const TIMEOUT_MS = 2_000;
 
-/** Says that these nodes have given up this number of destroyed keys. */
+/** A message saying that these nodes have discarded the first `destroyedCount` destroyed keys. */
 interface Followed {
   readonly destroyedCount: number;
   readonly nodeIds: readonly number[];
@@ -24,7 +25,10 @@ export class CacheDropper {
   readonly #caches: ContentCaches;
   readonly #keys: Keys;
   readonly #cluster: Pick<Cluster, "calls" | "membership">;
-  /** For each node, the destroyed keys that it had given up before the last drop here. */
+  /**
+   * For each node, the number of destroyed keys that it had discarded before this node last dropped
+   * its caches.
+   */
   readonly #counts = new Map<number, number>();
 
   constructor(caches: ContentCaches, keys: Keys, cluster: Pick<Cluster, "calls" | "membership">) {
@@ -43,9 +47,9 @@ export class CacheDropper {
   }
 
   /**
-   * Resolves when the nodes have dropped their caches, with those that have not confirmed it.
+   * Makes all nodes drop their caches, and resolves with the nodes that have not confirmed it.
    *
-   * @param pendingNodes may still have the key
+   * @param pendingNodes nodes that may still have the key
    */
   async afterDestruction(
     scope: string,
@@ -59,7 +63,7 @@ export class CacheDropper {
     return all.filter((nodeId) => pendingNodes.includes(nodeId) || silent.includes(nodeId));
   }
 
-  /** Resolves with the nodes that have not answered. */
+  /** Drops the caches on all nodes, and resolves with the nodes that did not respond. */
   async #tellAll(followed: Followed): Promise<readonly number[]> {
     const { calls, membership } = this.#cluster;
     this.#drop(followed);
@@ -72,7 +76,7 @@ export class CacheDropper {
     return others.filter((_, i) => answers[i]?.status === "rejected");
   }
 
-  /** Only once for each node and key, since a drop also ends the queries that run. */
+  /** Drops the caches only once for each node and key, since a drop also aborts running queries. */
   #drop({ destroyedCount, nodeIds }: Followed): void {
     const news = nodeIds.filter((nodeId) => (this.#counts.get(nodeId) ?? 0) < destroyedCount);
     if (news.length === 0) return;

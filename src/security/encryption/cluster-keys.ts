@@ -34,25 +34,30 @@ import { unknownKeys } from "./problems.ts";
 
 export interface ClusterKeysOptions {
   readonly documents: DocumentStore;
-  /** At least one; the first protects the keys as soon as all nodes have it. */
+  /**
+   * This node's master keys, at least one. The first protects the cluster's keys as soon as all
+   * nodes have it.
+   */
   readonly masters: readonly MasterKey[];
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   readonly conditions: Conditions;
   format(): number;
-  /** The keys cannot be read any more: the node would show and write the wrong things. */
+  /**
+   * Called if the keys can no longer be read. The node would otherwise return and write wrong data.
+   */
   onFatal(error: Error): void;
 }
 
-/** What a node says of its keys. */
+/** The key state that a node reports to other nodes. */
 interface KeyState {
   readonly masters: readonly string[];
-  /** Of the document of keys. */
+  /** The version of the key document that the node has read. */
   readonly version: number;
 }
 
-/** There is none before the cluster encrypts. */
+/** The stored keys, which are undefined until the cluster creates them. */
 type Stored = { readonly book: KeyBook | undefined };
 type Peers = { readonly calls: NodeCalls; readonly membership: Membership };
 
@@ -60,15 +65,15 @@ const STATE_SERVICE = "encryption.state";
 const UNCERTAIN = "for a leader of the metadata, which says whether contents are encrypted";
 const ASK_MS = 2_000;
 const SETTLE_MS = 2_000;
-/** How long a destruction waits for other nodes to follow. */
+/** The longest time that a key destruction waits for the other nodes to read it. */
 const FOLLOW_MS_MAX = 4_000;
 const FOLLOW_MS = 250;
 
 /**
- * The keys of the cluster, as this node knows them.
+ * This node's copy of the cluster's encryption keys. It also creates, rotates and destroys keys.
  *
- * They are made when all nodes have the master key, and used when all nodes have read them: a node
- * never meets contents that it cannot decrypt.
+ * The keys are created once all nodes have the master key, and activated once all nodes have read
+ * them. A node therefore never receives contents that it cannot decrypt.
  */
 export class ClusterKeys {
   readonly #options: ClusterKeysOptions;
@@ -77,14 +82,17 @@ export class ClusterKeys {
   readonly #activeListeners = new Set<() => void>();
   #book: KeyBook | undefined;
   #version = 0;
-  /** Without keys nothing is encrypted. Nobody gets it before this node is certain of that. */
+  /**
+   * Starts without keys, and so encrypts nothing. The getter withholds it until this node is
+   * certain that this is right.
+   */
   #encryption = new Encryption(undefined, false);
   #peers: Peers | undefined;
   #copies: DocumentCopies | undefined;
   #reason: string | undefined;
   #timer: ScheduledCall | undefined;
   #isClosed = false;
-  /** What this node knows was the latest version after its start. */
+  /** Whether this node has read the latest version of the keys at least once since it started. */
   #isCertain = false;
 
   private constructor(options: ClusterKeysOptions) {
@@ -119,10 +127,10 @@ export class ClusterKeys {
   readonly #opening: Promise<void>;
 
   /**
-   * Reads the keys, and follows every change from then on. Wait for `whenCertain` before anything
-   * of users is written.
+   * Reads the keys, and follows every change from then on. Wait for `whenCertain` before writing
+   * any user data.
    *
-   * @throws Error if there are some, and this node has not their master key
+   * @throws Error if the cluster has keys and this node lacks their master key
    */
   static async open(options: ClusterKeysOptions): Promise<ClusterKeys> {
     const keys = new ClusterKeys(options);
@@ -131,10 +139,11 @@ export class ClusterKeys {
   }
 
   /**
-   * Resolves when this node knows whether contents are encrypted. Without a leader of the metadata
-   * it has only what it remembers, which may be older than the keys; once in use, they stay in use.
+   * Resolves when this node has established whether contents are encrypted. Without a metadata
+   * leader, the node has only its local copy, which may predate the keys. A local copy with active
+   * keys is enough, since keys are never deactivated.
    *
-   * @throws ServerError `KEYS_UNKNOWN` if the node stops before
+   * @throws ServerError `KEYS_UNKNOWN` if the node stops first
    */
   async whenCertain(): Promise<void> {
     const { conditions, scheduler, logger } = this.#options;
@@ -157,28 +166,39 @@ export class ClusterKeys {
     return this.#isCertain || this.#encryption.isActive;
   }
 
-  /** @throws ServerError `KEYS_UNKNOWN` before `whenCertain`: contents might stay plain text */
+  /**
+   * @throws ServerError `KEYS_UNKNOWN` before `whenCertain` resolves, since contents might be
+   *   stored unencrypted
+   */
   get encryption(): Encryption {
     if (!this.#knowsKeys) throw unknownKeys();
     return this.#encryption;
   }
 
-  /** What all keys follow from, for a thread that decrypts contents; undefined without keys. */
+  /**
+   * The secrets from which all keys are derived, for a thread that decrypts contents. Undefined if
+   * there are no keys.
+   */
   get secrets(): KeySecrets | undefined {
     return this.#book?.secrets;
   }
 
-  /** In the order of their destruction, with or without a receipt. */
+  /**
+   * The scopes whose keys were destroyed, in order of destruction, whether or not the receipt is
+   * complete.
+   */
   get destroyedScopes(): readonly string[] {
     return this.#book?.destroyed.map(({ scope }) => scope) ?? [];
   }
 
-  /** Calls back when there are keys, and when that of a scope was destroyed. */
+  /**
+   * Calls `listener` when the keys are first available, and when the key of a scope is destroyed.
+   */
   onChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
 
-  /** Calls back when the cluster begins to encrypt. */
+  /** Calls `listener` when the cluster begins to encrypt. */
   onActive(listener: () => void): void {
     this.#activeListeners.add(listener);
   }
@@ -187,7 +207,7 @@ export class ClusterKeys {
     const before = this.#book;
     this.#book = book;
     this.#version = version;
-    // A new one has no key in memory that was destroyed, nor what it has encrypted.
+    // A fresh `Encryption` has no destroyed key in memory, and no cached contents of such a key.
     this.#encryption = new Encryption(book && ringOf(book), book?.isActive === true);
     const hasChanged = book?.destroyed.length !== before?.destroyed.length;
     if (hasChanged) for (const listener of this.#listeners) listener();
@@ -195,7 +215,10 @@ export class ClusterKeys {
       for (const listener of this.#activeListeners) listener();
   }
 
-  /** Makes and uses keys as soon as all nodes can; resolves when it is done, or has to wait. */
+  /**
+   * Creates and activates the keys as soon as all nodes are ready. Resolves when that is done, or
+   * when it has to wait and will retry in the background.
+   */
   async join(peers: Peers, copies: DocumentCopies): Promise<void> {
     this.#peers = peers;
     this.#copies = copies;
@@ -239,10 +262,11 @@ export class ClusterKeys {
   }
 
   /**
-   * Destroys the keys of a scope, and signs the receipt when the backups have followed. Done again,
-   * it gives the same receipt.
+   * Destroys the keys of a scope, and signs the receipt once the backups have dropped them too.
+   * Repeating the call returns the same receipt.
    *
-   * @param dropCaches gets the nodes that may still have the key, and adds those with old caches
+   * @param dropCaches takes the nodes that may still have the key, and adds the nodes that may have
+   *   stale caches
    * @throws ServerError `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT`, `BACKUP_PENDING`
    */
   async destroy(
@@ -277,7 +301,10 @@ export class ClusterKeys {
     });
   }
 
-  /** Waits a moment for the other nodes to read the keys that this one has. */
+  /**
+   * Waits briefly for the other nodes to read this node's version of the keys, and returns the
+   * nodes that have not.
+   */
   async #nodesBehind(): Promise<readonly number[]> {
     const { clock, scheduler } = this.#options;
     const [version, untilMs] = [this.#version, clock.monotonicMs() + FOLLOW_MS_MAX];
@@ -297,7 +324,10 @@ export class ClusterKeys {
     return { masters: this.#options.masters.map(({ id }) => id), version: this.#version };
   }
 
-  /** Goes as far as the other nodes allow, and looks again later if that is not the end. */
+  /**
+   * Takes every step of the key setup that the other nodes are ready for, and schedules a retry if
+   * steps remain.
+   */
   async #settle(): Promise<void> {
     const { conditions, scheduler, logger } = this.#options;
     try {
@@ -349,7 +379,7 @@ export class ClusterKeys {
     return "changed";
   }
 
-  /** The former master key may go when the backups can be decrypted with the new one. */
+  /** Retires the former master key once the backups can be decrypted with the new one. */
   async #finishMasterKey(id: string): Promise<"changed" | { readonly waitsFor: string }> {
     const { pending } = await this.#follow({ looksOnce: true });
     if (pending.length > 0) return { waitsFor: `these backups lack it: ${pending.join(", ")}` };
@@ -362,7 +392,7 @@ export class ClusterKeys {
     return "changed";
   }
 
-  /** Nodes whose state is another one, or is not known. */
+  /** Returns the nodes whose state fails `isLike`, or that do not respond. */
   async #nodesUnlike(isLike: (state: KeyState) => boolean): Promise<readonly number[]> {
     const { calls, membership } = this.#peers as Peers;
     const nodes = membership.nodes().map(({ nodeId }) => nodeId);
@@ -377,7 +407,10 @@ export class ClusterKeys {
   }
 }
 
-/** The step that all nodes are ready for, unless another node has done it. */
+/**
+ * Returns the keys after the next step (create, activate or change the master key), unless another
+ * node has already taken it.
+ */
 function nextBook(
   present: KeyBook | undefined,
   {

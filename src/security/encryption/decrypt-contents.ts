@@ -1,4 +1,4 @@
-/** Decrypts what is encrypted, where it leaves for handlers, clients, queries and pages. */
+/** Decrypts contents as they leave for handlers, clients, queries and pages. */
 import { hasCode, type ServerError } from "#core/errors/index";
 import {
   type AttemptFailure,
@@ -27,15 +27,21 @@ import type { PartitionReply, PromiseStatus, StoredEvent } from "#core/state-mac
 import type { Encryptor } from "./encryptor.ts";
 import { type ContentChange, changeContents } from "./message-contents.ts";
 
-/** What is shown in place of what nobody can read any more. */
+/** The texts that are shown in place of contents that cannot be read. */
 const LOST = "(encrypted, and its key was destroyed)";
 const DAMAGED = "(encrypted, and damaged)";
 const CUT = "(encrypted, and too long)";
-/** How a schedule notes a failed call: its code, the start of its message, and what it has cut. */
+/**
+ * Matches a schedule's note of a failed call: the code, the start of the message, and the
+ * truncation marker.
+ */
 const FAILED_CALL = new RegExp(
   `^(\\[\\d+\\] )(${ENCRYPTED_TEXT}[\\w-]+)(… \\(\\d+ more characters\\))?$`,
 );
-/** Such an input is mostly read once, and decrypting it again costs less than keeping every one. */
+/**
+ * Inputs up to this size are not cached. Most are read only once, so decrypting again costs less
+ * than caching them all.
+ */
 const SHORT_INPUT_BYTES = 1_024;
 const LOST_VALUE = new TextEncoder().encode(JSON.stringify(LOST));
 const LOST_INPUT = encodeInput([], LOST_VALUE);
@@ -43,7 +49,7 @@ const LOST_INPUT = encodeInput([], LOST_VALUE);
 /** Decrypts contents. Those whose key was destroyed are replaced by a note. */
 export class ContentDecryptor {
   readonly #encryptor: Encryptor;
-  /** The state machine keeps the entries that it was given. */
+  /** Caches decrypted entries, keyed by the entry objects that the state machine keeps. */
   readonly #entries = new WeakMap<JournalEntry, JournalEntry>();
 
   constructor(encryptor: Encryptor) {
@@ -86,7 +92,7 @@ export class ContentDecryptor {
     return { ...cause, failure: this.failure(cause.failure) };
   }
 
-  /** A result that nobody can read any more is a failure. */
+  /** Decrypts a result. A value whose key was destroyed becomes a failure. */
   result<Result extends NotificationResult>(result: Result): Result | InvocationResult {
     if (result.kind === "failure") return { ...result, failure: this.failure(result.failure) };
     if (result.kind !== "success") return result;
@@ -108,7 +114,9 @@ export class ContentDecryptor {
     return decrypted;
   }
 
-  /** @throws ServerError `KEY_DESTROYED` if a part of the input, as it is stored, is lost */
+  /**
+   * @throws ServerError `KEY_DESTROYED` if the key for any part of the stored input was destroyed
+   */
   requireInput({ body }: JournalEntry): void {
     const { headers, payload } = decodeInput(body);
     this.#encryptor.decrypt(payload, kindOfInput(payload));
@@ -125,7 +133,7 @@ export class ContentDecryptor {
     return { ...status, result: this.result(status.result) };
   }
 
-  /** As lists show it: a successful result stays encrypted. */
+  /** Decrypts a status for lists, in which a successful result stays encrypted. */
   listed(status: InvocationStatus): InvocationStatus {
     const hasFailed = status.kind === "completed" && status.result.kind === "failure";
     return hasFailed ? this.status(status) : status;
@@ -153,7 +161,10 @@ export class ContentDecryptor {
     return { ...stored, event: { ...event, cause: this.cause(event.cause) } };
   }
 
-  /** All other reasons are the words of the state machine, with names that users have chosen. */
+  /**
+   * Decrypts the reason of a failed call. All other reasons are plain text from the state machine,
+   * with names that users chose.
+   */
   #reason(reason: string | undefined): string | undefined {
     const [, code, message = "", cut] = FAILED_CALL.exec(reason ?? "") ?? [];
     if (code === undefined) return reason;
@@ -183,7 +194,9 @@ export class ContentDecryptor {
     return changeContents(COMMAND_TYPES.input, body, change).body;
   }
 
-  /** A handler that waits for what nobody can read any more is told so. */
+  /**
+   * Decrypts a notification. If its key was destroyed, the waiting handler gets a failure instead.
+   */
   #notification(type: number, body: Uint8Array): Uint8Array {
     const strict = {
       value: (content: Uint8Array) => this.#encryptor.decrypt(content),
@@ -212,7 +225,10 @@ export class ContentDecryptor {
   }
 }
 
-/** A call from outside has its headers in the payload. */
+/**
+ * Returns the encrypted kind of a payload. For an external call, the payload also contains the
+ * headers.
+ */
 function kindOfInput(payload: Uint8Array): number {
   return encryptedKindOf(payload) === ENCRYPTED_KINDS.input
     ? ENCRYPTED_KINDS.input
@@ -220,8 +236,9 @@ function kindOfInput(payload: Uint8Array): number {
 }
 
 /**
- * The name of the schedule that has made a call. The state machine adds it and the due time as the
- * last headers, and encrypts neither. If a handler passes them on, both are encrypted.
+ * Returns the name of the schedule that made a call, if any. The state machine adds the name and
+ * the due time as the last two headers, unencrypted. If a handler passes them on, both are
+ * encrypted.
  */
 function scheduleNameIn(headers: readonly Header[]): string | undefined {
   const [name, due = ""] = headers.at(-1) ?? [];

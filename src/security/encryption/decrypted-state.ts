@@ -2,12 +2,15 @@ import type { IfContents } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { ContentDecryptor } from "./decrypt-contents.ts";
 
-/** The members of a table from which contents of users can be read. */
+/** The names of a table's members that return user contents. */
 type WithContents<Table> = {
   [Name in keyof Table]: IfContents<Table[Name], Name, never>;
 }[keyof Table];
 
-/** Each member with contents is decrypted, or is marked as one that returns them as stored. */
+/**
+ * For each member that returns contents, either a decrypting replacement or the marker `"stored"`,
+ * which leaves the contents encrypted.
+ */
 type TableDecryptors<Table> = [WithContents<Table>] extends [never]
   ? "no contents"
   : { readonly [Name in WithContents<Table>]: Table[Name] | "stored" };
@@ -15,8 +18,8 @@ type TableDecryptors<Table> = [WithContents<Table>] extends [never]
 type Method = (...parameters: never[]) => unknown;
 
 /**
- * A new table does not compile until it has an entry here. A method of the state itself that
- * returns contents does not compile at all: it belongs in a table.
+ * Forces a decision for every table: a new table does not compile until it has an entry here. A
+ * method of the state itself that returns contents never compiles, and must move to a table.
  */
 type Decryptors = {
   readonly [Name in keyof PartitionState as PartitionState[Name] extends Method
@@ -68,7 +71,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
         return status && decryptor.schedule(status);
       },
     },
-    // Only the state machine reads the contents of these.
+    // Only the state machine reads the contents of groups.
     groups: { get: "stored" },
     // Readers of streams decrypt on their own node.
     streams: { head: "stored", chunks: "stored" },
@@ -87,7 +90,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
   };
 }
 
-/** A view of a partition's tables that decrypts the contents which it returns. */
+/** Returns a view of a partition's tables that decrypts the contents on each read. */
 export function decryptedState(state: PartitionState, decryptor: ContentDecryptor): PartitionState {
   const views = new Map<PropertyKey, unknown>();
   for (const [name, members] of Object.entries(decryptorsOf(state, decryptor))) {

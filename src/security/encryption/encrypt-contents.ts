@@ -1,4 +1,4 @@
-/** Encrypts what users have said, before it goes into a record. */
+/** Encrypts user contents before they are written to a log record. */
 
 import {
   type AttemptEvent,
@@ -32,7 +32,7 @@ export class ContentEncryptor {
   readonly #scope: string | undefined;
   readonly #series: string | undefined;
 
-  /** @param series equal values and texts become equal bytes within it */
+  /** @param series within one series, equal values and texts encrypt to equal bytes */
   constructor(encryptor: Encryptor, scope: string | undefined, series?: string) {
     this.#encryptor = encryptor;
     this.#scope = scope;
@@ -68,13 +68,14 @@ export class ContentEncryptor {
   }
 
   /**
-   * A call from outside, with its headers in the payload: one encrypted value costs less than two.
+   * Encrypts an external call. The headers move into the payload, since one encrypted value costs
+   * less than two.
    */
   request(request: InvocationRequest): InvocationRequest {
     return { ...request, headers: [], payload: this.input(request.headers, request.payload) };
   }
 
-  /** Headers and payload of a call, as one payload. */
+  /** Encrypts the headers and payload of a call as a single payload. */
   input(headers: readonly Header[], payload: Uint8Array): Uint8Array {
     return this.#encryptor.encrypt(
       this.#scope,
@@ -97,7 +98,10 @@ export class ContentEncryptor {
     return { data: this.value(data), count };
   }
 
-  /** What goes into the stream gets the key of its scope, and the answer that of the caller. */
+  /**
+   * Encrypts the stream's data with the key of the stream's scope, and the response with the
+   * caller's key.
+   */
   streamRequest(request: StreamRequest): StreamRequest {
     const stream = new ContentEncryptor(this.#encryptor, request.address.scope);
     let { action } = request;
@@ -116,7 +120,7 @@ export class ContentEncryptor {
     return { kind: "answered", result: { kind: "failure", failure: failureOf(status, message) } };
   }
 
-  /** What a handler of this scope reports. */
+  /** Encrypts an event that a handler of this scope reports. */
   event(event: AttemptEvent, owner: ContentOwner): AttemptEvent {
     if (owner.lineage === undefined || !goesIntoEvent(event, owner))
       return this.#event(event, owner);
@@ -143,14 +147,20 @@ export class ContentEncryptor {
     }
   }
 
-  /** Attempts that fail alike are one event, which the state machine tells by the message. */
+  /**
+   * Encrypts the message deterministically, since the state machine compares messages to merge
+   * repeated failures into one event.
+   */
   #cause(cause: AttemptFailure): AttemptFailure {
     const { message: text } = cause.failure;
     const message = this.#encryptor.encryptText(this.#scope, text, "");
     return { ...cause, failure: { ...this.failure({ ...cause.failure, message: "" }), message } };
   }
 
-  /** The state machine cannot divide the result of a batch once that is encrypted. */
+  /**
+   * Encrypts a batch's result both whole and in parts, since the state machine cannot divide an
+   * encrypted result.
+   */
   #dividing(lengths: readonly number[]): ContentChange {
     return {
       value: (whole) => {
@@ -181,12 +191,12 @@ export class ContentEncryptor {
       command = { ...command, request: this.#builtIn(command.request) };
     if ("call" in command && "call" in asked) {
       const { call } = asked;
-      // An event without a scope is lost with the key of its sender.
+      // An event without a scope uses its sender's key, and so is lost if that key is destroyed.
       const { scope = isEventService(call.target.service) ? this.#scope : undefined } = call.target;
       const callee =
         scope === this.#scope ? this : new ContentEncryptor(this.#encryptor, scope, this.#series);
       const headers = call.headers.map((header) => callee.header(header));
-      // One copy serves both, unless the callee has another key.
+      // The journal and the callee share one encrypted copy, unless the callee has a different key.
       const payload = callee === this ? command.call.payload : callee.value(call.payload);
       command = { ...command, call: { ...call, headers, payload } };
     }

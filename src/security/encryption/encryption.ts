@@ -9,11 +9,11 @@ import { Encryptor } from "./encryptor.ts";
 import type { KeyRing } from "./key-ring.ts";
 import { lostKey } from "./problems.ts";
 
-/** How partitions encrypt and decrypt contents, with the keys that the cluster has now. */
+/** Encrypts and decrypts contents for the partitions, with the cluster's current keys. */
 export class Encryption {
   readonly #encryptor: Encryptor;
   readonly decryptor: ContentDecryptor;
-  /** New contents are encrypted: all nodes can decrypt them. */
+  /** Whether new contents are encrypted, which is so once all nodes can decrypt them. */
   readonly isActive: boolean;
   readonly #views = new WeakMap<PartitionState, PartitionState>();
 
@@ -27,7 +27,7 @@ export class Encryption {
     return new ContentEncryptor(this.#encryptor, scope);
   }
 
-  /** For passwords and the like, which documents of the metadata hold. */
+  /** The cipher for secrets in metadata documents, such as passwords. */
   get secrets(): SecretCipher {
     const encryptor = this.#encryptor;
     return {
@@ -39,14 +39,16 @@ export class Encryption {
     };
   }
 
-  /** What a handler of a scope reports, as it goes into the record. */
+  /** Encrypts the events that a handler reports, before they are written to a log record. */
   events(events: readonly AttemptEvent[], owner: ContentOwner): readonly AttemptEvent[] {
     if (!this.isActive) return events;
     const encryptor = this.for(owner.scope);
     return events.map((event) => encryptor.event(event, owner));
   }
 
-  /** Why data of a scope can be neither read nor written; undefined if all is well. */
+  /**
+   * Returns the reason why a scope's data can be neither read nor written, or undefined if it can.
+   */
   problemOf(scope: string | undefined): ServerError | undefined {
     return this.#encryptor.hasKey(scope) ? undefined : lostKey(scope);
   }
@@ -57,7 +59,7 @@ export class Encryption {
     if (problem !== undefined) throw problem;
   }
 
-  /** The tables of a partition with contents that can be read. */
+  /** Returns a view of a partition's tables that decrypts their contents. */
   decrypt(state: PartitionState): PartitionState {
     const known = this.#views.get(state);
     if (known !== undefined) return known;

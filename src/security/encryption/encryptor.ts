@@ -24,24 +24,28 @@ import { KEY_NUMBER_BYTES, type KeyRing } from "./key-ring.ts";
 import { lostKey, unknownKeys, unreadable } from "./problems.ts";
 
 const CIPHER = "aes-256-gcm";
-/** Longer contents are encrypted with AES, whose fixed cost is several times as large. */
+/**
+ * Contents up to this size use ChaCha20-Poly1305. Longer contents use AES, whose fixed cost is
+ * several times higher.
+ */
 const SHORT_BYTES_MAX = 512;
 const HEAD_BYTES = ENCRYPTED_MARK_BYTES + KEY_NUMBER_BYTES;
 const KIND_BYTE = ENCRYPTED_MARK_BYTES - 1;
 const SESSION_BYTES = 8;
 const NONCE_END = HEAD_BYTES + 12;
 const TAG_BYTES = 16;
-/** Nonces of one session, of which none may be used twice. */
+/** The number of nonces in one session. No nonce may be used twice. */
 const NONCES_MAX = 2 ** 32;
 /**
- * Contents that were encrypted last, since the same node decrypts most of them within milliseconds.
+ * The number of recently encrypted contents to cache, since the same node decrypts most of them
+ * within milliseconds.
  */
 const RECENT_COUNT = 1_024;
 const RECENT_BYTES_MAX = 1_024;
 const CHUNK_BYTES = 8 * 1024;
 const SHARED_BYTES_MAX = 1_024;
 
-/** A byte that no text in UTF-8 has. */
+/** A byte that never occurs in UTF-8. */
 const NO_TEXT = Uint8Array.of(0xff);
 
 const encoder = new TextEncoder();
@@ -49,19 +53,20 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const TEXT_PREFIX = "sealed:";
 
 /**
- * Encrypts and decrypts single contents.
+ * Encrypts and decrypts single values.
  *
- * It decrypts a field as a whole, and only as the kind that the field holds. Users could store
- * bytes with the mark before the cluster encrypted; they lack a valid tag, and stay as they are.
+ * It decrypts a field as a whole, and only as the kind that the field holds. Users may have stored
+ * bytes that begin with the encryption mark before the cluster began to encrypt. Such bytes lack a
+ * valid tag, and are returned unchanged.
  */
 export class Encryptor {
   readonly #keys: KeyRing | undefined;
   readonly #recent: (Uint8Array | undefined)[] = new Array(RECENT_COUNT);
   readonly #recentEncrypted: (Uint8Array | undefined)[] = new Array(RECENT_COUNT);
-  /** Every content with the mark was encrypted by this cluster. */
+  /** Whether every value with the encryption mark must have been encrypted by this cluster. */
   readonly #isAllEncrypted: boolean;
   readonly #head = new Uint8Array(HEAD_BYTES);
-  /** Random bytes of this session, and the count. */
+  /** The nonce: this session's random bytes, followed by a counter. */
   readonly #nonce = new Uint8Array(NONCE_END - HEAD_BYTES);
   #count = 0;
 
@@ -75,16 +80,17 @@ export class Encryptor {
     this.#nonce.set(randomBytes(SESSION_BYTES));
   }
 
-  /** Whether new contents of a scope can be encrypted so that they can be decrypted again. */
+  /** Whether new contents of a scope can be decrypted again, that is, its key was not destroyed. */
   hasKey(scope: string | undefined): boolean {
     return this.#keys === undefined || this.#keys.ofScope(scope).key !== undefined;
   }
 
   /**
-   * Encrypts a value with the key of a scope. If that was destroyed, the value is lost: nobody can
-   * decrypt it, as if it had been encrypted before.
+   * Encrypts a value with the key of a scope. If that key was destroyed, it uses a throwaway key,
+   * so the value is unreadable like the scope's earlier values.
    *
-   * @param series the same value of one series becomes the same bytes, which shows that it repeats
+   * @param series within one series, equal values encrypt to equal bytes, which reveals that a
+   *   value repeats
    */
   encrypt(
     scope: string | undefined,
@@ -118,7 +124,7 @@ export class Encryptor {
   }
 
   /**
-   * What an encrypted value of this kind says; the same array if it is not encrypted.
+   * Decrypts a value of the wanted kind. Returns the same array if it is not encrypted.
    *
    * @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED`
    */
@@ -136,7 +142,10 @@ export class Encryptor {
     return bytes;
   }
 
-  /** A batch's input or result, or a stream's page, whose parts were encrypted one by one. */
+  /**
+   * Decrypts a value whose parts were encrypted separately: a batch's input or result, or a
+   * stream's page.
+   */
   #decryptParts(kind: number, bytes: Uint8Array): Uint8Array | undefined {
     const { joined, divided, spliced, input } = ENCRYPTED_KINDS;
     const isPacked = (each: number | undefined) =>
@@ -163,7 +172,7 @@ export class Encryptor {
     return TEXT_PREFIX + encrypted.toString("base64url");
   }
 
-  /** The same as `open` for a text. */
+  /** Decrypts a text. Returns the same text if it is not encrypted. */
   decryptText(text: string): string {
     if (!isEncryptedText(text)) return text;
     const encrypted = bytesOfText(text);
@@ -171,7 +180,10 @@ export class Encryptor {
     return plain === encrypted ? text : decoder.decode(plain);
   }
 
-  /** A secret in base64, which decrypts only with `decryptSecret` and for the same purpose. */
+  /**
+   * Encrypts a secret and returns it in base64. Only `decryptSecret` with the same purpose can
+   * decrypt it.
+   */
   encryptSecret(purpose: string, text: string): string {
     const plain = encoder.encode(JSON.stringify([purpose, text]));
     return asBuffer(this.encrypt(undefined, plain, ENCRYPTED_KINDS.secret)).toString("base64url");
@@ -186,7 +198,8 @@ export class Encryptor {
   }
 
   /**
-   * Before format 5, secrets are encrypted as texts without a scope. Other texts stay as they are.
+   * Decrypts a secret from before format 5, when secrets were encrypted as texts without a scope.
+   * Returns other texts unchanged.
    */
   decryptSecretText(text: string): string {
     const isEncrypted = isEncryptedText(text) && this.#scopeOf(bytesOfText(text)) === "";
@@ -197,7 +210,7 @@ export class Encryptor {
     return this.#keys?.scopeOf(numberOf(encrypted));
   }
 
-  /** Undefined unless this cluster has encrypted these bytes as that kind. */
+  /** Returns the plaintext, or undefined unless this cluster encrypted these bytes as `kind`. */
   #tryToDecrypt(encrypted: Uint8Array, kind: number): Uint8Array | undefined {
     if (encryptedKindOf(encrypted) !== kind) return undefined;
     return this.#findRecent(encrypted) ?? this.#decipher(asBuffer(encrypted));
@@ -225,7 +238,10 @@ export class Encryptor {
     return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
   }
 
-  /** The next one, which counts until the following call; notes what is encrypted with it. */
+  /**
+   * Returns the next nonce, in a buffer that the next call overwrites. Also caches the value that
+   * is encrypted with it.
+   */
   #nextNonce(plain: Uint8Array | undefined, encrypted: Uint8Array): Uint8Array {
     if (this.#count === NONCES_MAX) {
       this.#nonce.set(randomBytes(SESSION_BYTES));
@@ -240,7 +256,10 @@ export class Encryptor {
     return nonce;
   }
 
-  /** Anyone can count nonces up, so the kind and the tag have to agree as well. */
+  /**
+   * Looks up a recently encrypted value by its nonce counter. Anyone can predict the counter, so
+   * the kind and the tag must match too.
+   */
   #findRecent(encrypted: Uint8Array): Uint8Array | undefined {
     let count = 0;
     for (let i = NONCE_END - 4; i < NONCE_END; i++) count = count * 256 + (encrypted[i] as number);
@@ -256,10 +275,13 @@ export class Encryptor {
   }
 }
 
-/** What is kept of a content for the time in which it is likely to be decrypted. */
+/**
+ * Returns the plaintext to cache for a recently encrypted value, or undefined if it is too large.
+ */
 function recentForm(plain: Uint8Array, kind: number): Uint8Array | undefined {
   if (plain.length > RECENT_BYTES_MAX) return undefined;
-  // An input was encoded just for this. Others may be a small part of what a client has sent.
+  // An input was encoded only for this encryption. Other values are copied, since they may be a
+  // small view of a large request.
   return kind === ENCRYPTED_KINDS.input ? plain : new Uint8Array(plain);
 }
 
@@ -277,14 +299,14 @@ function decryptShort(key: Uint8Array, encrypted: Uint8Array): Uint8Array | unde
 let chunk = new Uint8Array(0);
 
 /**
- * Short values share their memory, as they are copied into a record soon. No `Buffer`: code that
- * reads bytes is slower once it has met both.
+ * Allocates short values from a shared chunk, since they are soon copied into a record. It avoids
+ * `Buffer`, because code that reads bytes slows down once it has seen both array types.
  */
 function allocate(length: number): Uint8Array {
   if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
   if (chunk.length < length) chunk = new Uint8Array(CHUNK_BYTES);
   const allocated = chunk.subarray(0, length);
-  // The cipher writes four bytes at a time where they are aligned.
+  // Keep the next value aligned, since the cipher then writes four bytes at a time.
   chunk = chunk.subarray(length + (-length & 3));
   return allocated;
 }
@@ -301,7 +323,10 @@ function bytesOfText(text: string): Buffer {
   return Buffer.from(text.slice(TEXT_PREFIX.length), "base64url");
 }
 
-/** No other value of this key has the same. The series "" is for texts alone. */
+/**
+ * Derives a nonce from the value, so that different values under one key get different nonces. The
+ * series "" is only for texts.
+ */
 function nonceFrom(key: KeyObject, series: string, plain: Uint8Array): Uint8Array {
   const hmac = createHmac("sha256", key);
   if (series !== "") hmac.update(NO_TEXT).update(series).update(NO_TEXT);

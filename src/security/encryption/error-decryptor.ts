@@ -3,7 +3,7 @@ import { ContentDecryptor } from "./decrypt-contents.ts";
 import { Encryptor } from "./encryptor.ts";
 import { KeyRing, type KeySecrets } from "./key-ring.ts";
 
-/** Decrypts texts of errors in a thread of its own, which is told the keys. */
+/** Returns a function that decrypts error texts, for a separate thread that was given the keys. */
 export function errorDecryptor(keys: KeySecrets): (failure: Failure) => Failure {
   const decryptor = new ContentDecryptor(new Encryptor(new KeyRing(keys, new Map()), true));
   return (failure) => decryptor.failure(failure);

@@ -1,6 +1,6 @@
 /**
- * Encryption at rest: contents of users are encrypted before they go into a record, and decrypted
- * where they leave.
+ * Encryption at rest. User contents are encrypted before they are written to a log record, and
+ * decrypted when they leave the cluster.
  */
 export { ClusterKeys } from "./cluster-keys.ts";
 export type { Encryption } from "./encryption.ts";

@@ -7,11 +7,11 @@ import { KeyRing } from "./key-ring.ts";
 import { KeyTree } from "./key-tree.ts";
 import { decrypt, encrypt, type MasterKey } from "./master-key.ts";
 
-/** That a key was destroyed, for those who have to prove it. */
+/** A signed receipt that proves that a key was destroyed. */
 export interface Destruction extends SignedReceipt {
   /**
-   * The backups may still have the key, so the receipt is not handed out. It is signed all the
-   * same: nodes of earlier releases know no drafts, and hand out what is stored.
+   * Set while the backups may still have the key, so that the receipt is not handed out. A draft is
+   * signed anyway, since nodes of earlier versions ignore this flag and hand out what is stored.
    */
   readonly isDraft?: true | undefined;
 }
@@ -19,29 +19,33 @@ export interface Destruction extends SignedReceipt {
 /** The keys of a cluster. */
 export interface KeyBook {
   readonly sinceMs: number;
-  /** Contents are encrypted from now on: all nodes have the keys. */
+  /** Whether contents are encrypted, which begins once all nodes have the keys. */
   readonly isActive: boolean;
-  /** Id of the master key that protects the others. */
+  /** The id of the master key that protects `secrets`. */
   readonly masterKey: string;
-  /** Id of the master key before it, as long as backups still need that. */
+  /** The id of the previous master key, for as long as backups still need it. */
   readonly formerMasterKey?: string | undefined;
-  /** How often the keys of scopes were rotated; `""` stands for calls without a scope. */
+  /** The number of key rotations for each scope. `""` stands for calls without a scope. */
   readonly rotations: Readonly<Record<string, number>>;
   readonly destroyed: readonly Destruction[];
-  /** For receipts, as PEM. */
+  /** The public key for verifying receipts, as PEM. */
   readonly publicKey: string;
   readonly secrets: KeySecrets;
 }
 
-/** Name of the document; those with this beginning go into the backup of the cluster. */
+/**
+ * The name of the key document. Documents with this prefix are included in the cluster's backups.
+ */
 export const KEY_DOCUMENT_NAME = "schema/keys";
 export const KEY_BOOK_BYTES_MAX = 8 * 1024 * 1024;
-/** Each takes some 7 KB in the document. */
+/**
+ * The most scopes whose keys can be destroyed. Each destruction adds about 7 KB to the document.
+ */
 const DESTROYED_MAX = 1_000;
 const ROTATIONS_MAX = 65_535;
 const ROTATED_SCOPES_MAX = 10_000;
 
-/** What the key of a scope has never encrypted. */
+/** The data that a scope's key never encrypted. Every receipt lists it. */
 const NOT_COVERED = [
   "names of services, handlers and steps, keys of objects and state, and idempotency keys",
   "names of the scope, and of its promises, signals and schedules",
@@ -71,7 +75,7 @@ const documentSchema = z.object({
     }),
   ),
   publicKey: z.string(),
-  /** Key of the secrets, which the master key has wrapped. */
+  /** The key that encrypts `secrets`, wrapped by the master key. */
   wrappedKey: z.string(),
   secrets: z.string(),
 });
@@ -94,12 +98,16 @@ export function createKeyBook(masterKey: string, nowMs: number): KeyBook {
   };
 }
 
-/** The same keys, in use. @param isFromStart as in `KeySecrets` */
+/**
+ * Returns the keys marked as active.
+ *
+ * @param isFromStart whether no deployment was registered before the cluster began to encrypt
+ */
 export function activateKeys(book: KeyBook, isFromStart: boolean): KeyBook {
   return { ...book, isActive: true, secrets: { ...book.secrets, isFromStart } };
 }
 
-/** @param masters must have the one that the book names */
+/** @param masters must include the master key that the document names */
 export async function encodeKeyBook(
   { secrets, ...facts }: KeyBook,
   masters: readonly MasterKey[],
@@ -110,7 +118,7 @@ export async function encodeKeyBook(
   return Buffer.from(JSON.stringify({ version: 1, ...facts, wrappedKey, secrets: locked }));
 }
 
-/** Rejects if this node has another master key. */
+/** Decodes and decrypts the key document. Rejects if this node lacks its master key. */
 export async function decodeKeyBook(
   contents: Uint8Array,
   masters: readonly MasterKey[],
@@ -137,7 +145,7 @@ export function ringOf({ secrets, rotations }: KeyBook): KeyRing {
 }
 
 /**
- * New contents of a scope get a new key; those before keep theirs.
+ * Gives a scope a new key for new contents. Existing contents keep their key.
  *
  * @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`
  */
@@ -154,14 +162,14 @@ export function rotateKey(book: KeyBook, scope: string): KeyBook {
   return { ...book, rotations: { ...book.rotations, [scope]: (before ?? 0) + 1 } };
 }
 
-/** The cluster whose keys these are, as receipts name it. */
+/** The cluster that owns the keys, as receipts name it. */
 export interface KeyOwner {
   readonly clusterName: string;
   readonly clusterFingerprint: bigint;
 }
 
 /**
- * Forgets all keys of a scope. The receipt is a draft.
+ * Destroys all keys of a scope, and adds a draft receipt.
  *
  * @throws ServerError `KEYS_NOT_CHANGED`
  */
@@ -197,9 +205,9 @@ export function destroyKey(
 }
 
 /**
- * Completes the receipt of a destruction, unless it is complete already.
+ * Completes the receipt of a destruction, unless it is already complete.
  *
- * @param notReached places that may still have the key
+ * @param notReached the backups and nodes that may still have the key
  */
 export function completeReceipt(
   book: KeyBook,

@@ -1,18 +1,23 @@
 import { createHmac, createSecretKey, type KeyObject } from "node:crypto";
 import { KeyTree, type StoredTree } from "./key-tree.ts";
 
-/** What all keys of scopes follow from; never stored as it is. */
+/** The secrets from which the keys of all scopes are derived. They are never stored unencrypted. */
 export interface KeySecrets {
   readonly tree: StoredTree;
-  /** Turns names of scopes into numbers that say nothing to others. */
+  /**
+   * The HMAC key that maps scope names to leaves of the tree, so that key numbers reveal no names.
+   */
   readonly naming: string;
   /** Private key for receipts (PKCS#8 in base64). */
   readonly signing: string;
-  /** No deployment was registered before the cluster encrypted, so no content is older. */
+  /**
+   * Whether no deployment was registered before the cluster began to encrypt, so that no
+   * unencrypted content exists.
+   */
   readonly isFromStart?: boolean;
 }
 
-/** The same secret gives one key for each cipher. */
+/** One key for each cipher, both derived from the same secret. */
 export interface CipherKeys {
   readonly aes: KeyObject;
   readonly chacha: Uint8Array;
@@ -20,21 +25,21 @@ export interface CipherKeys {
 
 /** The key for new contents of a scope. */
 export interface ScopeKey {
-  /** Leaf of the tree (8 bytes), and how often the scope's key was rotated (2). */
+  /** The key's number: its leaf in the tree (8 bytes), and the scope's rotation count (2 bytes). */
   readonly number: Buffer;
-  /** Undefined if it was destroyed. */
+  /** Undefined if the key was destroyed. */
   readonly key: CipherKeys | undefined;
 }
 
-/** Bytes of the number of a key. */
+/** The length of a key's number in bytes. */
 export const KEY_NUMBER_BYTES = 10;
 const LEAF_BYTES = 8;
-/** Keys in memory; each takes some 0.1 ms to compute. */
+/** The most keys to cache. Deriving a key takes about 0.1 ms. */
 const KEYS_MAX = 10_000;
 
-/** Keys of all scopes, computed when they are needed. */
+/** Derives the keys of scopes on demand, and caches them. */
 export class KeyRing {
-  /** As in `KeySecrets`. */
+  /** Whether the cluster has encrypted since before its first deployment. */
   readonly isFromStart: boolean;
   readonly #tree: KeyTree;
   readonly #naming: Buffer;
@@ -44,7 +49,10 @@ export class KeyRing {
   /** The scopes of `#byScope` by their leaves. */
   readonly #byLeaf = new Map<string, string>();
 
-  /** @param rotations how often the keys of scopes were rotated; `""` stands for no scope */
+  /**
+   * @param rotations the number of key rotations for each scope, with `""` for calls without a
+   *   scope
+   */
   constructor({ tree, naming, isFromStart }: KeySecrets, rotations: ReadonlyMap<string, number>) {
     this.isFromStart = isFromStart === true;
     this.#tree = KeyTree.load(tree);
@@ -62,13 +70,16 @@ export class KeyRing {
     return found;
   }
 
-  /** The scope of a key, if it is `""` or this node has met it. Nobody can guess such a number. */
+  /**
+   * Returns the scope of a key number, if it is `""` or this node has the scope cached. A user
+   * cannot guess such a number.
+   */
   scopeOf(number: Buffer): string | undefined {
     this.ofScope("");
     return this.#byLeaf.get(number.toString("latin1", 0, LEAF_BYTES));
   }
 
-  /** The key with which something was encrypted; undefined if it was destroyed. */
+  /** Returns the key with this number, or undefined if it was destroyed. */
   ofNumber(number: Buffer): CipherKeys | undefined {
     const name = number.toString("latin1", 0, KEY_NUMBER_BYTES);
     const known = this.#byNumber.get(name);

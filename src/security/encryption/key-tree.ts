@@ -1,19 +1,20 @@
 import { createHmac } from "node:crypto";
 
-/** Levels of the tree: a leaf is named by so many bits. */
+/** The depth of the tree, which is the number of bits in a leaf's path. */
 const LEVELS = 64;
 const SIDES = [Buffer.of(0), Buffer.of(1)] as const;
 
-/** Nodes of the tree as they are stored: the secret of each, in base64, by its path in bits. */
+/** The stored form of the tree: each node's secret in base64, keyed by its path in bits. */
 export type StoredTree = Readonly<Record<string, string>>;
 
 /**
- * One secret for each of 2^64 leaves, of which single ones can be forgotten.
+ * Holds one secret for each of 2^64 leaves, and can erase single leaves for good.
  *
- * Each node's secret gives those of the two below it by HMAC-SHA256, and none of those above. At
- * first only the root is kept. Forgetting a leaf replaces the node above it by the nodes beside the
- * way down to the leaf: from then on they give all other leaves, and that one can never be computed
- * again. (The construction is known as a puncturable pseudorandom function.)
+ * Each node's secret derives those of its two children by HMAC-SHA256, and reveals nothing about
+ * its ancestors. At first only the root is stored. To erase a leaf, its stored ancestor is replaced
+ * by the siblings along the path down to the leaf. These derive all other leaves, but the erased
+ * leaf can never be computed again. This construction is known as a puncturable pseudorandom
+ * function.
  */
 export class KeyTree {
   readonly #nodes: ReadonlyMap<string, Buffer>;
@@ -37,7 +38,7 @@ export class KeyTree {
     );
   }
 
-  /** The secret of a leaf, which 8 bytes name; undefined if it was forgotten. */
+  /** Returns the secret of the leaf with this 8-byte path, or undefined if the leaf was erased. */
   secretOf(leaf: Uint8Array): Buffer | undefined {
     const path = pathOf(leaf);
     const above = this.#above(path);
@@ -47,7 +48,7 @@ export class KeyTree {
     return secret;
   }
 
-  /** The same tree without a leaf. */
+  /** Returns a copy of the tree in which a leaf is erased. */
   without(leaf: Uint8Array): KeyTree {
     const path = pathOf(leaf);
     const above = this.#above(path);

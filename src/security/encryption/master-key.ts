@@ -3,21 +3,21 @@ import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes }
 import { readFileSync } from "node:fs";
 import type { Secret } from "#base/secret";
 
-/** Protects the keys of the cluster, which are stored in no other form. */
+/** A key that wraps the cluster's keys, which are stored only in wrapped form. */
 export interface MasterKey {
-  /** Tells it from others, and nothing else about it. */
+  /** Identifies the master key without revealing anything about it. */
   readonly id: string;
   wrap(key: Buffer): Promise<string>;
-  /** Rejects if another master key has wrapped it. */
+  /** Rejects if the key was wrapped by another master key. */
   unwrap(wrapped: string): Promise<Buffer>;
 }
 
-/** Where master keys are; without any the cluster encrypts nothing. */
+/** The sources of master keys. Without any, the cluster encrypts nothing. */
 export interface MasterKeySettings {
   readonly masterKeyFile: string | undefined;
   /** The program of a key service, with its arguments. */
   readonly masterKeyCommand: readonly Secret[] | undefined;
-  /** The one before, while nodes change over. */
+  /** The previous master key, which is needed while the nodes change over to a new one. */
   readonly previousMasterKeyFile: string | undefined;
 }
 
@@ -31,7 +31,7 @@ const HEX = /^[0-9a-f]{64}$/i;
 const BASE64 = /^[\w+/-]{43}=?$/;
 
 /**
- * The master keys of this node, the one to use first.
+ * Opens this node's master keys, with the preferred key first.
  *
  * @throws Error that says which file is wrong, and why
  */
@@ -68,14 +68,18 @@ function readKey(setting: string, file: string): Buffer {
   );
 }
 
-/** A program that knows a key service: it reads a line, and prints the answer to it. */
+/**
+ * Returns a master key that calls an external program for a key service. The program reads one line
+ * and prints its result.
+ */
 function commandKey(command: readonly string[]): MasterKey {
   const mark = createHash("sha256").update(JSON.stringify(command)).digest("hex");
   const unwrap = async (wrapped: string) =>
     Buffer.from(await run(command, "unwrap", wrapped), "base64");
   const wrap = async (plain: Buffer) => {
     const wrapped = await run(command, "wrap", plain.toString("base64"));
-    // The node keeps the key in memory, and would notice its loss only at the next start.
+    // Check the round trip now. The node keeps the key in memory, and would otherwise notice its
+    // loss only at the next start.
     if (plain.equals(await unwrap(wrapped))) return wrapped;
     throw new Error(
       `encryption.master-key-command: "${command[0]} … unwrap" does not return the key that ` +
@@ -94,26 +98,26 @@ function run(
   const limits = { timeout: COMMAND_MS_MAX, maxBuffer: ANSWER_BYTES_MAX };
   const child = execFile(file, [...words, task], limits, (error, answer, complaint) => {
     const text = `encryption.master-key-command: "${file} … ${task}" has failed`;
-    // The message of the error repeats the arguments.
+    // Avoid the error's own message, which repeats the arguments.
     const ending = `it has ended with ${error?.signal ?? error?.code}`;
     if (error !== null) reject(new Error(`${text}: ${complaint.trim() || ending}`));
     else if (answer.trim() === "") reject(new Error(`${text}: it has printed nothing`));
     else resolve(answer.trim());
   });
-  // A program that has failed to start has no input; the error above says why.
+  // Writing fails if the program did not start. The callback above reports the reason.
   child.stdin?.on("error", () => undefined);
   child.stdin?.end(`${line}\n`);
   return promise;
 }
 
-/** Nonce, ciphertext and tag. */
+/** Encrypts with AES-GCM, and returns the nonce, ciphertext and tag. */
 export function encrypt(key: Buffer, plain: Buffer): Buffer {
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv(CIPHER, key, nonce);
   return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** Throws if the key is another one, or the bytes have changed. */
+/** Decrypts the output of `encrypt`. Throws if the key is wrong or the bytes were altered. */
 export function decrypt(key: Buffer, encrypted: Buffer): Buffer {
   const tagStart = encrypted.length - TAG_BYTES;
   const cipher = createDecipheriv(CIPHER, key, encrypted.subarray(0, NONCE_BYTES));

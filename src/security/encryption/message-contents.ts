@@ -1,4 +1,4 @@
-/** Where the messages of the service protocol have contents of users, and how to exchange them. */
+/** Replaces the user contents in messages of the service protocol. */
 import { BRIEF_BYTES_MAX, briefBytes } from "#base/brief-bytes";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
@@ -16,24 +16,24 @@ import {
   writeValue,
 } from "#core/model/index";
 
-/** What contents become. */
+/** The functions that transform each kind of user content. */
 export interface ContentChange {
   value(content: Uint8Array): Uint8Array;
   failure(failure: Failure): Failure;
   header(header: Header): Header;
 }
 
-/** A message with other contents. */
+/** A message whose contents were replaced. */
 export interface ChangedMessage {
   readonly body: Uint8Array;
-  /** The new value, as a view of the body; undefined if there is none. */
+  /** The new value as a view of `body`, or undefined if the message has no value. */
   readonly value: Uint8Array | undefined;
   readonly failure: Failure | undefined;
 }
 
 const writer = new ByteWriter();
 
-/** The same message with other contents; all other bytes stay, in their order. */
+/** Returns the message with its contents replaced. All other bytes are kept, in order. */
 export function changeContents(
   type: number,
   body: Uint8Array,
@@ -84,7 +84,10 @@ export function changeContents(
   };
 }
 
-/** A short message shares its memory: a view of an array that has its own is slow to make. */
+/**
+ * Copies a short message into shared memory, since it is slow to create a view of an array that has
+ * its own buffer.
+ */
 function finish(): Uint8Array {
   if (writer.length > BRIEF_BYTES_MAX) return writer.finish();
   const bytes = briefBytes(writer.length);

@@ -5,7 +5,10 @@ export function lostKey(scope?: string): ServerError {
   return new ServerError("KEY_DESTROYED", `${whose} was destroyed: nobody can read its data`);
 }
 
-/** The keys come with the metadata, which may have no leader for a moment. */
+/**
+ * The error for a node that has not read the keys. They come with the metadata, which may briefly
+ * have no leader.
+ */
 export function unknownKeys(): ServerError {
   return new ServerError("KEYS_UNKNOWN", "This node has not read the keys of the cluster yet");
 }

@@ -1,17 +1,20 @@
-/** Whether a token is from a provider, and for this cluster. */
+/** Checks that a token comes from a given provider and is meant for this cluster. */
 import { ServerError } from "#core/errors/index";
 import { type Claims, describeClaim, valuesOf } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
-/** For whom a token has to be issued. */
+/** The audience settings that a token must match. */
 export type Addressee = Pick<ProviderSettings, "audiences" | "audienceClaim">;
 
-/** Providers differ in whether their address ends with one, and people do not see it. */
+/**
+ * Removes a trailing slash. Providers differ in whether their issuer has one, and users overlook
+ * it.
+ */
 export function withoutSlash(issuer: string): string {
   return issuer.replace(/\/$/, "");
 }
 
-/** What tokens of an issuer may have in `iss`: some of Google's lack the scheme. */
+/** Returns the accepted values of `iss` for an issuer. Some of Google's tokens omit the scheme. */
 export function spellingsOf(issuer: string): string[] {
   return [issuer, issuer.replace(/^https?:\/\//, "")];
 }
@@ -22,7 +25,7 @@ export function isFrom({ iss }: Claims, issuer: string): boolean {
 
 export function isFor(claims: Claims, addressee: Addressee): boolean {
   const path = audienceClaimOf(claims, addressee);
-  // Only texts count in `aud`, as the standard says.
+  // Only strings count in `aud`, as the standard says.
   const given = path === "aud" ? [claims["aud"]].flat() : valuesOf(claims, path);
   return addressee.audiences.some((each) => given.includes(each));
 }
@@ -38,7 +41,10 @@ export function forOthers(claims: Claims, addressee: Addressee, title: string): 
   return new ServerError("TOKEN_FOR_OTHERS", `${text}. ${title} says ${said}${advice}`);
 }
 
-/** A token with `aud` is for those that it names there, whichever client has asked for it. */
+/**
+ * Returns the claim that names the audience. If a token has `aud`, that claim counts, whichever
+ * client requested the token.
+ */
 function audienceClaimOf(claims: Claims, { audienceClaim = "aud" }: Addressee): string {
   return claims["aud"] === undefined ? audienceClaim : "aud";
 }

@@ -1,22 +1,25 @@
 /** Reads claims in the shapes that providers give them. */
 
-/** What a provider says of a person or program. */
+/** The claims that a provider makes about a user or program. */
 export type Claims = Readonly<Record<string, unknown>>;
 
 const SHOWN_MAX = 10;
-/** The console gets a refusal in a cookie, which has 4 kB. */
+/** Keeps refusals short, since the console receives them in a cookie of at most 4 kB. */
 const SHOWN_LENGTH_MAX = 100;
-/** Claims whose text is a list, with spaces between its values (RFC 8693, section 4.2). */
+/** Claims whose value is a space-separated list (RFC 8693, section 4.2). */
 const SPACED = new Set(["scope", "scp"]);
 
-/** The values of a claim, as texts; `realm_access.roles` is a name, or a path into an object. */
+/**
+ * Returns the values of a claim as strings. A `path` like `realm_access.roles` may be a claim's
+ * name, or a path into an object.
+ */
 export function valuesOf(claims: Claims, path: string): readonly string[] {
   const values = find(claims, path).flatMap(textsOf);
   const isSpaced = SPACED.has(path.split(".").at(-1) ?? "");
   return isSpaced ? values.flatMap((value) => value.match(/\S+/g) ?? []) : values;
 }
 
-/** What a claim holds, for a refusal that goes on after "The provider says". */
+/** Describes the values of a claim, to complete a refusal that begins "The provider says". */
 export function describeClaim(claims: Claims, path: string): string {
   const values = valuesOf(claims, path);
   const held = values.length > 0 ? values : find(claims, path);
@@ -30,7 +33,7 @@ export function quote(value: unknown): string {
   return shorten(JSON.stringify(value) ?? "nothing", SHOWN_LENGTH_MAX);
 }
 
-/** The start of a text of others, for a refusal and the log. */
+/** Truncates a text from an outside source, for use in a refusal or the log. */
 export function shorten(text: string, lengthMax: number): string {
   return text.length > lengthMax ? `${text.slice(0, lengthMax).toWellFormed()}…` : text;
 }
@@ -40,7 +43,10 @@ function find(claims: Claims, path: string): readonly unknown[] {
   return whole === undefined ? follow(claims, path.split(".")) : [whole];
 }
 
-/** Any name on a path may have dots itself, as Keycloak's clients do; the shortest one counts. */
+/**
+ * Follows a dotted path. A name on the path may itself contain dots, as Keycloak's client names do.
+ * The shortest matching name wins.
+ */
 function follow(value: unknown, parts: readonly string[]): readonly unknown[] {
   if (value === undefined) return [];
   if (parts.length === 0) return [value];
@@ -63,11 +69,12 @@ function memberOf(value: unknown, name: string): unknown {
 function textsOf(claim: unknown): readonly string[] {
   return [claim].flat().flatMap((value) => {
     if (typeof value === "string") return [value];
-    // A larger number has lost digits, and may have become the id of another group.
+    // An unsafe integer has lost digits, and may have turned into the id of another group.
     if (typeof value === "boolean" || Number.isSafeInteger(value)) return [String(value)];
     if (typeof value !== "object" || value === null || Array.isArray(value)) return [];
     const members = Object.entries(value);
-    // `{ name: "staff", admin: true }` describes one group, and is no set of roles.
+    // An object like `{ name: "staff", admin: true }` describes one group, and is not a set of
+    // roles.
     if (!members.every(([, each]) => typeof each === "boolean" || typeof each === "object"))
       return [];
     return members.filter(([, each]) => isGranted(each)).map(([key]) => key);

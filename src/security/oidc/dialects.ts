@@ -1,8 +1,8 @@
-/** Where providers differ from the standards while people sign in. */
+/** Workarounds for providers that deviate from the standards during sign-in. */
 import { type AuthorizationServer, type ClientAuth, ClientSecretPost } from "oauth4webapi";
 import type { ProviderSettings } from "./provider-settings.ts";
 
-/** How the cluster shows its secret to a provider. */
+/** Returns the method by which the cluster sends its client secret to a provider. */
 export function proofWith(
   secret: string,
   server: AuthorizationServer,
@@ -12,14 +12,18 @@ export function proofWith(
   if (method === "post" || (method === undefined && isOffered === false)) {
     return ClientSecretPost(secret);
   }
-  // The library also escapes dots and dashes, which Google does not undo. Others read both.
+  // The library also escapes dots and dashes, which Google does not decode. Other providers accept
+  // both forms.
   return (_server, { client_id: id }, _body, headers) => {
     const pair = `${encodeURIComponent(id)}:${encodeURIComponent(secret)}`;
     headers.set("authorization", `Basic ${btoa(pair)}`);
   };
 }
 
-/** A device code as RFC 8628 has it: Google says `verification_url`, some send numbers as text. */
+/**
+ * Normalizes a device authorization response to RFC 8628. Google uses `verification_url`, and some
+ * providers send numbers as strings.
+ */
 export async function standardDeviceAnswer(response: Response): Promise<Response> {
   if (response.status !== 200) return response;
   const given = (await response.json()) as Readonly<Record<string, unknown>>;

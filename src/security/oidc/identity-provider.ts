@@ -15,14 +15,17 @@ export interface IdentityProviderOptions {
   readonly conditions: Conditions;
 }
 
-/** What a provider says of itself, and the keys with which it signs. */
+/** A provider's discovery document and signing keys. */
 export interface ProviderFacts {
   readonly server: AuthorizationServer;
   readonly keys: SigningKeys;
   readonly readAtMs: number;
 }
 
-/** Another object after each change, so that what was verified with withdrawn keys ends. */
+/**
+ * A provider's signing keys. Each change creates a new object, which invalidates the tokens that
+ * were cached under the old keys.
+ */
 interface SigningKeys {
   readonly text: string;
   readonly find: JWTVerifyGetKey;
@@ -30,24 +33,32 @@ interface SigningKeys {
 }
 
 const FRESH_MS = 10 * 60_000;
-/** While the provider is down, its tokens count for so long. */
+/** While the provider is down, its last keys stay valid for this long. */
 const KEPT_MS = 24 * 3_600_000;
-/** After a look that brought nothing new: anyone can send tokens with unknown keys. */
+/**
+ * The pause after a refresh that found no new keys, since anyone can trigger refreshes by sending
+ * tokens with unknown keys.
+ */
 const PAUSE_MS = 5_000;
-/** Clocks of machines differ. */
+/** The tolerated clock skew between machines. */
 export const SKEW_SECONDS = 60;
 const UNREADABLE = "IDENTITY_PROVIDER_SILENT";
-/** These do not prove that the provider has signed. */
+/**
+ * Matches `none` and the shared-secret algorithms, which do not prove that the provider signed a
+ * token.
+ */
 const SHARED = /^(none$|HS)/;
-/** What `typ` says in the header of ID tokens and access tokens (RFC 7515, 7519 and 9068). */
+/**
+ * The valid values of `typ` in the header of ID tokens and access tokens (RFC 7515, 7519 and 9068).
+ */
 const TYPES = /^(application\/)?((at\+)?jwt|jose|jws)$/i;
 
-/** Follows the keys of an identity provider, and verifies what they have signed. */
+/** Caches and refreshes the signing keys of an identity provider, and verifies its tokens. */
 export class IdentityProvider {
   readonly settings: ProviderSettings;
   readonly #options: IdentityProviderOptions;
   #facts: ProviderFacts | undefined;
-  /** Why the last look has failed. */
+  /** The reason why the last refresh failed. */
   #failure: string | undefined;
   #look: Promise<void> | undefined;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
@@ -57,9 +68,7 @@ export class IdentityProvider {
     this.#options = options;
   }
 
-  /**
-   * The present keys; looks for newer ones in the background if there are none, or old ones.
-   */
+  /** Returns the current keys. Starts a background refresh if they are missing or stale. */
   presentKeys(): SigningKeys | undefined {
     if (this.#ageMs() > FRESH_MS) void this.#lookAgain();
     return this.#ageMs() > KEPT_MS ? undefined : this.#facts?.keys;
@@ -73,7 +82,7 @@ export class IdentityProvider {
   }
 
   /**
-   * Reads a token that the provider has signed for this cluster.
+   * Verifies that the provider signed a token for this cluster, and returns its claims.
    *
    * @throws ServerError `PROVIDER_UNAVAILABLE`, or one of `TOKEN_…`
    */
@@ -105,7 +114,7 @@ export class IdentityProvider {
       currentDate: new Date(this.#options.clock.nowMs()),
     });
     if (!isFor(payload, addressee)) throw forOthers(payload, addressee, this.settings.title);
-    // What tells of a sign-out has the same issuer and audience.
+    // A logout token has the same issuer and audience, and must not authenticate a caller.
     if (payload["events"] !== undefined) {
       throw new errors.JWTInvalid("it has the claim events, so it only tells of an event");
     }
@@ -121,7 +130,7 @@ export class IdentityProvider {
     const { title } = this.settings;
     const options = { cause: error };
     if (error instanceof errors.JWTExpired) {
-      // A new token of the same kind would not help.
+      // Report a wrong audience first, since a fresh token of the same kind would not help.
       if (!isFor(error.payload, addressee)) return forOthers(error.payload, addressee, title);
       const endedAt = new Date(Number(error.payload.exp) * 1_000).toISOString();
       return new ServerError("TOKEN_EXPIRED", `This token of ${title} expired at ${endedAt}`);
@@ -150,7 +159,7 @@ export class IdentityProvider {
     return this.#options.clock.monotonicMs() - (this.#facts?.readAtMs ?? Number.NEGATIVE_INFINITY);
   }
 
-  /** Asks the provider, once for all who wait. */
+  /** Refreshes the provider's metadata and keys. Concurrent callers share one refresh. */
   #lookAgain(): Promise<void> {
     const { clock, conditions } = this.#options;
     const setting = `identity-providers.${this.settings.name}`;
@@ -190,7 +199,8 @@ export class IdentityProvider {
     const about = await this.#readText(`${issuer}/.well-known/openid-configuration`);
     const server = JSON.parse(about) as AuthorizationServer;
     if (withoutSlash(String(server.issuer)) !== issuer) {
-      // Entra ID answers so for `common` and `organizations`, where every company signs in.
+      // Entra ID returns such an issuer for `common` and `organizations`, at which every company
+      // signs in.
       const isShared = String(server.issuer).includes("{tenantid}");
       const advice = isShared ? "that, with the id of your tenant in it" : "that";
       throw new Error(`it calls itself ${server.issuer}: set issuer to ${advice}`);

@@ -1,4 +1,7 @@
-/** Lets identity providers say who asks. Loaded only by nodes that know some. */
+/**
+ * Authenticates callers through identity providers. Only nodes that have a provider configured load
+ * this module.
+ */
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
@@ -15,18 +18,18 @@ import { SignInService } from "./sign-in-service.ts";
 export interface OidcOptions {
   readonly providers: readonly ProviderSettings[];
   readonly wayOut: WayOut;
-  /** `Metadata` of `#cluster`. */
+  /** The cluster's metadata store (`Metadata` of `#cluster`). */
   readonly documents: DocumentStore;
-  /** Whether all nodes know roles with limits. */
+  /** Whether all nodes support roles with limits. */
   readonly allowsGrants: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly conditions: Conditions;
 }
 
-/** What a node does with identity providers. */
+/** A node's components for working with identity providers. */
 export interface Oidc {
-  /** What proves who asks, to be asked after the tokens of the cluster. */
+  /** The authenticators to try after the cluster's own tokens. */
   readonly authenticators: readonly Authenticator[];
   readonly findToken: FindProviderToken;
   readonly signIns: SignInService;
@@ -34,7 +37,7 @@ export interface Oidc {
   close(): void;
 }
 
-/** How often the keys are looked at. */
+/** The interval between checks of the providers' keys. */
 const LOOK_MS = 60_000;
 
 export async function openOidc(options: OidcOptions): Promise<Oidc> {
@@ -43,7 +46,8 @@ export async function openOidc(options: OidcOptions): Promise<Oidc> {
   const providers = options.providers.map(
     (settings) => new IdentityProvider({ settings, fetch, clock, conditions }),
   );
-  // Operators hear of a provider that is not there before someone wants to sign in.
+  // Check in the background, so that operators notice an unreachable provider before a user signs
+  // in.
   const look = (): void => providers.forEach((provider) => void provider.presentKeys());
   look();
   const timer = setInterval(look, LOOK_MS).unref();

@@ -14,17 +14,20 @@ type PersonSettings = Pick<
   Partial<Pick<ProviderSettings, "audiences" | "clientId">>;
 
 const NAME_LENGTH_MAX = 200;
-/** Each is checked for each row that the person sees. */
+/** The most grants per person. Each grant is checked for each row that the person sees. */
 const GRANTS_MAX = 100;
-/** Where providers name the program that has asked for a token. */
+/** The claims in which providers name the client that requested a token. */
 const CLIENT_CLAIMS = ["client_id", "azp", "appid", "cid"];
-/** Has the roles in the project of that program, which may ask for any audience. */
+/**
+ * Zitadel's claim with the roles in the requesting client's project. That client may request any
+ * audience.
+ */
 const ZITADEL_ROLES = "urn:zitadel:iam:org:project:roles";
 
 /**
- * Who the claims are about, and which roles they have.
+ * Returns the name and roles of the person that the claims describe.
  *
- * @throws ServerError `ROLE_MISSING`, or `TOKEN_INVALID` if they name nobody
+ * @throws ServerError `ROLE_MISSING`, or `TOKEN_INVALID` if the claims have no name
  */
 export function personOf(claims: Claims, settings: PersonSettings): Person {
   const { roleClaim, title } = settings;
@@ -58,13 +61,18 @@ export function hasRole(claims: Claims, settings: PersonSettings): boolean {
   return allRoles(matchRights(settings.roles, values)).length > 0;
 }
 
-/** A claim that decides about roles, and of which the claims say nothing. */
+/**
+ * Returns the role claim or a required claim if it has no value, or undefined if all have values.
+ */
 export function findLacking(claims: Claims, settings: PersonSettings): string | undefined {
   const paths = [settings.roleClaim, ...Object.keys(settings.requiredClaims ?? {})];
   return paths.find((path) => valuesOf(claims, path).length === 0);
 }
 
-/** `sub` is what nobody else can have. Some tokens of programs have only the id of their client. */
+/**
+ * Takes the name from the configured claim, then from `sub`, which is unique. Some tokens of
+ * programs have only a client id.
+ */
 function nameOf(claims: Claims, settings: PersonSettings): string {
   const paths = [...new Set([settings.nameClaim, "sub", ...CLIENT_CLAIMS])];
   const name = paths
@@ -76,7 +84,7 @@ function nameOf(claims: Claims, settings: PersonSettings): string {
   throw new ServerError("TOKEN_INVALID", `${text}. Set name-claim to a claim that it has`);
 }
 
-/** What the provider says in place of a value that `required-claims` asks for. */
+/** Describes the first claim that does not satisfy `required-claims`, if any. */
 function findUnmet(claims: Claims, settings: PersonSettings): string | undefined {
   for (const [path, allowed] of Object.entries(settings.requiredClaims ?? {})) {
     if (trustedValues(claims, path, settings).some((value) => allowed.includes(value))) continue;
@@ -91,9 +99,9 @@ function trustedValues(claims: Claims, path: string, settings: PersonSettings): 
   return findDoubt(claims, path, settings) === undefined ? valuesOf(claims, path) : [];
 }
 
-/** Why the values of a claim do not count. */
+/** Returns the reason not to trust the values of a claim, or undefined if they are trusted. */
 function findDoubt(claims: Claims, path: string, settings: PersonSettings): string | undefined {
-  // Anyone can write any address into some accounts. Some providers write a text for false.
+  // With some providers, users can enter any email address. Some providers send false as a string.
   if (path === "email" && valuesOf(claims, "email_verified").includes("false")) {
     return "email_verified is false";
   }
@@ -105,7 +113,9 @@ function findDoubt(claims: Claims, path: string, settings: PersonSettings): stri
   );
 }
 
-/** Whether the settings name the program that has asked for the token, or all that it is for. */
+/**
+ * Whether the settings name the client that requested the token, or all of the token's audiences.
+ */
 function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
   if (CLIENT_CLAIMS.some((name) => settings.requiredClaims?.[name] !== undefined)) return true;
   const { audiences = [], clientId } = settings;
@@ -117,7 +127,10 @@ function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
   );
 }
 
-/** Entra ID does so beyond 200 groups (OpenID Connect Core, section 5.6.2). */
+/**
+ * Whether the provider omitted a claim from the token because it is too large. Entra ID does that
+ * beyond 200 groups (OpenID Connect Core, section 5.6.2).
+ */
 export function isLeftOut(claims: Claims, path: string): boolean {
   if (valuesOf(claims, path).length > 0) return false;
   const isElsewhere = valuesOf(claims, `_claim_names.${path}`).length > 0;

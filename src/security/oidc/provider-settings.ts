@@ -3,32 +3,35 @@ import type { RoleRules } from "#core/model/role-names";
 
 /** An identity provider, as the configuration describes it. */
 export interface ProviderSettings {
-  /** Its name in the configuration. */
+  /** The provider's name in the configuration. */
   readonly name: string;
-  /** How people call it. */
+  /** The provider's display name. */
   readonly title: string;
-  /** Its address, exactly as its tokens have it. */
+  /** The issuer URL, exactly as it appears in the provider's tokens. */
   readonly issuer: string;
-  /** For whom its tokens have to be issued: one of these. */
+  /** A token must be issued for one of these audiences. */
   readonly audiences: readonly string[];
-  /** The claim that takes the place of `aud` in tokens without one. */
+  /** The claim to use instead of `aud` in tokens that lack `aud`. */
   readonly audienceClaim?: string | undefined;
-  /** Each of these claims needs one of its values. */
+  /** Each of these claims must have one of the listed values. */
   readonly requiredClaims?: Readonly<Record<string, readonly string[]>> | undefined;
-  /** What the provider calls this cluster; without it, nobody signs in there by hand. */
+  /** This cluster's client id at the provider. Without it, users cannot sign in interactively. */
   readonly clientId: string | undefined;
   readonly clientSecret: Secret | undefined;
   readonly clientSecretFile: string | undefined;
-  /** How the cluster sends that secret; undefined for what the provider offers. */
+  /**
+   * The method for sending the client secret. If undefined, the cluster uses a method that the
+   * provider offers.
+   */
   readonly clientAuthMethod?: "basic" | "post" | undefined;
-  /** What the cluster asks the provider for when people sign in. */
+  /** The OAuth scopes that the cluster requests when users sign in. */
   readonly scopes: readonly string[];
-  /** How long people stay signed in. */
+  /** The lifetime of a sign-in session. */
   readonly sessionMs: number;
   /** The claim that names a person or program. */
   readonly nameClaim: string;
   /** The claim whose values give roles. */
   readonly roleClaim: string;
-  /** By value of that claim. */
+  /** Maps the values of `roleClaim` to roles. */
   readonly roles: RoleRules;
 }

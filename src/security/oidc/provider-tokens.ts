@@ -16,23 +16,24 @@ interface Verified {
   readonly keys: object | undefined;
 }
 
-/** Each takes as much memory as the token. */
+/** The most verified tokens to cache. Each entry takes as much memory as its token. */
 const VERIFIED_MAX = 5_000;
 const KEPT_LENGTH_MAX = 8_192;
 const ISSUER_LENGTH_MAX = 200;
 const JWT = /^Bearer +([\w-]+\.[\w-]+\.[\w-]+) *$/i;
 
 /**
- * Knows who asks by the tokens (JWT) of identity providers. Each is verified once, until it expires
- * or the provider changes its keys.
+ * Authenticates callers by the tokens (JWT) of identity providers. A token is verified once, and
+ * cached until it expires or the provider changes its keys.
  *
- * It is asked last: it refuses tokens that it does not know, and says why.
+ * This authenticator must come last, since it refuses unknown tokens with a reason instead of
+ * passing them on.
  */
 export function providerTokens(
   providers: readonly IdentityProvider[],
   clock: Clock,
 ): Authenticator {
-  /** By the whole header: calls of handlers are over before a hash is made. */
+  /** Keyed by the whole header, since hashing it would be too slow for handler calls. */
   const verified = new Map<string, Verified>();
 
   const verify = async (token: string, header: string): Promise<Proven> => {
@@ -64,8 +65,8 @@ export function providerTokens(
 }
 
 /**
- * Finds a token that says it is for this cluster, and would give a role here. Its signature and
- * its end are not checked: calls must not wait for a provider, and no handler needs forged tokens.
+ * Finds a token that claims to be for this cluster and would give a role here. Its signature and
+ * expiry are not checked: calls must not wait for a provider, and no handler needs a forged token.
  */
 export function findProviderToken(
   providers: readonly ProviderSettings[],
@@ -86,7 +87,10 @@ export function findProviderToken(
   return isOwn ? token : undefined;
 }
 
-/** Several may have one issuer, such as one for people and one for programs. */
+/**
+ * Finds the provider of a token. Several providers may share an issuer, for example one for users
+ * and one for programs.
+ */
 function findProvider(providers: readonly IdentityProvider[], token: string): IdentityProvider {
   const claims = claimsOf(token);
   const named = providers.filter(({ settings }) => isFrom(claims, settings.issuer));

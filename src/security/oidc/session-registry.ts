@@ -9,7 +9,7 @@ import type { Authenticator, Credentials, Proven } from "#security/auth/identity
 import { createSecret, hashOf, SESSION_SECRET } from "#security/auth/token-book";
 import type { Person } from "./person.ts";
 
-/** Somebody who has signed in, as the cluster keeps it: without the secret. */
+/** A sign-in session as the cluster stores it, without its secret. */
 export interface Session extends Person {
   /** Name of the identity provider in the configuration. */
   readonly provider: string;
@@ -23,21 +23,23 @@ export interface SessionRegistryOptions {
   readonly documents: DocumentStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Whether all nodes know roles with limits. */
+  /** Whether all nodes support roles with limits. */
   readonly allowsGrants: () => boolean;
-  /** Sessions of other providers do not count on this node. */
+  /**
+   * The providers that this node has configured. It does not accept sessions of other providers.
+   */
   readonly providers: ReadonlySet<string>;
 }
 
 type Sessions = readonly Session[];
 
-/** Beyond, the oldest end: people sign in again. */
+/** Beyond this number, the oldest sessions end and their users must sign in again. */
 const SESSIONS_MAX = 2_000;
 const SESSIONS_MAX_PER_PERSON = 10;
 const KIND = "session_";
 
 const BYTES_MAX = 1024 * 1024;
-/** Leaves room for what surrounds the sessions in their document. */
+/** Leaves space for the document's JSON around the sessions. */
 const SESSION_BYTES_MAX = BYTES_MAX - 100;
 
 const patterns = z.array(z.string()).optional();
@@ -50,7 +52,7 @@ const documentSchema = z.object({
   sessions: z.array(
     z.looseObject({
       name: z.string(),
-      // Later versions may have others.
+      // Ignore unknown roles, which later versions may add.
       roles: z
         .array(z.string())
         .transform((roles) => ROLE_NAMES.filter((role) => roles.includes(role))),
@@ -72,7 +74,9 @@ const FORMAT = {
     documentSchema.parse(JSON.parse(Buffer.from(contents).toString())).sessions,
 };
 
-/** People who have signed in at an identity provider: the same on all nodes. */
+/**
+ * Stores the sessions of users who signed in at an identity provider. All nodes share the sessions.
+ */
 export class SessionRegistry implements Authenticator {
   readonly #options: SessionRegistryOptions;
   readonly #document: VersionedDocument<Sessions>;
@@ -108,7 +112,7 @@ export class SessionRegistry implements Authenticator {
   }
 
   /**
-   * Begins a session; the secret is nowhere else.
+   * Starts a session, and returns its secret, which is not stored anywhere.
    *
    * @throws ServerError `UPGRADE_UNFINISHED`
    */
@@ -135,7 +139,7 @@ export class SessionRegistry implements Authenticator {
     return { session, secret };
   }
 
-  /** Ends those to which this applies, on all nodes; returns how many there were. */
+  /** Ends the matching sessions on all nodes, and returns their number. */
   end(applies: (session: Session) => boolean): Promise<number> {
     return this.#document.change((sessions) => {
       const rest = sessions.filter((session) => !applies(session));
@@ -144,7 +148,7 @@ export class SessionRegistry implements Authenticator {
     });
   }
 
-  /** Ends the session that these headers show, if there is one. */
+  /** Ends the session whose secret is in these headers, if there is one. */
   async endOf(headers: Credentials["headers"]): Promise<void> {
     const secret = secretIn(headers);
     if (secret === undefined) return;
@@ -156,14 +160,17 @@ export class SessionRegistry implements Authenticator {
     this.#document.close();
   }
 
-  /** Another node may have begun it a moment ago. One question at a time, for all who wait. */
+  /**
+   * Looks for a session in the latest document, since another node may have just started it. Only
+   * one read runs at a time.
+   */
   async #findLatest(secret: string): Promise<Proven | undefined> {
     const hash = hashOf(secret);
     const session = await this.#document
       .change((sessions) => {
         return { content: sessions, result: sessions.find((each) => each.hash === hash) };
       })
-      // Without a leader of the metadata, what this node knows has to do.
+      // Without a metadata leader, this node's local copy has to suffice.
       .catch(() => undefined);
     return session && this.#identityOf(session, secret);
   }
@@ -180,7 +187,10 @@ export class SessionRegistry implements Authenticator {
   }
 }
 
-/** Sessions with many grants are large, and a full document must not keep people out. */
+/**
+ * Returns the newest sessions that fit into the document. Sessions with many grants are large, and
+ * a full document must not prevent sign-ins.
+ */
 function newestThatFit(sessions: Sessions): Sessions {
   let bytes = 0;
   const lastLeftOut = sessions.findLastIndex((session) => {

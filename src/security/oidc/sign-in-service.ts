@@ -36,7 +36,7 @@ import { findLacking, isLeftOut, personOf } from "./person.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { Session, SessionRegistry } from "./session-registry.ts";
 
-/** What the browser keeps while its user is at the provider. */
+/** The state that the browser keeps while the user signs in at the provider. */
 const attemptSchema = z.object({
   provider: z.string(),
   state: z.string(),
@@ -47,7 +47,7 @@ const attemptSchema = z.object({
 });
 type Attempt = z.output<typeof attemptSchema>;
 
-/** Where someone signs in, and what their browser has to bring back. */
+/** The provider's sign-in URL, and the state that the browser must bring back. */
 export interface BegunSignIn {
   readonly location: string;
   readonly attempt: string;
@@ -58,19 +58,22 @@ export interface FinishedSignIn {
   readonly secret: string;
 }
 
-/** Of someone whose browser comes back. */
+/** A sign-in that finished when the browser returned from the provider. */
 export interface ReturnedSignIn extends FinishedSignIn {
   readonly page: string;
-  /** The browser uses TLS, also if a proxy ends it. */
+  /** Whether the browser uses TLS, even if a proxy terminates it. */
   readonly isEncrypted: boolean;
 }
 
-/** Of someone who signs in with another device: what to enter there, and where. */
+/**
+ * A sign-in on another device: the code that the user must enter, and the address at which to enter
+ * it.
+ */
 export interface DeviceSignIn {
   readonly deviceCode: string;
   readonly userCode: string;
   readonly address: string;
-  /** With the code in it. */
+  /** The address with the user code included. */
   readonly wholeAddress: string | undefined;
   readonly intervalMs: number;
   readonly lifetimeMs: number;
@@ -84,20 +87,25 @@ export interface SignInServiceOptions {
   readonly logger: Logger;
 }
 
-/** Where providers send people back to, below the address of the admin API. */
+/** The path to which providers redirect users, relative to the address of the admin API. */
 const CALLBACK = "stet/access/callback";
-/** Anyone can begin a sign-in, and each asks the provider. */
+/**
+ * Limits concurrent sign-ins, since anyone can start one and each sends requests to the provider.
+ */
 const AT_ONCE_MAX = 20;
-/** What has to wait for the user; after `slow_down`, it has to ask less often. */
+/**
+ * The errors that mean that the user has not signed in yet. After `slow_down`, the client must poll
+ * less often.
+ */
 const PENDING = ["authorization_pending", "slow_down"] as const;
-/** What refuses the cluster, and not the user. */
+/** The errors with which a provider refuses the cluster as a client, rather than the user. */
 const NO_DEVICES = ["invalid_client", "unauthorized_client", "unsupported_grant_type"];
 const REASON_LENGTH_MAX = 600;
 
 /** Lets people sign in; a sign-in may begin on one node and end on another. */
 export class SignInService {
   readonly #options: SignInServiceOptions;
-  /** Anyone can fail, as often as they like. */
+  /** Logs failures at a limited rate, since anyone can cause any number of them. */
   readonly #failures: OccasionalLog;
   #busyCount = 0;
 
@@ -115,7 +123,11 @@ export class SignInService {
       .map(({ name, title }) => ({ name, title }));
   }
 
-  /** @param place address of the admin API, as the browser sees it, and the page to return to */
+  /**
+   * Starts a sign-in with a browser.
+   *
+   * @param origin the address of the admin API as the browser sees it, and the page to return to
+   */
   begin(name: string, place: { readonly address: string; readonly page: string }) {
     return this.#run(name, async (provider): Promise<BegunSignIn> => {
       const { server } = await provider.facts();
@@ -142,8 +154,10 @@ export class SignInService {
   }
 
   /**
-   * @param kept the attempt, which the browser has brought back
-   * @param answer what the provider has sent with it
+   * Finishes a sign-in when the browser returns from the provider.
+   *
+   * @param kept the attempt that the browser brought back
+   * @param answer the query parameters from the provider
    */
   async finish(kept: string | undefined, answer: URLSearchParams): Promise<ReturnedSignIn> {
     const attempt = readAttempt(kept);
@@ -168,7 +182,7 @@ export class SignInService {
     return { ...finished, page, isEncrypted: redirectUri.startsWith("https:") };
   }
 
-  /** Begins a sign-in that ends on another device, such as a telephone. */
+  /** Starts a sign-in that the user completes on another device, such as a phone. */
   beginOnDevice(name: string): Promise<DeviceSignIn> {
     return this.#run(name, async (provider) => {
       const { server } = await provider.facts();
@@ -181,7 +195,8 @@ export class SignInService {
       const standard = await standardDeviceAnswer(response);
       const answer = await processDeviceAuthorizationResponse(server, client, standard).catch(
         (error: unknown) => {
-          // Providers have many words for a client that may not do this, even `invalid_client`.
+          // Providers use many error codes for a client that may not use device sign-in, even
+          // `invalid_client`.
           throw error instanceof ResponseBodyError ? noDevices(provider, reasonOf(error)) : error;
         },
       );
@@ -196,7 +211,10 @@ export class SignInService {
     });
   }
 
-  /** What the provider says instead, as long as the user has not signed in on the other device. */
+  /**
+   * Polls for the end of a device sign-in. Returns the provider's pending status until the user has
+   * signed in.
+   */
   finishOnDevice(
     name: string,
     deviceCode: string,
@@ -212,7 +230,8 @@ export class SignInService {
         return await this.#welcome(provider, tokens);
       } catch (error) {
         const said = error instanceof ResponseBodyError ? error.error : undefined;
-        // Entra ID gives a code to any client, and only then refuses those that may not use one.
+        // Entra ID gives a device code to any client, and refuses unauthorized clients only at this
+        // step.
         if (NO_DEVICES.some((each) => each === said))
           throw noDevices(provider, reasonOf(error as Error));
         const pending = PENDING.find((each) => each === said);
@@ -253,13 +272,14 @@ export class SignInService {
     const signed = await provider.verify(tokens.id_token ?? "", {
       audiences: [settings.clientId ?? ""],
     });
-    // Many providers keep the token short, and tell the groups only when they are asked.
+    // Many providers keep the ID token short, and return the groups only from the userinfo
+    // endpoint.
     const lacking = findLacking(signed, settings);
     let told = {};
     if (lacking !== undefined) {
       const about = { subject: String(signed.sub), lacking };
       told = await this.#askAbout(provider, tokens, about).catch((error: unknown) => {
-        // The refusal that follows says what to do about too many groups.
+        // Ignore the error: the refusal from `personOf` explains what to do about too many groups.
         if (isLeftOut(signed, lacking)) return {};
         throw error;
       });
@@ -295,7 +315,7 @@ export class SignInService {
     return { [customFetch]: this.#options.fetch, [allowInsecureRequests]: isPlain };
   }
 
-  /** How the cluster shows the provider that it is the client. */
+  /** Returns the method by which the cluster authenticates to the provider as its client. */
   async #proofOf(provider: IdentityProvider): Promise<ClientAuth> {
     const { clientSecret, clientSecretFile, clientAuthMethod } = provider.settings;
     const kept = clientSecretFile && decodeText(await readFile(clientSecretFile)).trim();

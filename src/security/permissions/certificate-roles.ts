@@ -7,7 +7,10 @@ export function unitOf(role: Role): string {
   return PREFIX + role;
 }
 
-/** Undefined if the certificate names no role. A role that this build lacks gives nothing. */
+/**
+ * Returns the roles in a certificate's organizational units, or undefined if they name no role. A
+ * role that this version does not support is ignored.
+ */
 export function rolesIn(units: string | readonly string[] = []): readonly Role[] | undefined {
   const named = [units].flat().filter((unit) => unit.startsWith(PREFIX));
   if (named.length === 0) return undefined;

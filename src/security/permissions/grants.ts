@@ -1,4 +1,4 @@
-/** Roles that hold only within limits, as the groups of a person give them. */
+/** Derives roles from a person's groups. A grant is a role that applies only within limits. */
 
 import { fitsPattern } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
@@ -18,7 +18,10 @@ export type { Grant, Rights };
 
 const PART_LENGTH_MAX = 200;
 
-/** The rights that the rules give to these names. The pattern `*` also matches an empty list. */
+/**
+ * Returns the rights that the rules give to these names. The pattern `*` matches even if there are
+ * no names.
+ */
 export function matchRights(rules: RoleRules, names: readonly string[]): Rights {
   const roles = new Set<Role>();
   const grants = new Map<string, Grant>();
@@ -37,7 +40,10 @@ export function matchRights(rules: RoleRules, names: readonly string[]): Rights 
   return more.length === 0 ? { roles: [...roles] } : { roles: [...roles], grants: more };
 }
 
-/** What each `*` stands for in a name that fits; earlier ones take as little as they can. */
+/**
+ * Returns the text that each `*` of a pattern matches in `name`. Earlier wildcards match as little
+ * as possible.
+ */
 function partsOf(pattern: string, name: string): readonly string[] {
   const [first = "", ...others] = pattern.split("*");
   let at = first.length;
@@ -49,7 +55,10 @@ function partsOf(pattern: string, name: string): readonly string[] {
   });
 }
 
-/** Undefined if a part would widen a pattern: it has a `*`, or it is empty, as in `{1}*`. */
+/**
+ * Fills the placeholders of a rule. Returns undefined if a part would widen a pattern, because it
+ * contains `*` or is empty, as in `{1}*`.
+ */
 function grantOf({ role, ...patterns }: LimitedRule, parts: readonly string[]): Grant | undefined {
   let isText = true;
   const fill = (pattern: string) =>
@@ -64,8 +73,8 @@ function grantOf({ role, ...patterns }: LimitedRule, parts: readonly string[]): 
 }
 
 /**
- * The roles and limits with which somebody uses an operation: without limits if they can, and else
- * within those of all grants that allow it.
+ * Returns the roles and limits under which a caller uses an operation. If an unlimited role allows
+ * it, there are no limits. Otherwise the limits are the union of all grants that allow it.
  */
 export function rightsFor(
   rights: Rights,
@@ -74,7 +83,7 @@ export function rightsFor(
   const { roles, grants = [] } = rights;
   if (mayUse(roles, operation)) return { roles, limits: undefined };
   const allowing = grants.filter(({ role }) => mayUse([role], operation));
-  // The role holds within all these limits, so it has to be the one that shows least.
+  // One role applies within all these limits, so choose the role that sees least.
   const [least] = allowing.map(({ role }) => role).sort((a, b) => rankOf(a) - rankOf(b));
   if (least === undefined) return { roles: allRoles(rights), limits: undefined };
   return { roles: [least], limits: uniteLimits(allowing.map(({ limits }) => limits)) };
@@ -84,12 +93,14 @@ function rankOf(role: Role): number {
   return Number(role !== "reader") + Number(seesPayloads([role])) + Number(seesEverything([role]));
 }
 
-/** The roles with and without limits, to name them; never to decide what somebody may do. */
+/**
+ * Returns all roles, with or without limits. Use it for display only, never to authorize a request.
+ */
 export function allRoles({ roles, grants = [] }: Rights): readonly Role[] {
   return [...new Set([...roles, ...grants.map(({ role }) => role)])];
 }
 
-/** Each role as people read it, such as `operator (scope shop)`. */
+/** Formats each role for display, such as `operator (scope shop)`. */
 export function describeRights({ roles, grants = [] }: Rights): readonly string[] {
   return [...roles, ...grants.map(({ role, limits }) => `${role} (${describeLimits(limits)})`)];
 }

@@ -23,13 +23,13 @@ const TABLE = {
   reflect: read("services", "Describe services and their messages to clients of gRPC"),
 };
 
-/** Name of something that clients can ask of the ingress. */
+/** The name of an ingress operation. */
 type IngressOperationName = keyof typeof TABLE;
 
-/** What clients can ask of the ingress; a path and a method of gRPC may be the same operation. */
+/** The operations of the ingress. An HTTP path and a gRPC method may map to the same operation. */
 export const INGRESS_OPERATIONS = Object.fromEntries(
   Object.entries(TABLE).map(([name, row]) => {
-    // What handlers that dial in will be called for shows only later.
+    // Limits cannot be checked for handlers that dial in, since their calls are known only later.
     const keepsLimits = name !== "serve";
     return [name, { port: "ingress", name, ...row, keepsLimits }];
   }),
@@ -39,7 +39,7 @@ function ofStreams(name: string, facts: OperationFacts): Operation {
   return { port: "ingress", name, ...facts, keepsLimits: true };
 }
 
-/** What clients can ask of a stream. A signed token allows some of it without a role. */
+/** The operations on a stream. A signed token allows some of them without a role. */
 export const STREAM_OPERATIONS = {
   read: ofStreams("read_stream", readPayloads("state", "Read or follow a stream")),
   write: ofStreams("write_stream", change("state", "Create a stream, append to it or close it")),

@@ -3,10 +3,10 @@ import { LIMIT_KINDS, type Patterns, type TokenRestrictions } from "#core/model/
 
 export type { TokenRestrictions };
 
-/** What an invocation, or the state of an object, belongs to. */
+/** The service, scope and key that an invocation or an object's state belongs to. */
 export interface Belongings {
   readonly service: string;
-  /** Undefined outside all scopes. */
+  /** Undefined if there is no scope. */
   readonly scope?: string | undefined;
   /** Undefined for services without keys. */
   readonly key?: string | undefined;
@@ -23,15 +23,15 @@ export function isWithin(limits: TokenRestrictions | undefined, belongings: Belo
 /** Whether all keys that begin with `key` are within the limits. */
 export function isPrefixWithin(limits: TokenRestrictions, belongings: Belongings): boolean {
   const { anyOf, keys, ...others } = limits;
-  // A pattern with an open end that fits the prefix also fits whatever follows it.
+  // A pattern that ends in `*` and matches the prefix also matches every longer key.
   const open = keys?.filter((pattern) => pattern.endsWith("*"));
   if (!isWithin({ ...others, keys: open }, belongings)) return false;
   return anyOf === undefined || anyOf.some((each) => isPrefixWithin(each, belongings));
 }
 
 /**
- * Whether a client may list objects: only if it sees all that the list covers. A cursor names an
- * object and its value, so leaving others out of a page would not hide them.
+ * Whether a client may list objects, which requires that it may see the whole range. Filtering a
+ * page would not hide other objects, since a cursor names an object and its value.
  */
 export function mayList(
   limits: TokenRestrictions,
@@ -44,28 +44,31 @@ export function mayList(
   return anyOf === undefined || anyOf.some((each) => mayList(each, service, range));
 }
 
-/** Why `mayList` says no. */
+/** Returns the message for a client that `mayList` refuses. */
 export function describeListRefusal(limits: TokenRestrictions): string {
   return `${describeRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
 }
 
-/** Limits within which is exactly what is within one of the given ones. */
+/** Returns limits that allow exactly what at least one of the given limits allows. */
 export function uniteLimits(all: readonly Patterns[]): TokenRestrictions {
   const unite = (kind: keyof Patterns) =>
     all.some((each) => each[kind] === undefined)
       ? undefined
       : [...new Set(all.flatMap((each) => each[kind] ?? []))];
   const united = { services: unite("services"), scopes: unite("scopes"), keys: unite("keys") };
-  // The lists alone would allow the services of one in the scopes of another.
+  // The merged lists alone would allow the services of one alternative in the scopes of another.
   return all.length === 1 ? united : { ...united, anyOf: all };
 }
 
-/** Whether anything of a service can be within the limits. */
+/** Whether the limits can allow anything in a service. */
 export function mayConcern(limits: TokenRestrictions | undefined, service: string): boolean {
   return fits(limits?.services, service);
 }
 
-/** The only scopes in which something can be within the limits; undefined if they name none. */
+/**
+ * Returns the only scopes that the limits can allow, or undefined unless the limits list their
+ * scopes literally.
+ */
 export function scopesWithin(limits: TokenRestrictions | undefined): readonly string[] | undefined {
   const scopes = limits?.scopes;
   const isListed = scopes?.every((pattern) => pattern !== "" && !pattern.includes("*"));
@@ -73,8 +76,8 @@ export function scopesWithin(limits: TokenRestrictions | undefined): readonly st
 }
 
 /**
- * The patterns of the keys that a client may use in the service and scope of a call, sorted;
- * undefined if it may use all of them.
+ * Returns the sorted patterns of the keys that a client may use in a service and scope, or
+ * undefined if it may use all keys.
  */
 export function keysWithin(
   limits: TokenRestrictions | undefined,
@@ -86,7 +89,10 @@ export function keysWithin(
   return fitsAll(patterns) ? undefined : [...new Set(patterns)].sort();
 }
 
-/** Something is within the limits if it fits one of these. */
+/**
+ * Returns the alternatives of the limits. A target is within the limits if it matches any
+ * alternative.
+ */
 export function alternativesOf(limits: TokenRestrictions | undefined): readonly Patterns[] {
   return limits?.anyOf ?? [limits ?? {}];
 }
@@ -95,12 +101,12 @@ export function fitsAll(patterns: readonly string[] | undefined): boolean {
   return patterns?.includes("*") ?? true;
 }
 
-/** Why something is refused that is outside. */
+/** Returns the message for a request outside the limits. */
 export function describeRefusal(limits: TokenRestrictions): string {
   return `This is outside the limits of the token: ${describeLimits(limits)}`;
 }
 
-/** The limits as people write them: `service Shop*, scope eu`. */
+/** Formats limits as users write them, such as `service Shop*, scope eu`. */
 export function describeLimits(limits: TokenRestrictions | undefined): string {
   if (limits?.anyOf !== undefined) return limits.anyOf.map(describeLimits).join("; or ");
   const kinds = Object.entries(LIMIT_KINDS);

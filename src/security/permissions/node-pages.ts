@@ -2,7 +2,7 @@ import type { Operation } from "#base/operation";
 
 const page = { port: "node", access: "read", subject: "server" } as const;
 
-/** What the node port answers over HTTP/1, for people, probes and scrapers, by path. */
+/** The HTTP/1 pages of the node port, by path. People, probes and scrapers read them. */
 export const NODE_PAGES = {
   "/metrics": {
     ...page,
@@ -13,7 +13,7 @@ export const NODE_PAGES = {
   "/health": { ...page, name: "health", text: "Tell whether this node is well" },
 } as const satisfies Readonly<Record<string, Operation>>;
 
-/** The one request of the node port over HTTP/1 that changes something. */
+/** The only HTTP/1 request on the node port that changes anything. */
 export const JOIN: Operation = {
   port: "node",
   name: "join",

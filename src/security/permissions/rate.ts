@@ -1,4 +1,4 @@
-/** So many requests in a period. A client that was quiet may send all of them at once. */
+/** A limit of `count` requests per period. An idle client may send all of them in one burst. */
 export interface Rate {
   readonly count: number;
   readonly periodMs: number;
@@ -6,7 +6,7 @@ export interface Rate {
 
 const PERIODS_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
 
-/** How people write a rate. */
+/** Matches a rate as users write it, such as `100/s`. */
 const RATE = /^([1-9]\d{0,6})\/([smh])$/;
 export const RATE_FORM = "1 to 9999999 requests per second, minute or hour: 100/s, 30/m or 500/h";
 
@@ -14,7 +14,7 @@ export function perSecond(count: number): Rate {
   return { count, periodMs: 1_000 };
 }
 
-/** Undefined if the text is no rate. */
+/** Parses a rate. Returns undefined if the text is invalid. */
 export function parseRate(text: string): Rate | undefined {
   const [, count, unit = ""] = RATE.exec(text) ?? [];
   const periodMs = PERIODS_MS[unit];

@@ -1,20 +1,20 @@
 import type { Operation, OperationPort, Subject } from "#base/operation";
 import { ROLE_NAMES, type Role } from "#core/model/role-names";
 
-/** What a token lets its owner do. */
+/** The permissions of a role. */
 interface RoleFacts {
-  /** For people. */
+  /** A description for users. */
   readonly text: string;
-  /** Also sees what handlers take, keep and return. */
+  /** Whether the role sees payloads: the inputs, state and results of handlers. */
   readonly seesPayloads: boolean;
   readonly changes: readonly Subject[] | "everything";
-  /** The only subjects that it reads; left out if it reads all. */
+  /** The only subjects that the role may read. If omitted, it is not restricted by subject. */
   readonly reads?: readonly Subject[];
-  /** The only port for it; left out if it holds for all. */
+  /** The only port on which the role is valid. If omitted, it is valid on all ports. */
   readonly port?: OperationPort;
 }
 
-/** The one table of who may do what. */
+/** The permissions of all roles. This table is their only definition. */
 export const ROLES = {
   reader: { text: "see everything but payloads", seesPayloads: false, changes: [] },
   operator: {
@@ -43,7 +43,7 @@ export const ROLES = {
   admin: { text: "everything", seesPayloads: true, changes: "everything" },
 } as const satisfies Readonly<Record<Role, RoleFacts>>;
 
-/** Whether one of the roles may ask for an operation. */
+/** Whether any of the roles may use an operation. */
 export function mayUse(roles: readonly Role[], operation: Operation): boolean {
   const { port, access, subject, withholdsPayloads } = operation;
   return roles.some((role) => {
@@ -52,27 +52,28 @@ export function mayUse(roles: readonly Role[], operation: Operation): boolean {
     if (port !== onlyPort || facts.reads?.includes(subject) === false) return false;
     if (changes === "everything") return true;
     if (subject === "audit") return false;
-    // A caller sees results of calls that it can name, and no state.
+    // The role `caller` sees only results of calls that it can name, and no state, so it may not
+    // read the change feed.
     if (subject === "changes" && facts.port !== undefined) return false;
     if (access === "read" || withholdsPayloads === true) return true;
-    // Who may change something sees all of it.
+    // A role that may change a subject may also see all of it.
     if (changes.includes(subject)) return true;
-    // Secrets are in everything.
+    // The subject `everything` includes secrets.
     return access === "read-payloads" && facts.seesPayloads && subject !== "everything";
   });
 }
 
-/** Whether one of the roles sees what handlers take, keep and return. */
+/** Whether any of the roles sees payloads: the inputs, state and results of handlers. */
 export function seesPayloads(roles: readonly Role[]): boolean {
   return roles.some((role) => ROLES[role].seesPayloads);
 }
 
-/** Whether one of the roles sees all there is, the audit log included. */
+/** Whether any of the roles sees everything, including the audit log. */
 export function seesEverything(roles: readonly Role[]): boolean {
   return roles.some((role) => ROLES[role].changes === "everything");
 }
 
-/** The roles that may, for people whom an operation was refused. */
+/** Returns the roles that may use an operation, for the message of a refusal. */
 export function rolesFor(operation: Operation): readonly Role[] {
   return ROLE_NAMES.filter((role) => mayUse([role], operation));
 }

@@ -1,8 +1,8 @@
 /**
- * Which rules and counters of flow control a token with limits sees.
+ * Decides which flow control rules and counters a token with limits may see.
  *
- * The first part of a rule or level is the name of a scope, or of a limit that the calls of all
- * tenants share. A name can be both, and then the token of that scope must see neither.
+ * The first component of a rule or level names either a scope, or a limit that the calls of all
+ * tenants share. If a name is both, the token for that scope must see neither.
  */
 import type { Patterns } from "#core/model/role-names";
 import { alternativesOf, fitsAll, isWithin, type TokenRestrictions } from "./limits.ts";
@@ -10,7 +10,10 @@ import { alternativesOf, fitsAll, isWithin, type TokenRestrictions } from "./lim
 /** Whether calls from outside a scope may count against a limit with its name. */
 export type IsShared = (name: string) => boolean;
 
-/** A counter includes the calls of all services and keys, so the token has to see them all. */
+/**
+ * Whether a token may see the counter of a limit. A counter includes the calls of all services and
+ * keys, so the token must be allowed to see them all.
+ */
 export function seesLimit(
   limits: TokenRestrictions | undefined,
   path: string,
@@ -22,7 +25,10 @@ export function seesLimit(
   );
 }
 
-/** The later parts of a pattern may name users, so tokens for some keys or services see none. */
+/**
+ * Whether a token may see a rule. The later components of a pattern may name users, so a token that
+ * is limited to some keys or services sees only rules in which these are `*`.
+ */
 export function seesRule(
   limits: TokenRestrictions | undefined,
   pattern: string,

@@ -1,7 +1,10 @@
 import { STREAMS_SERVICE, type StreamAddress } from "#core/model/index";
 import { isWithin, type TokenRestrictions } from "./limits.ts";
 
-/** For the limits of a token, a stream is an object of `stet.streams` whose key is its name. */
+/**
+ * Whether a token's limits allow a stream. The stream counts as an object of `stet.streams`, with
+ * its name as the key.
+ */
 export function seesStream(
   limits: TokenRestrictions | undefined,
   { scope, name }: StreamAddress,

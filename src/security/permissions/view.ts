@@ -2,13 +2,13 @@ import type { Role } from "#core/model/role-names";
 import type { TokenRestrictions } from "./limits.ts";
 import { seesEverything, seesPayloads } from "./roles.ts";
 
-/** What a client is shown of invocations, state and everything else. */
+/** The data that a client may see. */
 export interface View {
-  /** Also what handlers take, keep and return. */
+  /** Whether the client sees payloads: the inputs, state and results of handlers. */
   readonly seesPayloads: boolean;
-  /** Also who has done what. */
+  /** Whether the client sees the audit log. */
   readonly seesAudit: boolean;
-  /** Nothing that is outside; undefined: everything. */
+  /** The client sees nothing outside these limits. Undefined means unrestricted. */
   readonly limits: TokenRestrictions | undefined;
 }
 

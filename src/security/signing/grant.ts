@@ -1,12 +1,15 @@
-/** What a signed token allows. */
+/** The grants of signed tokens. A grant states the one action that a token allows. */
 import type { InvocationId, StreamAddress } from "#core/model/index";
 
 export { SIGNED_TOKEN_PREFIX } from "#core/model/index";
 
-/** How long a token lasts unless its maker says otherwise, and at most. */
+/** The default and the maximum lifetime of a signed token. */
 export const GRANT_MS = { usual: 60 * 60_000, max: 366 * 24 * 60 * 60_000 } as const;
 
-/** The members travel in the token as JSON, so their names never change. */
+/**
+ * The permission that a signed token carries. It is encoded in the token as JSON, so member names
+ * must never change.
+ */
 export type Grant =
   | (StreamAddress & {
       /** `append` includes `read`. */
@@ -15,28 +18,36 @@ export type Grant =
       readonly isPrefix?: true | undefined;
       readonly expiresAtMs: number;
     })
-  /** A step may begin drafts. It is in a journal, so it lasts until the writer ends. */
+  /**
+   * Lets a step begin drafts. The token is stored in a journal, so it lasts until the writer ends.
+   */
   | (StreamAddress & { readonly kind: "writer"; readonly writer: string })
-  /** A run of a step may append, until its draft ends. */
+  /** Lets one run of a step append, until its draft ends. */
   | (StreamAddress & { readonly kind: "draft"; readonly draft: string })
   | LinkGrant;
 
 export type LinkAction = "resolve" | "reject" | "result";
 
-/** The value of a link that names none, and the message of its failure. Short links omit them. */
+/**
+ * The default value for a link that resolves, and the default message for a link that rejects.
+ * Short links omit them.
+ */
 export const DEFAULT_FIXED = {
   resolve: "null",
   reject: "rejected by a link",
   result: undefined,
 } as const satisfies Record<LinkAction, string | undefined>;
 
-/** A link with this target has the form of `short-grant.ts`. A workflow's names are not in it. */
+/**
+ * The target of a link that is encoded by `short-grant.ts`. It has the id of a workflow's
+ * invocation instead of the workflow's names.
+ */
 export interface ShortTarget {
   readonly invocationId: InvocationId;
-  /** The index of an awakeable. */
+  /** The signal index of an awakeable. */
   readonly signal: number | undefined;
   readonly promise: string | undefined;
-  /** The maker of the link has named a workflow. */
+  /** Whether the link's creator named a workflow as the target. */
   readonly isWorkflow: boolean | undefined;
 }
 
@@ -48,23 +59,29 @@ export type LinkTarget =
       readonly workflow: string;
       readonly key: string;
       readonly scope?: string | undefined;
-      /** Missing in a link to the result. */
+      /** Omitted in a link to the result. */
       readonly promise?: string | undefined;
     };
 
-/** A signed link. One that resolves or rejects has either `fixed`, or `body` and `bytesMax`. */
+/**
+ * The grant of a signed link. A link that resolves or rejects has either `fixed`, or `body` and
+ * `bytesMax`.
+ */
 export interface LinkGrant {
   readonly kind: "link";
   readonly action: LinkAction;
   readonly target: LinkTarget;
-  /** Of a confined handler's link to an id: the invocation's scope must be this; "" is none. */
+  /**
+   * The scope that the invocation must have, with "" for no scope. It is set if a confined handler
+   * creates a link to an id.
+   */
   readonly within?: string | undefined;
   /** The value as JSON, or the message of the failure. */
   readonly fixed?: string | undefined;
-  /** What the body of the POST has to be. */
+  /** The required format of the POST body. */
   readonly body?: "json" | "bytes" | undefined;
   readonly bytesMax?: number | undefined;
-  /** Texts of the page. */
+  /** The title and the button label of the link's page. */
   readonly title?: string | undefined;
   readonly button?: string | undefined;
   readonly madeAtMs: number;

@@ -1,4 +1,4 @@
-/** The short form of a link's grant, for providers that keep only 255 characters of an address. */
+/** The compact encoding of a link's grant, for providers that keep only 255 characters of a URL. */
 import {
   bool,
   bytes,
@@ -24,7 +24,7 @@ const idCodec: Codec<InvocationId> = {
   read: (reader) => invocationIdFromBytes(bytes.read(reader)),
 };
 
-/** Links last for a year, so the numbers of fields and the order of words never change. */
+/** Links last up to a year, so field numbers and the order of enum values must never change. */
 const fieldsCodec = message<Fields>({
   invocationId: field(1, idCodec),
   signal: optional(2, uint),
@@ -41,7 +41,10 @@ const fieldsCodec = message<Fields>({
   button: optional(13, string),
 });
 
-/** Its first byte is the tag of field 1, and so never the `{` of a grant in JSON. */
+/**
+ * Encodes a grant in the short form. The first byte is the tag of field 1, so it never equals the
+ * `{` of a JSON grant.
+ */
 export function encodeShortGrant({ target, fixed, ...grant }: ShortGrant): Uint8Array {
   const own = fixed === DEFAULT_FIXED[grant.action] ? undefined : fixed;
   return encode(fieldsCodec, { ...grant, ...target, fixed: own });

@@ -13,18 +13,21 @@ import { decodeShortGrant, encodeShortGrant } from "./short-grant.ts";
 const DOCUMENT_NAME = "access/signing-keys";
 const KEY_BYTES = 32;
 const SIGNATURE_BYTES = 18;
-/** The generation, the grant and the signature. */
+/** Captures a token's key generation, grant and signature. */
 const TOKEN = /^stet_signed\.(\d{1,9})\.([\w-]{1,4000})\.([\w-]{24})$/;
-/** A step sends the same token with each append. */
+/** The most verified tokens to cache. A step sends the same token with each append. */
 const CHECKED_MAX = 10_000;
 
 interface Keys {
-  /** Counts the rotations, from 1. */
+  /** Starts at 1, and increases with each rotation. */
   readonly generation: number;
   readonly rotatedAtMs: number;
   /** Signs the tokens that expire. */
   readonly shared: Secret;
-  /** Signs the paths of writers and drafts. It stays, or running steps could never finish. */
+  /**
+   * Signs the paths of writers and drafts. It is never rotated, since running steps could then
+   * never finish.
+   */
   readonly steps: Secret;
 }
 
@@ -40,7 +43,9 @@ export interface SigningKeysOptions {
   readonly logger: Logger;
 }
 
-/** Signs grants, and checks tokens without a lookup. All nodes of a cluster have the same keys. */
+/**
+ * Signs grants, and verifies tokens without a lookup. All nodes of a cluster have the same keys.
+ */
 export class SigningKeys {
   readonly #options: SigningKeysOptions;
   readonly #document: VersionedDocument<Content>;
@@ -78,12 +83,12 @@ export class SigningKeys {
     return keys;
   }
 
-  /** Undefined until the cluster has keys. */
+  /** The generation of the current key, or undefined until the cluster has keys. */
   get generation(): number | undefined {
     return this.#keys?.generation;
   }
 
-  /** Makes the keys, unless another node has. */
+  /** Creates the keys, unless another node already has. */
   create(): Promise<void> {
     return this.#document.change((content) => {
       return {
@@ -93,7 +98,10 @@ export class SigningKeys {
     });
   }
 
-  /** Revokes all tokens that expire. Resolves with the new generation. */
+  /**
+   * Rotates the key, which revokes all tokens that have an expiry time. Resolves with the new
+   * generation.
+   */
   rotate(): Promise<number> {
     return this.#document.change(({ keys: before }) => {
       const keys = this.#next(before);
@@ -107,7 +115,7 @@ export class SigningKeys {
     return () => this.#rotationListeners.delete(listener);
   }
 
-  /** Undefined until the cluster has keys. */
+  /** Returns a signed token for a grant, or undefined until the cluster has keys. */
   sign(grant: Grant): string | undefined {
     const keys = this.#keys;
     if (keys === undefined) return undefined;
@@ -117,16 +125,18 @@ export class SigningKeys {
   }
 
   /**
-   * What a token allows. It waits only if the token names a key that this node has not seen yet.
+   * Verifies a token and returns its grant. Returns a promise only if the token names a key that
+   * this node has not seen yet.
    *
-   * @throws ServerError `SIGNED_TOKEN_INVALID`, or `KEYS_UNKNOWN` if the node cannot tell
+   * @throws ServerError `SIGNED_TOKEN_INVALID`, or `KEYS_UNKNOWN` if the node cannot read the
+   *   newest key
    */
   verify(token: string): Grant | Promise<Grant> {
     const known = this.#checked.get(token);
     if (known !== undefined) return this.#requireUnexpired(known);
     const generation = Number(TOKEN.exec(token)?.[1]);
     if (!(generation > (this.generation ?? -1))) return this.#check(token);
-    // A read that is under way may have begun before the rotation, so another one follows it.
+    // A read in progress may have begun before the rotation, so start another read after it.
     const read = this.#refreshing?.then(() => this.#refresh()) ?? this.#refresh();
     return read.then(() => this.#check(token));
   }
@@ -135,7 +145,7 @@ export class SigningKeys {
     this.#document.close();
   }
 
-  /** One read at a time, however many tokens name unknown keys. */
+  /** Reads the latest keys. Only one read runs at a time, however many tokens name unknown keys. */
   #refresh(): Promise<void> {
     this.#refreshing ??= this.#document
       .refresh()
@@ -160,7 +170,7 @@ export class SigningKeys {
     }
     const grant = this.#requireUnexpired(decodeGrant(Buffer.from(encoded, "base64url")));
     if (this.#checked.size >= CHECKED_MAX) this.#checked.clear();
-    // A copy, since a part of a request's text would keep all of that in memory.
+    // Copy the token, since a substring would keep the whole request text in memory.
     this.#checked.set(Buffer.from(token).toString(), grant);
     return grant;
   }

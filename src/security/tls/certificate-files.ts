@@ -1,29 +1,35 @@
-/** Reads files with certificates and keys, as authorities hand them out and people save them. */
+/**
+ * Reads certificate and key files, in the various forms in which authorities issue them and users
+ * save them.
+ */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 
 /** One part of a PEM file. */
 interface Block {
   readonly label: string;
-  /** Undefined if it is cut off; empty if it has other characters than those of Base64. */
+  /**
+   * The decoded body. It is undefined if the block is truncated, and empty if the body is not valid
+   * Base64.
+   */
   readonly bytes: Buffer | undefined;
   readonly isEncrypted: boolean;
 }
 
-/** The body ends at the next marker, or with the file. */
+/** Matches a PEM block. Its body ends at the next marker, or at the end of the file. */
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----(.*?)(?:(-----END \1-----)|(?=-----BEGIN )|$)/gs;
 const COMMENTED_OUT = /^\s*#/;
 const BASE64 = /^[A-Za-z0-9+/]+=*$/;
 const DER_START = 0x30;
 const KEY_TYPES = ["pkcs8", "pkcs1", "sec1"] as const;
-/** What follows the length in the binary containers that authorities and Windows hand out. */
+/** Match the first bytes, in hex, of the binary containers that authorities and Windows produce. */
 const PKCS12 = /^30(?:80|82.{4}|83.{6})020103/;
 const PKCS7 = /^30(?:80|82.{4}|83.{6})06092a864886f70d010702/;
 
 /**
- * All certificates of a file, in its order.
+ * Reads all certificates in a file, in order.
  *
- * @param warn is told if some of them do not count
+ * @param warn called if some certificates are ignored
  * @throws Error that names the setting, the file and what is wrong with it
  */
 export function readCertificates(
@@ -87,7 +93,7 @@ export function readKey(setting: string, file: string): KeyObject {
   throw new Error(`"${setting}" has no private key that can be read: "${file}". ${reason}`);
 }
 
-/** The PEM blocks of a file, and what it holds if it has none. */
+/** Returns the PEM blocks of a file, and its binary contents in case it has no blocks. */
 function readParts(setting: string, file: string): { blocks: readonly Block[]; binary: Buffer } {
   let bytes: Buffer;
   try {
@@ -96,23 +102,26 @@ function readParts(setting: string, file: string): { blocks: readonly Block[]; b
     const { code } = cause as NodeJS.ErrnoException;
     throw new Error(`Cannot read "${setting}", "${file}": ${code}`, { cause });
   }
-  // Secrets of Kubernetes have the whole file in Base64, and some consoles omit the markers.
+  // Kubernetes secrets encode the whole file in Base64, and some consoles omit the markers.
   const binary = decodeBase64(asciiOf(bytes)) ?? bytes;
   return { blocks: blocksOf(asciiOf(binary)), binary };
 }
 
-/** PEM is ASCII in every encoding, so the text around it may have any, and a byte order mark. */
+/**
+ * Keeps only the ASCII bytes. PEM is ASCII in every encoding, so the file may have any encoding and
+ * a byte order mark.
+ */
 function asciiOf(bytes: Buffer): string {
   return bytes.toString("latin1").replace(/[\0\x80-\xff]/g, "");
 }
 
 function blocksOf(text: string): readonly Block[] {
-  // JSON and variables have line breaks as \n.
+  // JSON and environment variables may contain escaped line breaks.
   const found = [...text.replace(/\\[rn]/g, "\n").matchAll(BLOCK)];
   const active = found.filter(([, , body = ""]) => !COMMENTED_OUT.test(body));
   return active.map(([, label = "", body = "", end]) => ({
     label,
-    // Dashes are what is left of a marker.
+    // A dash in the body is the remnant of a damaged marker.
     bytes: end && /^[^-]+$/.test(body) ? (decodeBase64(body) ?? Buffer.alloc(0)) : undefined,
     isEncrypted: label.startsWith("ENCRYPTED") || body.includes("4,ENCRYPTED"),
   }));
@@ -123,7 +132,7 @@ function decodeBase64(text: string): Buffer | undefined {
   return BASE64.test(letters) ? Buffer.from(letters, "base64") : undefined;
 }
 
-/** Certificates in the binary form (DER), one behind the other. */
+/** Parses concatenated certificates in the binary form (DER). */
 function splitBinary(bytes: Buffer): readonly X509Certificate[] {
   const found: X509Certificate[] = [];
   let rest = bytes;
@@ -135,7 +144,7 @@ function splitBinary(bytes: Buffer): readonly X509Certificate[] {
   return found;
 }
 
-/** What a file has in place of what was expected. */
+/** Describes what a file contains instead of the expected certificate or key. */
 function describe(blocks: readonly Block[], binary: Buffer, file: string): string {
   const labels = [...new Set(blocks.map(({ label }) => label))];
   const start = binary.toString("hex", 0, 20);

@@ -14,7 +14,6 @@ import { Revocations } from "./revocations.ts";
 import { SeenTools } from "./seen-tools.ts";
 import { isForClientsOnly } from "./trust.ts";
 
-/** What keeping certificates takes. */
 export interface CertificatesOptions {
   readonly files: CertificateFiles;
   readonly refreshIntervalMs: number;
@@ -22,16 +21,16 @@ export interface CertificatesOptions {
   readonly conditions: Conditions;
 }
 
-/** The certificates of this node; files that change are read again while it runs. */
+/** Holds this node's certificates, and reloads them when their files change. */
 export class Certificates {
   readonly #options: CertificatesOptions;
   readonly #listeners = new Set<(credentials: Credentials) => void>();
   readonly #timer: NodeJS.Timeout;
-  /** Those of others that do not count any more. */
+  /** The revoked certificates of peers. */
   readonly revocations = new Revocations();
   readonly tools: SeenTools;
   #credentials: Credentials;
-  /** What the log has said about the files as they are. */
+  /** The warnings already logged about the current files. */
   #warnings: readonly string[] = [];
 
   /** @throws Error that names the file and what is wrong with it */
@@ -47,7 +46,7 @@ export class Certificates {
     return this.#credentials;
   }
 
-  /** Calls back with the credentials, now and whenever they change. */
+  /** Calls `listener` with the credentials immediately, and after each change. */
   follow(listener: (credentials: Credentials) => void): void {
     this.#listeners.add(listener);
     listener(this.#credentials);
@@ -65,7 +64,7 @@ export class Certificates {
       conditions.clear("CERTIFICATE_UNREADABLE");
       if (isNew) logger.info("Uses the new certificate", { file: files.certFile });
     } catch (error) {
-      // It may be half written: the one before is valid still.
+      // A file may be half written, so keep using the previous certificate.
       conditions.report("CERTIFICATE_UNREADABLE", { detail: (error as Error).message });
       this.#use(withPresentAnchors(this.#credentials));
     }
@@ -82,7 +81,11 @@ export class Certificates {
     return credentials;
   }
 
-  /** @returns whether they differ from those before */
+  /**
+   * Switches to new credentials.
+   *
+   * @returns whether they differ from the previous credentials
+   */
   #use(next: Credentials): boolean {
     if (JSON.stringify(next) === JSON.stringify(this.#credentials)) return false;
     this.#endDistrusted(this.#credentials, next);
@@ -92,8 +95,8 @@ export class Certificates {
   }
 
   /**
-   * Ends the connections of tools whose authority is no longer trusted. Those between nodes stay:
-   * they began when it was, and the nodes have other certificates by now.
+   * Closes the connections of tools whose authority is no longer trusted. Connections between nodes
+   * stay open: they began while it was trusted, and the nodes have new certificates by now.
    */
   #endDistrusted(before: Credentials, next: Credentials): void {
     const isOf = ({ ca = [] }: Credentials) => {

@@ -1,13 +1,21 @@
-/** Who has issued what, and when it ends. */
+/** Builds certificate chains, and finds certificates that expire soon. */
 import type { X509Certificate } from "node:crypto";
 import { hasIssued } from "#security/ca/authorities";
 
-/** Certificates of some issuers are valid for 90 days, and are renewed after 60. */
+/**
+ * Warn at most this long before expiry. Some issuers' certificates last 90 days, and are renewed
+ * after 60.
+ */
 const WARNING_MS_MAX = 14 * 86_400_000;
-/** cert-manager and the cluster's own authority renew when a third of the lifetime is left. */
+/**
+ * Warn only in the last fifth of the lifetime, since cert-manager and the cluster's own authority
+ * renew when a third is left.
+ */
 const WARNING_SHARE = 1 / 5;
 
-/** A certificate and its issuers, as far as they are known. Trusted ones count first, as in TLS. */
+/**
+ * Returns a certificate followed by its known issuers. Trusted issuers are preferred, as in TLS.
+ */
 export function chainOf(
   own: X509Certificate,
   intermediates: readonly X509Certificate[],
@@ -29,10 +37,11 @@ export function chainOf(
 }
 
 /**
- * The certificate that ends first, of those whose end is near: in the chain of this node, and among
- * the authorities of others. The end of these does not count once it is past, or they are renewed.
+ * Returns the first certificate to expire among those that expire soon. It checks this node's chain
+ * and the other trusted authorities, but skips such an authority if it has already expired or was
+ * renewed.
  *
- * @param certificates that of this node first
+ * @param certificates this node's certificate, followed by its intermediates
  */
 export function findEnding(
   [own, ...intermediates]: readonly X509Certificate[],

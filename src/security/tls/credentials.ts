@@ -4,22 +4,25 @@ import { hasIssued, splitCertificates } from "#security/ca/authorities";
 import { readCertificates, readKey } from "./certificate-files.ts";
 import { chainOf } from "./chain.ts";
 
-/** Where the certificate of this node is, and whose signature counts on those of others. */
+/** The files with this node's certificate and key, and with the authorities that it trusts. */
 export interface CertificateFiles {
-  /** Empty for none. */
+  /** Empty if there is no certificate. */
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFiles: readonly string[];
 }
 
-/** What the files hold, as PEM. */
+/** The contents of the certificate files, as PEM. */
 export interface Credentials {
-  /** Undefined for commands without a certificate; so is the key. */
+  /** Undefined, like `key`, for commands that run without a certificate. */
   readonly cert: string | undefined;
   readonly key: string | undefined;
-  /** Undefined for those that the system trusts. */
+  /** The trusted authorities, or undefined to use the system's. */
   readonly ca: readonly string[] | undefined;
-  /** The same for OpenSSL. They change when an issuing authority expires. */
+  /**
+   * The authorities of `ca`, marked as trust anchors for OpenSSL. They change when an issuing
+   * authority expires.
+   */
   readonly anchors?: readonly string[];
 }
 
@@ -31,9 +34,9 @@ const PURPOSES = [
 const SEQUENCE = 0x30;
 
 /**
- * Reads the files, and makes sure that they fit together.
+ * Reads the files, and checks that they fit together.
  *
- * @param warn is told of certificates in the files that do not count
+ * @param warn called for certificates in the files that are ignored
  * @throws Error that names the file and what is wrong with it
  */
 export function readCredentials(
@@ -65,14 +68,17 @@ export function readCredentials(
   return { cert, key, ...trusted };
 }
 
-/** The same credentials, without trust in an issuing authority that has expired since. */
+/**
+ * Recomputes the trust anchors, so that an issuing authority that has since expired is no longer
+ * trusted.
+ */
 export function withPresentAnchors(credentials: Credentials): Credentials {
   const { ca } = credentials;
   if (ca === undefined) return credentials;
   return { ...credentials, anchors: anchorsOf(splitCertificates(ca.join("")), new Date()) };
 }
 
-/** The same for `node:tls`, which takes no undefined values. */
+/** Converts credentials to options for `node:tls`, which accepts no undefined values. */
 export function tlsOptionsOf({ cert, key, ca, anchors = ca }: Credentials) {
   return {
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
@@ -81,21 +87,25 @@ export function tlsOptionsOf({ cert, key, ca, anchors = ca }: Credentials) {
 }
 
 /**
- * OpenSSL trusts an issuing authority without its root only if it is marked as trusted. Servers of
- * Node ignore `allowPartialTrustChain`, which would do the same. An authority whose issuer is
- * listed too stays unmarked, so that the limits of that issuer hold.
+ * Returns the authorities as trust anchors. OpenSSL trusts an issuing authority without its root
+ * only if it is marked as trusted. `allowPartialTrustChain` would have the same effect, but Node's
+ * servers ignore it. An authority whose issuer is also listed stays unmarked, so that the issuer's
+ * constraints apply.
  */
 function anchorsOf(authorities: readonly X509Certificate[], now: Date): readonly string[] {
   return authorities.map((each) => {
     const isTop =
       each.ca && !each.checkIssued(each) && !authorities.some((issuer) => hasIssued(issuer, each));
-    // OpenSSL does not look at the dates of a marked one.
+    // OpenSSL does not check the dates of a marked authority.
     const isValid = each.validFromDate <= now && now < each.validToDate;
     return isTop && isValid ? markTrusted(each) : each.toString();
   });
 }
 
-/** As `openssl x509 -addtrust` does. The mark replaces the authority's own list of purposes. */
+/**
+ * Marks an authority as trusted, like `openssl x509 -addtrust`. The mark replaces the authority's
+ * own list of purposes.
+ */
 function markTrusted(authority: X509Certificate): string {
   const allowed = PURPOSES.filter(({ id }) => authority.keyUsage?.includes(id) ?? true);
   if (allowed.length === 0) return authority.toString();

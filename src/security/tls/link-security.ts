@@ -7,16 +7,16 @@ import { tlsOptionsOf } from "./credentials.ts";
 import { createFindHolder, findRoleRefusal, type ToolRolesOptions } from "./tool-roles.ts";
 import { createTrust } from "./trust.ts";
 
-/** How nodes prove to each other who they are. */
+/** The options for authentication between nodes. */
 export interface LinkSecurityOptions extends ToolRolesOptions {
   readonly certificates: Pick<Certificates, "current"> & Partial<Pick<Certificates, "revocations">>;
-  /** Every connection is encrypted, also to addresses that do not say so. */
+  /** Whether every connection is encrypted, even to addresses without `https://`. */
   readonly isRequired: boolean;
-  /** Others have to show a certificate with an allowed name. */
+  /** Whether peers must present a certificate with an allowed name. */
   readonly requiresCertificate: boolean;
 }
 
-/** Encrypts connections between nodes, and tells whom to trust. */
+/** Encrypts connections between nodes, and decides which peers to trust. */
 export function createLinkSecurity(options: LinkSecurityOptions): LinkSecurity {
   const { certificates, isRequired, requiresCertificate } = options;
   const trustIn = createTrust(options.allowedNames);
@@ -35,7 +35,8 @@ export function createLinkSecurity(options: LinkSecurityOptions): LinkSecurity {
           checkServerIdentity: (_host, certificate) => {
             const trust = trustIn(certificate);
             if (trust === "tool") return new Error("Its certificate is for tools, not for nodes");
-            // The nodes of one machine reach each other by an address that no certificate has.
+            // Nodes on the same machine connect through a loopback address, which no certificate
+            // has.
             if (trust === "node" || isLoopback(host)) return undefined;
             return checkServerIdentity(host, certificate);
           },

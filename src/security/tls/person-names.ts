@@ -6,9 +6,10 @@ import { matchRights } from "#security/permissions/grants";
 import { namesOf, SERVER_PURPOSE } from "./trust.ts";
 
 /**
- * Reads the names in the certificate of a person or program; undefined without one that an
- * authority of the cluster has issued. Those of nodes, and of other servers, do not count. Nor does
- * a certificate that carries roles, if its names would get it another one.
+ * Returns a function that reads the names in the certificate of a user or program. That function
+ * returns undefined unless an authority of the cluster issued the certificate. It also ignores
+ * certificates of nodes and other servers, and a certificate that carries roles if its names would
+ * give it a further role.
  */
 export function createPersonNames(
   trustIn: (certificate: PeerCertificate) => Trust,
@@ -17,7 +18,8 @@ export function createPersonNames(
   return (connection: TLSSocket): readonly string[] | undefined => {
     if (!connection.authorized) return undefined;
     const certificate = connection.getPeerCertificate();
-    // Some releases of Node.js call a resumed session authorized that never had a certificate.
+    // Some versions of Node.js report a resumed session as authorized although it never had a
+    // certificate.
     if (certificate.raw === undefined) return undefined;
     const trust = trustIn(certificate);
     const isForServers = certificate.ext_key_usage?.includes(SERVER_PURPOSE) === true;

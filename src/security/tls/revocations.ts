@@ -1,22 +1,25 @@
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import { namesOf } from "./trust.ts";
 
-/** Certificates with this name that are not to be trusted any more. */
+/** Revokes the certificates with this name. */
 export interface Revocation {
   readonly name: string;
-  /** Those that were issued later are valid. */
+  /** Certificates issued after this time are valid. */
   readonly atMs: number;
 }
 
-/** Ends encrypted connections whose other end shows a revoked certificate, at once. */
+/** Immediately closes the TLS connections whose peer has a revoked certificate. */
 export class Revocations {
   readonly #open = new Map<TLSSocket, PeerCertificate>();
   #revoked: readonly Revocation[] = [];
 
-  /** Follows a connection whose handshake is over; false if that was its end. */
+  /**
+   * Tracks a connection after its handshake. If its certificate is revoked, closes it and returns
+   * false.
+   */
   admit(connection: TLSSocket): boolean {
     const certificate = connection.getPeerCertificate();
-    // Without a certificate, it is an empty object.
+    // If the peer has no certificate, Node returns an empty object.
     if (certificate.subject === undefined) return true;
     if (this.isRevoked(certificate)) {
       connection.destroy();
@@ -32,7 +35,7 @@ export class Revocations {
     this.end((certificate) => this.isRevoked(certificate));
   }
 
-  /** Ends the connections whose other end has shown such a certificate. */
+  /** Closes the connections whose peer certificate matches. */
   end(fits: (certificate: PeerCertificate) => boolean): void {
     for (const [connection, certificate] of this.#open) {
       if (fits(certificate)) connection.destroy();

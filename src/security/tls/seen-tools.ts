@@ -13,8 +13,9 @@ const SEEN_MAX = 1_000;
 const NAMED_MAX = 20;
 
 /**
- * The certificates that tools have shown to this node since its start. No authority keeps a list of
- * what it has issued, so this is how the cluster knows which ones need to be replaced.
+ * Tracks the certificates that tools have presented to this node since it started. No authority
+ * keeps a list of what it issued, so this is how the cluster finds the certificates that need
+ * replacing.
  */
 export class SeenTools {
   readonly #revocations: Pick<Revocations, "isRevoked">;
@@ -27,7 +28,7 @@ export class SeenTools {
     this.#conditions = conditions;
   }
 
-  /** Notes a certificate that a port has accepted, unless it is that of a node. */
+  /** Records a certificate that a port has accepted, unless it belongs to a node. */
   note(certificate: PeerCertificate, lacksRole: boolean): void {
     if (!lacksRole && !isForClientsOnly(certificate)) return;
     const before = this.#seen.get(certificate.fingerprint256);
@@ -50,9 +51,10 @@ export class SeenTools {
     this.#conditions.replace("CERTIFICATE_WITHOUT_ROLE", names.length === 0 ? [] : [{ detail }]);
   }
 
-  /** The names of the tools that have shown a certificate of this authority. */
+  /** Returns the names of the tools that have presented a certificate of this authority. */
   issuedBy(authority: X509Certificate): readonly string[] {
-    // The authorities that a cluster trusts at one time have different names.
+    // Comparing names is enough, since the authorities that a cluster trusts at one time have
+    // different names.
     return this.#names(({ certificate }) => `CN=${certificate.issuer?.CN}` === authority.subject);
   }
 

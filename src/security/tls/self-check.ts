@@ -1,4 +1,4 @@
-/** Tells operators when other nodes will not accept the certificate of this one. */
+/** Warns operators if other nodes will not accept this node's certificate. */
 import { isIPv6, type Socket } from "node:net";
 import { duplexPair } from "node:stream";
 import { createServer, type TLSSocket } from "node:tls";
@@ -9,23 +9,30 @@ import type { Certificates } from "./certificates.ts";
 import { type Credentials, tlsOptionsOf } from "./credentials.ts";
 import { createLinkSecurity, type LinkSecurityOptions } from "./link-security.ts";
 
-/** What other nodes ask of a certificate, if they have the settings of this one. */
+/**
+ * The requirements that other nodes have for a certificate, assuming that they have this node's
+ * settings.
+ */
 export interface Demands extends Pick<LinkSecurityOptions, "requiresCertificate" | "allowedNames"> {
-  /** The name under which they reach this node; undefined if the settings do not say. */
+  /**
+   * The host name under which other nodes reach this node, or undefined if the settings do not say.
+   */
   readonly host: string | undefined;
 }
 
 export interface SelfCheckOptions extends Demands {
   readonly refreshIntervalMs: number;
-  /** `tls.mode`. */
+  /** The value of the setting `tls.mode`. */
   readonly mode: string;
-  /** Of the process: they say which authorities the system trusts. */
+  /**
+   * The process's environment variables, which determine the authorities that the system trusts.
+   */
   readonly variables: Readonly<Record<string, string | undefined>>;
   readonly logger: Logger;
   readonly conditions: Conditions;
 }
 
-/** What to do about OpenSSL's most frequent reasons. */
+/** Advice for OpenSSL's most frequent verification errors. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [
     /ISSUER_CERT|LEAF_SIGNATURE|SELF_SIGNED/,
@@ -39,7 +46,10 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** Checks now, after each change of the files, and again as long as the check fails. */
+/**
+ * Checks this node's certificate immediately, after each change of its files, and periodically
+ * while the check fails.
+ */
 export async function checkOutsideCertificate(
   certificates: Pick<Certificates, "current" | "follow">,
   options: SelfCheckOptions,
@@ -52,7 +62,8 @@ export async function checkOutsideCertificate(
     checked = checked.then(async () => {
       clearTimeout(again);
       const refusal = await findRefusal(certificates.current, options);
-      // Other nodes use no TLS with it yet, and the certificate may be meant for clients alone.
+      // Only warn: other nodes do not use TLS with this node yet, and the certificate may be meant
+      // only for clients.
       if (mode === "allow" && !requiresCertificate) {
         const text = 'With tls.mode = "prefer", other nodes would not accept this certificate';
         if (refusal !== undefined) logger.warn(text, { reason: refusal });
@@ -62,7 +73,7 @@ export async function checkOutsideCertificate(
         "CERTIFICATE_NOT_ACCEPTED",
         refusal === undefined ? [] : [{ detail: refusal }],
       );
-      // A certificate may not be valid yet.
+      // Check again later, since a certificate may not be valid yet.
       if (refusal !== undefined) again = setTimeout(check, options.refreshIntervalMs).unref();
     });
   };
@@ -70,7 +81,10 @@ export async function checkOutsideCertificate(
   await checked;
 }
 
-/** Lets the node connect to itself in memory, so that the code of real connections judges. */
+/**
+ * Returns the reason why other nodes would refuse this certificate, if any. The node connects to
+ * itself in memory, so that the same code decides as for real connections.
+ */
 export async function findRefusal(
   current: Credentials,
   { host = "localhost", ...demands }: Demands,

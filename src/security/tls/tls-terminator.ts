@@ -11,17 +11,20 @@ import type { Revocations } from "./revocations.ts";
 const HANDSHAKE_MS_MAX = 10_000;
 
 export interface TlsTerminatorOptions extends Pick<PortTls, "refuses"> {
-  /** Clients show their certificate if they have one; browsers would ask people for it. */
+  /** Whether to request a client certificate. Browsers then prompt the user for one. */
   readonly asksForCertificate: boolean;
-  /** The names in one, if they are of use to the port. */
+  /** Reads the names in a client certificate. It is undefined if the port does not use them. */
   readonly readNames: ((connection: TLSSocket) => readonly string[] | undefined) | undefined;
-  /** Told of each client whose certificate a trusted authority has issued. */
+  /** Called for each client whose certificate a trusted authority has issued. */
   readonly onCertified: (connection: TLSSocket) => void;
-  /** Names of protocols, the preferred one first. */
+  /** The ALPN protocol names, in order of preference. */
   readonly protocols: readonly string[];
 }
 
-/** Speaks TLS with clients of one address; what is inside goes on as any connection. */
+/**
+ * Terminates TLS for the clients of one address, and passes each decrypted connection on like a
+ * plain one.
+ */
 export class TlsTerminator implements PortTls {
   readonly refuses: PortTls["refuses"];
   readonly #server: Server;
@@ -53,13 +56,16 @@ export class TlsTerminator implements PortTls {
     this.#server.on("secureConnection", (socket) => {
       if (!this.#revocations.admit(socket)) return;
       if (socket.authorized) this.#onCertified(socket);
-      // As without TLS: a client that has sent its request may close its side, and read on.
+      // As without TLS, a client may close its side after sending its request, and keep reading.
       socket.allowHalfOpen = true;
       take(socket, carrierOf(socket), this.#followCertificate(socket));
     });
   }
 
-  /** Closes the connection when its certificate expires, so that the client shows its new one. */
+  /**
+   * Returns the client's certificate, and closes the connection when that expires, so that the
+   * client reconnects with its new one.
+   */
   #followCertificate(socket: TLSSocket): ClientCertificate | undefined {
     const names = this.#readNames?.(socket);
     if (names === undefined) return undefined;
@@ -69,13 +75,13 @@ export class TlsTerminator implements PortTls {
     return { names, expiresAtMs };
   }
 
-  /** Takes a connection that begins with TLS. */
+  /** Accepts a connection whose first bytes are a TLS handshake. */
   accept(socket: Socket, first: Buffer): void {
     this.#server.emit("connection", unread(socket, first));
   }
 }
 
-/** The connection below TLS, of which Node does not tell. */
+/** Returns the socket underneath TLS, which Node does not expose publicly. */
 function carrierOf(socket: TLSSocket): Socket {
   return (socket as unknown as { readonly _parent: Socket })._parent;
 }

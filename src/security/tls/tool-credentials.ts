@@ -1,8 +1,8 @@
 import { type Credentials, readCredentials } from "./credentials.ts";
 
 /**
- * The certificate of whoever calls a command, and the authorities that they trust, as the variables
- * of the server name them (`STET_TLS__CERT_FILE` and so on).
+ * Reads the certificate and the trusted authorities of a command's user. It uses the same
+ * environment variables as the server (`STET_TLS__CERT_FILE` and so on).
  *
  * @throws Error that names the file and what is wrong with it
  */

@@ -1,4 +1,4 @@
-/** What the certificate of a tool allows on the node port. */
+/** Determines the roles that a tool's certificate has on the node port. */
 import type { Duplex } from "node:stream";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { fitsPattern } from "#base/fits-pattern";
@@ -13,22 +13,29 @@ import { type AllowedNames, createTrust, namesOf } from "./trust.ts";
 export interface Holder {
   readonly name: string;
   readonly roles: readonly Role[];
-  /** A tool that is an admin only because nothing gives it a role, or it passes for a node. */
+  /**
+   * Whether this is a tool that is an admin only because it has no role, or because it passes for a
+   * node.
+   */
   readonly lacksRole: boolean;
 }
 
 export interface ToolRolesOptions {
   readonly allowedNames: AllowedNames;
-  /** For certificates that carry no role. */
+  /** Assigns roles by name to certificates that carry no role. */
   readonly toolRoles?: RolesByName | undefined;
 }
 
-/** Undefined for a connection without a certificate of a trusted authority. */
+/**
+ * Returns the owner of a connection's certificate, or undefined if it has no certificate from a
+ * trusted authority.
+ */
 export type FindHolder = (connection: Duplex | undefined) => Holder | undefined;
 
 export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOptions): FindHolder {
   const trustIn = createTrust(allowedNames);
-  // A pattern such as `*` is meant for whatever is no node.
+  // Leave out tool patterns that also match node names: a pattern such as `*` is meant only for
+  // non-nodes.
   const ofTools = [...Object.keys(toolRoles), ...allowedNames.tools].filter(
     (pattern) => !allowedNames.nodes.some((ofNodes) => fitsPattern(pattern, ofNodes)),
   );
@@ -38,7 +45,7 @@ export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOpti
     const trust = trustIn(certificate);
     if (trust === "node") {
       const lacksRole = ofTools.some((pattern) => names.some((each) => fitsPattern(pattern, each)));
-      // A node can write every document, so no role could hold it back.
+      // A node can write every document, so no role could restrict it.
       return { name, roles: ["admin"], lacksRole };
     }
     const matched = matchRights(toolRoles, names).roles;
@@ -52,7 +59,8 @@ export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOpti
     const before = known.get(connection);
     if (before !== undefined) return before;
     const certificate: PeerCertificate | null = connection.getPeerCertificate();
-    // A closed connection has forgotten its certificate, and must not count as one without a role.
+    // A closed connection no longer has its certificate. It must not be treated as a certificate
+    // without a role, which is an admin.
     if (!certificate?.raw) return { name: "", roles: [], lacksRole: false };
     const holder = holderOf(certificate);
     known.set(connection, holder);
@@ -60,7 +68,9 @@ export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOpti
   };
 }
 
-/** Why the roles of a certificate do not allow an operation; undefined if they do. */
+/**
+ * Returns the reason why a certificate's roles do not allow an operation, or undefined if they do.
+ */
 export function findRoleRefusal({ name, roles }: Holder, operation: Operation): string | undefined {
   if (mayUse(roles, operation)) return undefined;
   const needed = rolesFor(operation).join(" or ");

@@ -4,8 +4,9 @@ import { createLinkSecurity } from "./link-security.ts";
 import { readToolCredentials } from "./tool-credentials.ts";
 
 /**
- * How commands talk to the port for nodes: with TLS to `https://` addresses, and with the
- * certificate that the variables of the server name (`STET_TLS__CERT_FILE` and so on).
+ * Returns the link security with which commands connect to the node port. They use TLS for
+ * `https://` addresses, and the certificate from the server's environment variables
+ * (`STET_TLS__CERT_FILE` and so on).
  *
  * @throws Error that names the file and what is wrong with it
  */

@@ -5,18 +5,23 @@ import { rolesIn } from "#security/permissions/certificate-roles";
 
 /** Names that certificates may have; `*` stands for any text. */
 export interface AllowedNames {
-  /** Those of nodes; tools may have them as well. */
+  /** The allowed names of nodes. Tools may have these names too. */
   readonly nodes: readonly string[];
   readonly tools: readonly string[];
 }
 
-/** What a certificate for servers names as its purpose; nodes are servers and clients. */
+/**
+ * The extended key usage of server certificates (serverAuth). Nodes are both servers and clients.
+ */
 export const SERVER_PURPOSE = "1.3.6.1.5.5.7.3.1";
 
-/** Tells whose certificate it is, if an authority of the cluster has issued it. */
+/**
+ * Returns a function that classifies a certificate from a trusted authority as a node's or a
+ * tool's, or refuses it.
+ */
 export function createTrust(allowed: AllowedNames): (certificate: PeerCertificate) => Trust {
   const { nodes, tools } = allowed;
-  // A name in full says more than a pattern of the nodes that fits it.
+  // A tool's exact name takes precedence over a node pattern that matches it.
   const namedTools = tools.filter((name) => !name.includes("*") && !nodes.includes(name));
   return (certificate) => {
     const names = namesOf(certificate);
@@ -32,12 +37,14 @@ export function createTrust(allowed: AllowedNames): (certificate: PeerCertificat
   };
 }
 
-/** Whether a certificate cannot be that of a node: it is not for servers, or it carries a role. */
+/**
+ * Whether a certificate cannot belong to a node, because it is not for servers or carries a role.
+ */
 export function isForClientsOnly({ ext_key_usage: purposes, subject }: PeerCertificate): boolean {
   return purposes?.includes(SERVER_PURPOSE) === false || rolesIn(subject?.OU) !== undefined;
 }
 
-/** The common name and the alternative ones. */
+/** Returns a certificate's common name and its subject alternative names. */
 export function namesOf({ subject, subjectaltname = "" }: PeerCertificate): readonly string[] {
   const common = [subject?.CN ?? []].flat();
   const others = subjectaltname.split(", ").map((name) => name.replace(/^[A-Za-z ]+:/, ""));
