@@ -14,10 +14,10 @@ import { createProgram, runProgram } from "#cli/program";
 import type { TestServerRequest } from "#cli/test-server-command";
 import { BUILD } from "#platform/version";
 
-/** What this run adds to the code that is kept compiled, if it is a command that succeeds. */
+/** The kind of run under which a successful command saves its compiled code. */
 let kindOfCommand: "command" | "node-port-command" = "command";
 
-/** What a node is asked for that a command runs for its own ends. */
+/** The start options of a node that a command runs for its own use. */
 const PLAIN_START = {
   dumpConfiguration: false,
   production: false,
@@ -25,7 +25,7 @@ const PLAIN_START = {
   machinePart: undefined,
 };
 
-/** Then the process is ended, as in `runServer`. */
+/** True if a command has run a node. The process then exits explicitly, as in `runServer`. */
 let hasRunNode = false;
 
 const options: ProgramOptions = {
@@ -64,14 +64,15 @@ void runProgram(createProgram(options, words[0]), words).then(
     if (exitCode !== undefined) process.exitCode = exitCode;
     if (exitCode === 0) import.meta.keepCompiled?.("help");
   },
-  // Node would print the line of the bundle in which it happened, which is the whole program.
+  // Print the failure here, because Node would print the source line, and the bundle is one huge
+  // line.
   (error) => process.exit(printFailure(processTerminal(), error, false)),
 );
 
 /** Loaded on demand: other commands, and `--version`, start without the server's code. */
 async function runServer(request: ServerRequest): Promise<void> {
   const { serve } = await import("./serve.ts");
-  // Ends here whatever is still open: native parts may keep a process alive, or busy, for ever.
+  // Exit explicitly, because native modules may keep the process alive or busy forever.
   process.exit(await serve(request));
 }
 
@@ -97,7 +98,10 @@ async function connect(request: ConnectRequest): Promise<void> {
   process.exit(await connectHandlers({ ...request, proxies, print, warn, signal: stop.signal }));
 }
 
-/** Gives a node a folder of its own, deleted with the end of this process. */
+/**
+ * Returns the flags of a standalone development node. Its temporary data folder is deleted when the
+ * process exits, unless it is retained.
+ */
 function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: LoneNode) {
   const folder = mkdtempSync(join(tmpdir(), "stet-dev-"));
   process.stderr.write(`Data: ${folder}\n`);
@@ -115,7 +119,7 @@ async function develop(request: DevRequest): Promise<void> {
   const { configFile, lone } = request;
   const flags = lone === undefined ? {} : flagsOf(lone);
   const node = { ...PLAIN_START, configFile, flags };
-  // The user has closed the terminal: stop.
+  // SIGHUP means that the user has closed the terminal, so stop the node.
   process.once("SIGHUP", () => process.kill(process.pid, "SIGTERM"));
   const exitCode = await run({
     ...request,
@@ -142,7 +146,7 @@ async function serveTests(request: TestServerRequest): Promise<void> {
   process.exit(0);
 }
 
-/** Loaded on demand: help and mistakes need no connection. */
+/** Loaded on demand, because help output and usage errors need no connection. */
 async function openCalls(options: { readonly connectTimeoutMs: number }) {
   kindOfCommand = "node-port-command";
   const { openOperatorCalls } = await import("#cli/operator/operator-calls");

@@ -36,37 +36,40 @@ import { AccessFolder } from "#security/ca/access-folder";
 import { readJoinToken } from "#security/ca/join-token";
 import type { Certificates, CertificatesOptions } from "#security/tls/certificates";
 
-/** How long a start may take to end by itself after the signal to stop. */
+/** The time for which a start in progress may continue after the signal to stop. */
 const START_STOP_MS = 1_000;
 
-/** Longest wait for an answer: removing a node waits until it has no vote. */
+/**
+ * The timeout of a request to this node's cluster services. It is long because removing a node
+ * waits until that node has no vote.
+ */
 const QUESTION_MS_MAX = 30_000;
 
-/** A node that runs for so long has compiled what the next start needs. */
+/** After this uptime, a node has compiled the code that the next start needs. */
 const COMPILED_AFTER_MS = 5_000;
 
-/** How a run of the server ended, as the exit code of the process. */
 type ExitCode = 0 | 1;
 
-/** What runs beside the node in this process. */
+/** A program that embeds the node in its own process, such as `stet dev`. */
 export interface Companion {
   /** Settings by key, which the file, the environment and flags override. */
   readonly defaults: Readonly<Record<string, unknown>>;
-  /** Keys of the file and the environment that do not count. */
+  /** Returns true for the keys that are ignored in the configuration file and the environment. */
   readonly omits?: (key: string) => boolean;
-  /** Resolves when the node is to stop, as a signal would ask. */
+  /** Resolves when the node should stop, with the same effect as a signal. */
   readonly stopped?: Promise<void>;
-  /** Gets the lines of the log, instead of stdout and stderr. */
+  /** Receives the log lines, instead of stdout and stderr. */
   writeLog(line: string): void;
-  /** Called once, when the node answers. */
+  /** Called once, when the node is ready. */
   onReady(node: RunningNode): void;
 }
 
 /**
- * Runs a node until it is told to stop: SIGTERM and SIGINT stop it gracefully, a second one at
- * once, and `shutdown-timeout` ends a stop that takes too long.
+ * Runs a node until a signal stops it. The first SIGTERM or SIGINT stops it gracefully, and a
+ * second exits immediately. `shutdown-timeout` ends a graceful stop that takes too long.
  *
- * Reads the configuration and the environment for the whole process; the parts below read neither.
+ * This function reads the configuration and the environment for the whole process. Lower layers
+ * read neither.
  */
 export async function serve(request: ServerRequest, companion?: Companion): Promise<ExitCode> {
   const loaded = await load(request, companion);
@@ -150,7 +153,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
   return await closeWithin(node, shutdownTimeoutMs, logger);
 }
 
-/** Lets a node that was invited look for its cluster where the join token comes from. */
+/** Adds the address in the join token, if there is a token, to the node's seed addresses. */
 function withJoinAddress(configuration: StetConfiguration): StetConfiguration {
   const { node, tls } = configuration;
   const token = readJoinToken(tls.joinToken?.reveal() ?? "");
@@ -183,7 +186,10 @@ async function joinProtectedCluster(
   });
 }
 
-/** Reads the certificate of this node, if it has one; rejects with what is wrong with the files. */
+/**
+ * Loads this node's certificate, unless TLS is off. Rejects with a description of any problem in
+ * the files.
+ */
 async function openCertificates(
   { tls, node }: StetConfiguration,
   environment: Pick<CertificatesOptions, "logger" | "conditions">,
@@ -216,7 +222,7 @@ function askClusterOf({ cluster }: RunningNode): AskCluster {
   };
 }
 
-/** How the process reports: log, metrics and conditions. */
+/** Creates the process's logger, metrics and condition registry. */
 function openTelemetry({ node, telemetry }: StetConfiguration, companion?: Companion) {
   const { clusterName, nodeName, machine } = node;
   const metrics = createMetrics({ clusterName, nodeName, version: VERSION });
@@ -237,7 +243,7 @@ function openTelemetry({ node, telemetry }: StetConfiguration, companion?: Compa
       conditions.report("LOG_LINES_DROPPED", { detail: reason });
     },
   });
-  // Several nodes write to the same log.
+  // Add the node's name if the machine runs several nodes, since they write to the same log.
   const logger = machine === undefined ? root : root.child({ nodeName });
   const conditions = new ConditionRegistry({
     clock: systemClock,
@@ -250,19 +256,21 @@ function openTelemetry({ node, telemetry }: StetConfiguration, companion?: Compa
   return { logger, metrics, conditions };
 }
 
-/** Node's own printing blocks until the warning is read, so it is replaced by the log. */
+/**
+ * Sends runtime warnings to the log, because Node's own printing blocks until its output is read.
+ */
 function logWarnings(logger: Logger): void {
   process.removeAllListeners("warning");
   process.on("warning", (warning) => logger.warn("Warning of the runtime", { error: warning }));
 }
 
-/** Prints text that is no log line. The node continues if the reader of stderr has gone. */
+/** Prints plain text to stderr. The node keeps running if stderr has been closed. */
 function printToStderr(text: string): void {
   if (process.stderr.listenerCount("error") === 0) process.stderr.on("error", () => {});
   process.stderr.write(text);
 }
 
-/** Undefined if the configuration cannot be used; the reasons are printed. */
+/** Loads the configuration. If it is invalid, prints the problems and returns `undefined`. */
 async function load(request: ServerRequest, companion?: Companion): Promise<Placed | undefined> {
   const sources: ConfigurationSources = {
     defaults: companion?.defaults ?? {},
@@ -289,7 +297,7 @@ async function load(request: ServerRequest, companion?: Companion): Promise<Plac
   }
 }
 
-/** Resolves at the first signal to stop; the second one ends the process. */
+/** Resolves at the first SIGTERM or SIGINT. A second signal ends the process. */
 function stopSignal(logger: Logger, companion?: Companion): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   void companion?.stopped?.then(resolve);
@@ -305,7 +313,7 @@ function stopSignal(logger: Logger, companion?: Companion): Promise<void> {
   return promise;
 }
 
-/** Rejects some time after the signal to stop: an interrupted start loses nothing. */
+/** Rejects `START_STOP_MS` after the signal to stop. Interrupting a start loses no data. */
 async function giveUp(stop: Promise<void>): Promise<never> {
   await stop;
   await sleep(systemScheduler, START_STOP_MS);
@@ -337,7 +345,7 @@ async function closeWithin(
   }
 }
 
-/** An uncaught error may have left anything in any state: log it and end the process. */
+/** Logs an uncaught error and exits, because the process may be in an inconsistent state. */
 function stopOnDefect(logger: Logger): void {
   for (const event of ["uncaughtException", "unhandledRejection"] as const) {
     process.on(event, (error: unknown) => {
